@@ -171,7 +171,7 @@ func ruleTags(t *testing.T) map[string][]string {
 	t.Helper()
 	tagged := map[string][]string{}
 	goFiles(t, func(path string, lines []string) {
-		if strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "raft/mutants/") {
+		if strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "raft/mutants/") || strings.HasPrefix(path, "cmd/balsa-exercise/") {
 			return // a mutant quotes the line that it changes, with its tag
 		}
 		for _, line := range lines {

@@ -20,7 +20,7 @@ import (
 // the diff.
 func TestScripts(t *testing.T) { runScripts(t, "testdata/scripts") }
 
-// The lessons of the lab (docs/lab) are scripts, too. Their comments are what a reader sees,
+// The lessons of the lab (cmd/balsa-lab) are scripts, too. Their comments are what a reader sees,
 // and the output below shows whether it is true.
 func TestLessons(t *testing.T) { runScripts(t, "testdata/lessons") }
 

@@ -29,7 +29,7 @@ jobs:
       # Network namespaces, a small disk and injected disk errors need root.
       - run: sudo env "PATH=$PATH" "HOME=$HOME" "TMPDIR=$RUNNER_TEMP" bash .ci/run ${{ github.event_name == 'schedule' && 'night' || '' }}
       # The lab is a static site: unpack it on any web server.
-      - run: go run ./docs/lab --out lab
+      - run: go run ./cmd/balsa-lab --out lab
       - uses: actions/upload-artifact@v6
         with:
           name: lab

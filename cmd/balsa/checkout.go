@@ -12,7 +12,7 @@ import (
 )
 
 // runFromCheckout runs a command that works on balsa's source code, and so is not part of
-// this program. The package, such as ./raft/mutants/run, is built and run in the checkout
+// this program. The package, such as ./cmd/balsa-mutants/run, is built and run in the checkout
 // that contains the working directory. It gets the given arguments and the standard streams.
 //
 // The command reports its own errors. If it fails, the result is a [programExit].

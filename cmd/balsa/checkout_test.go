@@ -18,7 +18,7 @@ func TestCheckoutCommandKeepsExitCode(t *testing.T) {
 	cmd := &cobra.Command{}
 	cmd.SetContext(t.Context())
 	cmd.SetErr(&errs)
-	err := runFromCheckout(cmd, "./raft/mutants/run", nil)
+	err := runFromCheckout(cmd, "./cmd/balsa-mutants/run", nil)
 	if exitCode(err) != 2 || !strings.HasPrefix(errs.String(), "usage: ") {
 		t.Errorf("exit code %d (%v), want 2, and the usage:\n%s", exitCode(err), err, errs.String())
 	}

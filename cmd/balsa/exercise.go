@@ -28,7 +28,7 @@ Exit codes:
 		Args:      cobra.ArbitraryArgs,
 		ValidArgs: []string{"list", "start", "check", "hint"},
 		RunE: func(cmd *cobra.Command, arguments []string) error {
-			return runFromCheckout(cmd, "./raft/mutants/exercise", arguments)
+			return runFromCheckout(cmd, "./cmd/balsa-exercise", arguments)
 		},
 	}
 }

@@ -21,7 +21,7 @@ Run this command in a checkout of balsa.`,
   balsa lab --addr 127.0.0.1:8000`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return runFromCheckout(cmd, "./docs/lab", []string{"--addr", address})
+			return runFromCheckout(cmd, "./cmd/balsa-lab", []string{"--addr", address})
 		},
 	}
 	cmd.Flags().StringVar(&address, "addr", sim.LabAddress, "address to serve the page on")

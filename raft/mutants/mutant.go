@@ -77,7 +77,7 @@ const (
 )
 
 // HuntPackage is the path of the command hunt, relative to the module root.
-const HuntPackage = "raft/mutants/hunt"
+const HuntPackage = "cmd/balsa-mutants/hunt"
 
 // Prefixes of the test names that run one script, or one scope of the model checker.
 const (

@@ -71,7 +71,7 @@ func (r *Runner) BuildWith(overlay, name, pkg string) (*Program, error) {
 	began := time.Now()
 	p := &Program{runner: r, pkg: pkg, path: filepath.Join(r.Dir, name+"."+strings.ReplaceAll(pkg, "/", "-"))}
 	arguments := []string{"test", "-c"}
-	if pkg == HuntPackage || strings.HasPrefix(pkg, "cmd/") {
+	if strings.HasPrefix(pkg, "cmd/") {
 		arguments = []string{"build"}
 	}
 	arguments = append(arguments, "-overlay="+overlay, "-ldflags=-s -w", "-o", p.path, "./"+pkg)

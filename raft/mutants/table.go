@@ -35,7 +35,7 @@ code with one bug each, and checks your solutions.
 
 - **See it** opens the bug in the lab, at the step that shows its consequence. Start
   `+"`balsa lab`"+` first. For other mutants, run
-  `+"`go run ./raft/mutants/run NAME ./cmd/balsa sim --hunt 1m`"+`. If it prints a link, add `+"`/NAME`"+` to it.
+  `+"`go run ./cmd/balsa-mutants/run NAME ./cmd/balsa sim --hunt 1m`"+`. If it prints a link, add `+"`/NAME`"+` to it.
 - **Source**: M1 to M43 are known mistakes, found in other systems or derived from the
   paper.
 - **Scenario**: a short run in [`+"`raft/mutants/runs`"+`](../raft/mutants/runs), which `+"`balsa sim --scenario`"+`

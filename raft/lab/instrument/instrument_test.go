@@ -30,7 +30,7 @@ func TestInstrumentedCore(t *testing.T) {
 	}
 	run(t, "raft/lab/probe", "-overlay="+overlay, "-instrumented")
 	run(t, "raft/lab", "-overlay="+overlay, "-instrumented", "-run=Decision|Mutant|Lessons")
-	run(t, "raft/mutants/exercise", "-overlay="+overlay, "-run=Runs", "-instrumented")
+	run(t, "cmd/balsa-exercise", "-overlay="+overlay, "-run=Runs", "-instrumented")
 	hashes := func(flags ...string) (hashes []string) {
 		for line := range strings.Lines(run(t, "raft/sim", append(flags, "-run=^TestPrintHashes$", "-hashes", "-v")...)) {
 			if strings.HasPrefix(line, "hash: ") {

@@ -111,7 +111,7 @@ func checkDisk(directory string) error {
 func buildBalsa(ctx context.Context, program string) error {
 	build := exec.CommandContext(ctx, "go", "-C", "../..", "build", "-o", program, "./cmd/balsa")
 	if out, err := build.CombinedOutput(); err != nil {
-		return errors.Join(fmt.Errorf("cannot build balsa; run this program in docs/compare: %w", err), errors.New(string(out)))
+		return errors.Join(fmt.Errorf("cannot build balsa; run this program in cmd/balsa-compare: %w", err), errors.New(string(out)))
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func build(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	if _, err := goCommand(ctx, nil, "run", "-C", root, "-overlay", overlay, "./docs/lab/record", dir); err != nil {
+	if _, err := goCommand(ctx, nil, "run", "-C", root, "-overlay", overlay, "./cmd/balsa-lab/record", dir); err != nil {
 		return err
 	}
 	return buildSimulator(ctx, root, dir, overlay)
@@ -80,7 +80,7 @@ func buildSimulator(ctx context.Context, root, dir, overlay string) error {
 		return err
 	}
 	_, err = goCommand(ctx, []string{"GOOS=js", "GOARCH=wasm"},
-		"build", "-C", root, "-overlay", overlay, "-trimpath", "-ldflags=-s -w", "-o", filepath.Join(dir, "lab.wasm"), "./docs/lab/wasm")
+		"build", "-C", root, "-overlay", overlay, "-trimpath", "-ldflags=-s -w", "-o", filepath.Join(dir, "lab.wasm"), "./cmd/balsa-lab/wasm")
 	return err
 }
 

@@ -18,7 +18,7 @@ import (
 	"balsa/raft/sim"
 )
 
-const root = "../../.."
+const root = "../.."
 
 // The mutation tests prove that the checks fail on the broken copy and pass on the real code.
 func TestExercisesAreComplete(t *testing.T) {

@@ -1,10 +1,10 @@
 // Command exercise lets a reader find and fix bugs in copies of package raft. "balsa
 // exercise" runs it.
 //
-//	go run ./raft/mutants/exercise                    list the exercises
-//	go run ./raft/mutants/exercise start vote.once    write the folder exercises/vote.once
-//	go run ./raft/mutants/exercise check vote.once    check the reader's solution
-//	go run ./raft/mutants/exercise hint vote.once     print the next of three hints
+//	go run ./cmd/balsa-exercise                    list the exercises
+//	go run ./cmd/balsa-exercise start vote.once    write the folder exercises/vote.once
+//	go run ./cmd/balsa-exercise check vote.once    check the reader's solution
+//	go run ./cmd/balsa-exercise hint vote.once     print the next of three hints
 //
 // The bugs are mutants, and the checks are those that kill them. So the mutation tests prove
 // that each exercise fails at first, and that the real code solves it.

@@ -3,7 +3,7 @@
 //
 //	record DIR
 //
-// docs/lab builds it with the instrumented core. The working directory must be the root of
+// cmd/balsa-lab builds it with the instrumented core. The working directory must be the root of
 // the module.
 package main
 

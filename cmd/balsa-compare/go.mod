@@ -1,4 +1,4 @@
-module balsa/docs/compare
+module balsa/cmd/balsa-compare
 
 go 1.26.8
 

@@ -2,7 +2,7 @@
 
 // Command wasm is the simulator for the lab's page. It defines the JavaScript function
 // simulate(scenario, actions, mutant), which returns an object with the result as JSON, or
-// with an error. docs/lab builds it.
+// with an error. cmd/balsa-lab builds it.
 package main
 
 import (

@@ -2,9 +2,9 @@
 // mutation tests build it with a mutant in the core. To trace the seed that it reports,
 // pass it to "balsa sim" with the same faults.
 //
-//	go run ./raft/mutants/hunt -seeds 500
-//	go run ./raft/mutants/hunt -seeds 500 -faults drop,crash
-//	go run ./raft/mutants/hunt -scenario raft/mutants/runs/figure-8
+//	go run ./cmd/balsa-mutants/hunt -seeds 500
+//	go run ./cmd/balsa-mutants/hunt -seeds 500 -faults drop,crash
+//	go run ./cmd/balsa-mutants/hunt -scenario raft/mutants/runs/figure-8
 //
 // It needs much less time to build than balsa, which has the same functions.
 package main

@@ -1,7 +1,7 @@
 // Command run runs a command of this module with a mutant in it, to show the effect of
 // the bug.
 //
-//	go run ./raft/mutants/run one-vote-too-few ./cmd/balsa sim --trace --seed 1
+//	go run ./cmd/balsa-mutants/run one-vote-too-few ./cmd/balsa sim --trace --seed 1
 package main
 
 import (
@@ -16,7 +16,7 @@ import (
 
 func main() {
 	if len(os.Args) < 3 {
-		fmt.Fprintln(os.Stderr, "usage: go run ./raft/mutants/run MUTANT ./PACKAGE [ARGUMENT ...]; docs/mutants.md lists the mutants")
+		fmt.Fprintln(os.Stderr, "usage: go run ./cmd/balsa-mutants/run MUTANT ./PACKAGE [ARGUMENT ...]; docs/mutants.md lists the mutants")
 		os.Exit(2)
 	}
 	err := run(os.Args[1], os.Args[2], os.Args[3:])

@@ -1,8 +1,8 @@
 // Command lab builds the lab, a page on which a reader moves a simulated cluster step by
 // step, and serves it:
 //
-//	go run ./docs/lab                 build it and serve it on this machine
-//	go run ./docs/lab --out DIR       write it to a directory, for any web server
+//	go run ./cmd/balsa-lab                 build it and serve it on this machine
+//	go run ./cmd/balsa-lab --out DIR       write it to a directory, for any web server
 //
 // The page (folder page) shows recorded runs: the scripts of package raft and the lessons.
 // The simulator itself is in lab.wasm, which the page loads when the reader does something
