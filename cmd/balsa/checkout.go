@@ -2,20 +2,21 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"balsa/cmd/balsa/internal/supervise"
 )
 
 // runFromCheckout runs a command that works on balsa's source code, and so is not part of
 // this program. The package, such as ./cmd/balsa-mutants/run, is built and run in the checkout
 // that contains the working directory. It gets the given arguments and the standard streams.
 //
-// The command reports its own errors. If it fails, the result is a [programExit].
+// The command reports its own errors. If it fails, the result is a [supervise.ExitCode].
 func runFromCheckout(cmd *cobra.Command, pkg string, arguments []string) error {
 	root, err := findCheckout(pkg)
 	if err != nil {
@@ -34,7 +35,7 @@ func runFromCheckout(cmd *cobra.Command, pkg string, arguments []string) error {
 			return errors.New("this command needs Go: install it from https://go.dev/dl")
 		}
 		if failed, ok := errors.AsType[*exec.ExitError](err); ok {
-			return programExit(failed.ExitCode())
+			return supervise.ExitCode(failed.ExitCode())
 		}
 		if err != nil {
 			return err
@@ -75,8 +76,3 @@ func runIn(dir string, cmd *cobra.Command, command []string) error {
 	c.WaitDelay = 5 * time.Second
 	return c.Run()
 }
-
-// programExit is the exit code of a program that has already reported its error.
-type programExit int
-
-func (e programExit) Error() string { return fmt.Sprintf("exit status %d", int(e)) }

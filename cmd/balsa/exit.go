@@ -13,6 +13,7 @@ import (
 	"balsa/api/client"
 	"balsa/api/wire"
 	"balsa/cmd/balsa/internal/server"
+	"balsa/cmd/balsa/internal/supervise"
 	"balsa/cmd/internal/checking"
 )
 
@@ -46,7 +47,7 @@ func exitCode(err error) int {
 	if err == nil {
 		return exitOK
 	}
-	if code, ok := errors.AsType[programExit](err); ok && code > 0 {
+	if code, ok := errors.AsType[supervise.ExitCode](err); ok && code > 0 {
 		return int(code)
 	}
 	if _, removed := errors.AsType[*server.RemovedError](err); removed {

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"balsa/api/client"
+	"balsa/cmd/balsa/internal/supervise"
 	"balsa/kv"
 )
 
@@ -134,18 +135,18 @@ func (l *lockCommand) run(cmd *cobra.Command, key, value string, words []string)
 	if err != nil {
 		return err // before others wait for this process
 	}
-	s := supervise(cmd)
-	defer s.close()
-	session, lock, err := l.acquire(s.ctx, cmd, c, []byte(key), []byte(value))
+	s := supervise.New(cmd.Context())
+	defer s.Close()
+	session, lock, err := l.acquire(s.Context(), cmd, c, []byte(key), []byte(value))
 	if err != nil {
 		return l.failure(s, err)
 	}
 	defer closeSession(cmd, session)
 	if program == nil {
-		return leadWithoutProgram(s.ctx, cmd, lock)
+		return leadWithoutProgram(s.Context(), cmd, lock)
 	}
 	program.Env = append(program.Env, fmt.Sprintf("%s=%s@%d", lockVariable, key, lock.Token()))
-	return s.run(program, &lockLease{lock, session})
+	return s.Run(program, &lockLease{lock, session})
 }
 
 // lockLease lets a program run while a lock is held.
@@ -247,9 +248,9 @@ func endSession(session *client.Session) error {
 
 // failure returns the error of a command that cannot run its program. If a signal is the cause,
 // there is nothing to explain.
-func (c *connection) failure(s *supervisor, err error) error {
-	if s.ctx.Err() != nil {
-		return context.Cause(s.ctx)
+func (c *connection) failure(s *supervise.Supervisor, err error) error {
+	if s.Context().Err() != nil {
+		return context.Cause(s.Context())
 	}
 	return c.withAdvice(err)
 }

@@ -16,13 +16,13 @@
 //	bulk.go                    writing or deleting many keys
 //	watch.go                   balsa watch
 //	lock.go, services.go       balsa lock, elect, register and services
-//	supervise.go               runs a program of the user; process_group_unix.go ends it with balsa
+//	program.go                 a program of the user; internal/supervise runs it
 //	members.go                 membership commands; members_view.go prints their tables
 //	backup.go                  balsa backup, inspect and restore
 //	recover.go                 balsa recover
-//	bench.go                   load test of a running cluster
+//	bench.go                   balsa bench; see also internal/bench
 //	torture.go                 balsa torture and balsa check; see also package checking
-//	sim.go                     balsa sim; see also sim_hunt.go and sim_report.go
+//	sim.go                     balsa sim; see also internal/simreport
 //	checkout.go                commands that need the source code: lab.go, exercise.go
 //	progress.go, version.go    small helpers
 package main
@@ -39,6 +39,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"balsa/cmd/balsa/internal/logqueue"
+	"balsa/cmd/balsa/internal/supervise"
 )
 
 func main() {
@@ -62,7 +63,7 @@ func run(args []string, in io.Reader, out, errs io.Writer) int {
 		errs = logqueue.LastWords{Out: errs} // a node that cannot print its error must end nevertheless
 	}
 	err = nameVariables(cmd, err)
-	if _, reported := errors.AsType[programExit](err); err != nil && !reported {
+	if _, reported := errors.AsType[supervise.ExitCode](err); err != nil && !reported {
 		printError(errs, err, errorFormat(args))
 	}
 	return exitCode(err)

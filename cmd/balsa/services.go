@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"balsa/api/client"
+	"balsa/cmd/balsa/internal/supervise"
 )
 
 // The keys of registered services are services/NAME/INSTANCE. Other programs may read and write
@@ -79,9 +80,9 @@ func (r *registerCommand) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	s := supervise(cmd)
-	defer s.close()
-	session, err := r.register(s.ctx, c, key, value)
+	s := supervise.New(cmd.Context())
+	defer s.Close()
+	session, err := r.register(s.Context(), c, key, value)
 	if err != nil {
 		return r.failure(s, err)
 	}
@@ -92,9 +93,9 @@ func (r *registerCommand) run(cmd *cobra.Command, args []string) error {
 	})
 	if program == nil {
 		fmt.Fprintf(cmd.OutOrStdout(), "registered %s\n", word(key))
-		<-s.ctx.Done()
+		<-s.Context().Done()
 	} else {
-		err = s.run(program, nil)
+		err = s.Run(program, nil)
 	}
 	ended()
 	keeping.Wait()

@@ -1,4 +1,9 @@
-package main
+// Package supervise runs a program of the user for balsa lock, elect and register. It passes signals
+// on, stops the program before its lease is over, and lets none of its processes outlive balsa.
+//
+// Files: supervise.go, process_group_unix.go (reaches all processes of the program),
+// process_group_other.go.
+package supervise
 
 import (
 	"context"
@@ -8,58 +13,17 @@ import (
 	"os/exec"
 	"os/signal"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
-
-	"github.com/spf13/cobra"
 )
 
-// wordsBeforeCommand requires one argument per name, and then -- and a command, which may be
-// missing unless it is required.
-func wordsBeforeCommand(required bool, names ...string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		before := cmd.ArgsLenAtDash()
-		switch {
-		case before < 0:
-			before = len(args)
-			if required && before >= len(names) {
-				return usageErrorf(cmd, "%s needs a command: write it after --", cmd.CommandPath())
-			}
-		case before == len(args):
-			return usageErrorf(cmd, "there is no command after --")
-		}
-		if before != len(names) {
-			return usageErrorf(cmd, "%s takes %s before the command, got %d; write -- before the command",
-				cmd.CommandPath(), strings.Join(names, " and "), before)
-		}
-		return nil
-	}
-}
-
-// newProgram returns the program that a command runs for the user, or nil if there are no words.
-// It gets the standard streams of the command, and is killed when ctx ends. If it calls balsa,
-// that uses the same cluster.
-func (c *connection) newProgram(ctx context.Context, cmd *cobra.Command, words []string) (*exec.Cmd, error) {
-	if len(words) == 0 {
-		return nil, nil
-	}
-	program := exec.CommandContext(ctx, words[0], words[1:]...)
-	program.Stdin, program.Stdout, program.Stderr = cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()
-	program.Env = append(os.Environ(),
-		envName("", endpointsFlag)+"="+strings.Join(c.endpoints, ","),
-		envName("", certsDirFlag)+"="+c.certsDir,
-		envName("", tokenFlag)+"="+c.token)
-	return program, program.Err
-}
-
-// supervisor runs a program while this process does something for it: it holds a lock or
+// Supervisor runs a program while this process does something for it: it holds a lock or
 // registers a service.
 //
 // The program and all processes that it starts are killed when the program ends, and also if
 // this process is killed.
-type supervisor struct {
+type Supervisor struct {
 	// ctx ends with the first signal that arrives before the program has started. Later signals are
 	// passed on to the program.
 	ctx     context.Context
@@ -70,11 +34,11 @@ type supervisor struct {
 	program *processGroup // nil unless it runs
 }
 
-// supervise starts to handle signals. The caller must call close.
-func supervise(cmd *cobra.Command) *supervisor {
+// New starts to handle signals. The caller must call Close.
+func New(ctx context.Context) *Supervisor {
 	// The context of the command ends with some signals even if they are for the program.
-	ctx, cancel := context.WithCancelCause(context.WithoutCancel(cmd.Context()))
-	s := &supervisor{ctx: ctx, signals: make(chan os.Signal, 8)}
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	s := &Supervisor{ctx: ctx, signals: make(chan os.Signal, 8)}
 	// nohup starts balsa with SIGHUP ignored. The program inherits that, unless balsa handles the signal.
 	signal.Notify(s.signals, slices.DeleteFunc(slices.Clone(passedSignals), signal.Ignored)...)
 	s.done.Go(func() {
@@ -84,7 +48,7 @@ func supervise(cmd *cobra.Command) *supervisor {
 			if s.program != nil {
 				s.program.signal(received)
 			} else {
-				cancel(programExit(128 + int(received.(syscall.Signal)))) // as in a shell
+				cancel(ExitCode(128 + int(received.(syscall.Signal)))) // as in a shell
 			}
 			s.mu.Unlock()
 		}
@@ -92,14 +56,19 @@ func supervise(cmd *cobra.Command) *supervisor {
 	return s
 }
 
-func (s *supervisor) close() {
+// Context ends with the first signal that arrives before the program has started. Its cause is
+// then an [ExitCode].
+func (s *Supervisor) Context() context.Context { return s.ctx }
+
+// Close stops handling signals.
+func (s *Supervisor) Close() {
 	signal.Stop(s.signals)
 	close(s.signals)
 	s.done.Wait()
 }
 
-// lease is the time for which a program may run. It can become longer.
-type lease interface {
+// Lease is the time for which a program may run. It can become longer.
+type Lease interface {
 	// Renewed returns when the lease began or was last extended. It then lasted for TTL.
 	Renewed() time.Time
 	TTL() time.Duration
@@ -107,11 +76,11 @@ type lease interface {
 	Context() context.Context
 }
 
-// run runs the program to its end. If it fails, the result is a [programExit].
+// Run runs the program to its end. If it fails, the result is an [ExitCode].
 //
 // The program gets SIGTERM when the lease has not been extended for 60 % of its length, and is
 // killed when the lease may be over. A lease of nil has no end.
-func (s *supervisor) run(program *exec.Cmd, l lease) error {
+func (s *Supervisor) Run(program *exec.Cmd, l Lease) error {
 	group, err := s.start(program)
 	if err != nil {
 		return err
@@ -125,13 +94,13 @@ func (s *supervisor) run(program *exec.Cmd, l lease) error {
 		err = <-ended
 	}
 	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
-		return programExit(shellExitCode(failed.ProcessState))
+		return ExitCode(shellExitCode(failed.ProcessState))
 	}
 	return err
 }
 
 // start starts the program, unless a signal has arrived before.
-func (s *supervisor) start(program *exec.Cmd) (*processGroup, error) {
+func (s *Supervisor) start(program *exec.Cmd) (*processGroup, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ctx.Err() != nil {
@@ -143,7 +112,7 @@ func (s *supervisor) start(program *exec.Cmd) (*processGroup, error) {
 }
 
 // end kills the processes that the program has left behind.
-func (s *supervisor) end(group *processGroup) {
+func (s *Supervisor) end(group *processGroup) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	group.end()
@@ -151,7 +120,7 @@ func (s *supervisor) end(group *processGroup) {
 }
 
 // waitInLease waits until the program has ended, and stops it in time.
-func waitInLease(group *processGroup, ended <-chan error, l lease) error {
+func waitInLease(group *processGroup, ended <-chan error, l Lease) error {
 	stopAfter := l.TTL() * 6 / 10
 	stop := time.NewTimer(stopAfter)
 	defer stop.Stop()
@@ -174,6 +143,11 @@ func waitInLease(group *processGroup, ended <-chan error, l lease) error {
 		}
 	}
 }
+
+// ExitCode is the exit code of a program that has already reported its error.
+type ExitCode int
+
+func (e ExitCode) Error() string { return fmt.Sprintf("exit status %d", int(e)) }
 
 // shellExitCode returns the exit code that a shell reports for a process.
 func shellExitCode(state *os.ProcessState) int {

@@ -1,13 +1,13 @@
 //go:build !unix
 
-package main
+package supervise
 
 import (
 	"os"
 	"os/exec"
 )
 
-// passedSignals are the signals that a supervisor passes on to its program.
+// passedSignals are the signals that a Supervisor passes on to its program.
 var passedSignals = []os.Signal{os.Interrupt}
 
 // processGroup contains a program. This system has no process groups like those of Unix, so the

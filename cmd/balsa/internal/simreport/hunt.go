@@ -1,4 +1,4 @@
-package main
+package simreport
 
 import (
 	"context"
@@ -24,7 +24,8 @@ func (h *huntReport) String() string {
 
 // hunt is a search for a seed whose run violates a guarantee.
 type hunt struct {
-	settings *simSettings
+	settings *Simulation
+	duration time.Duration
 	began    time.Time
 
 	mu      sync.Mutex
@@ -36,21 +37,21 @@ type hunt struct {
 	failure error        // a run could not be simulated
 }
 
-// runHunt runs seeds concurrently until --hunt is over, the user interrupts it, or a run
+// RunHunt runs the given number of seeds at a time until the duration is over, ctx ends, or a run
 // violates a guarantee.
-func (s *simSettings) runHunt() error {
-	ctx, stop := context.WithTimeout(s.cmd.Context(), s.hunt)
+func (s *Simulation) RunHunt(ctx context.Context, duration time.Duration, jobs int) error {
+	hunting, stop := context.WithTimeout(ctx, duration)
 	defer stop()
-	h := &hunt{settings: s, began: time.Now(), next: s.options.Seed}
+	h := &hunt{settings: s, duration: duration, began: time.Now(), next: s.Options.Seed}
 	var workers sync.WaitGroup
-	for range s.jobs {
-		workers.Go(func() { h.work(ctx, stop) })
+	for range jobs {
+		workers.Go(func() { h.work(hunting, stop) })
 	}
 	shown := make(chan struct{})
 	go func() {
 		defer close(shown)
-		if s.output == outputText {
-			showProgress(ctx, s.cmd.ErrOrStderr(), h.progress)
+		if s.Progress != nil && !s.JSON {
+			s.Progress(hunting, h.progress)
 		}
 	}()
 	workers.Wait()
@@ -59,14 +60,14 @@ func (s *simSettings) runHunt() error {
 	if h.failure != nil {
 		return h.failure
 	}
-	return h.report()
+	return h.report(ctx)
 }
 
 // work runs one seed after another, at least one, until ctx ends. It finishes the current
 // run, because a run is short.
 func (h *hunt) work(ctx context.Context, stop context.CancelFunc) {
 	for first := true; first || ctx.Err() == nil; first = false {
-		o := h.settings.options
+		o := h.settings.Options
 		h.mu.Lock()
 		o.Seed = h.next
 		h.next++
@@ -89,33 +90,33 @@ func (h *hunt) work(ctx context.Context, stop context.CancelFunc) {
 }
 
 // report prints the summary. It records and shrinks a run that violated a guarantee.
-func (h *hunt) report() error {
+func (h *hunt) report(ctx context.Context) error {
 	s, seconds := h.settings, time.Since(h.began).Seconds()
-	summary := &huntReport{FirstSeed: s.options.Seed, Seeds: h.done, Seconds: seconds, PerSecond: float64(h.done) / seconds}
+	summary := &huntReport{FirstSeed: s.Options.Seed, Seeds: h.done, Seconds: seconds, PerSecond: float64(h.done) / seconds}
 	if h.failed == nil {
 		return s.print(simReport{Outcome: outcomeClean, Hunt: summary, statistics: h.total})
 	}
-	if s.output == outputText {
-		fmt.Fprintf(s.cmd.ErrOrStderr(), "seed %d violates a guarantee; searching for the actions that cause it\n", h.failed.Seed)
+	if !s.JSON {
+		fmt.Fprintf(s.Errs, "seed %d violates a guarantee; searching for the actions that cause it\n", h.failed.Seed)
 	}
-	simple := sim.Simplify(*h.failed, h.rule, s.stopped(shrinkTime))
+	simple := sim.Simplify(*h.failed, h.rule, stopped(ctx, shrinkTime))
 	scenario, result, err := sim.Record(simple)
-	s.shrink = true
-	if s.record == "" {
-		s.record = fmt.Sprintf("balsa-sim-%d.txt", h.failed.Seed)
+	s.Shrink = true
+	if s.Record == "" {
+		s.Record = fmt.Sprintf("balsa-sim-%d.txt", h.failed.Seed)
 	}
 	report := simReport{Seed: &simple.Seed, Replay: simple.Repeat(), Hunt: summary, statistics: h.total}
 	if simple.Repeat() != h.failed.Repeat() {
 		report.Found = h.failed.Repeat()
 	}
-	return s.finish(report, result, scenario, err)
+	return s.finish(ctx, report, result, scenario, err)
 }
 
 func (h *hunt) progress() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	elapsed := time.Since(h.began)
-	left := max(0, h.settings.hunt-elapsed).Round(time.Second)
+	left := max(0, h.duration-elapsed).Round(time.Second)
 	return fmt.Sprintf("seeds: %d, %.1f per second; crashes: %d, leaders: %d, no violation; %s left",
 		h.done, float64(h.done)/elapsed.Seconds(), h.total.Crashes, h.total.Leaders, left)
 }

@@ -1,6 +1,6 @@
 //go:build unix
 
-package main
+package supervise
 
 import (
 	"fmt"
@@ -14,7 +14,7 @@ import (
 	"golang.org/x/term"
 )
 
-// passedSignals are the signals that a supervisor passes on to its program.
+// passedSignals are the signals that a Supervisor passes on to its program.
 var passedSignals = []os.Signal{
 	syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2,
 }

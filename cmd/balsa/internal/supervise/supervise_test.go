@@ -1,6 +1,6 @@
 //go:build unix
 
-package main
+package supervise
 
 import (
 	"bufio"
@@ -14,8 +14,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/spf13/cobra"
 )
 
 // testLease is a lease for tests.
@@ -48,22 +46,28 @@ func scriptProgram(t *testing.T, script string) (program *exec.Cmd, started func
 	}
 }
 
-func superviseInTest(t *testing.T) *supervisor {
+func superviseInTest(t *testing.T) *Supervisor {
 	t.Helper()
-	cmd := &cobra.Command{}
-	cmd.SetContext(t.Context())
-	s := supervise(cmd)
-	t.Cleanup(s.close)
+	s := New(t.Context())
+	t.Cleanup(s.Close)
 	return s
+}
+
+// exitCode returns the exit code in the result of Run, or -1 for any other error.
+func exitCode(err error) int {
+	if code, ok := errors.AsType[ExitCode](err); ok || err == nil {
+		return int(code)
+	}
+	return -1
 }
 
 func TestSupervisorReturnsExitCodeOfProgram(t *testing.T) {
 	for _, c := range []struct {
 		script string
 		code   int
-	}{{"exit 0", exitOK}, {"exit 3", 3}, {"kill -KILL $$", 128 + 9}} {
+	}{{"exit 0", 0}, {"exit 3", 3}, {"kill -KILL $$", 128 + 9}} {
 		program, _ := scriptProgram(t, c.script)
-		if code := exitCode(superviseInTest(t).run(program, nil)); code != c.code {
+		if code := exitCode(superviseInTest(t).Run(program, nil)); code != c.code {
 			t.Errorf("%s: exit code %d, want %d", c.script, code, c.code)
 		}
 	}
@@ -85,7 +89,7 @@ func TestProgramIsStoppedBeforeLeaseEnds(t *testing.T) {
 			return time.Now()
 		}
 	}
-	if code := exitCode(superviseInTest(t).run(program, testLease{t.Context(), renewedUntilRunning})); code != 7 {
+	if code := exitCode(superviseInTest(t).Run(program, testLease{t.Context(), renewedUntilRunning})); code != 7 {
 		t.Errorf("exit code %d, want 7: the program did not get SIGTERM", code)
 	}
 
@@ -95,7 +99,7 @@ func TestProgramIsStoppedBeforeLeaseEnds(t *testing.T) {
 		started()
 		lose()
 	}()
-	if code := exitCode(superviseInTest(t).run(program, testLease{ctx, time.Now})); code != 128+9 {
+	if code := exitCode(superviseInTest(t).Run(program, testLease{ctx, time.Now})); code != 128+9 {
 		t.Errorf("exit code %d, want that of a killed program", code)
 	}
 }
@@ -107,7 +111,7 @@ func TestSupervisorPassesSignalsOn(t *testing.T) {
 		started()
 		_ = syscall.Kill(os.Getpid(), syscall.SIGUSR1)
 	}()
-	if code := exitCode(s.run(program, nil)); code != 9 {
+	if code := exitCode(s.Run(program, nil)); code != 9 {
 		t.Errorf("exit code %d, want 9", code)
 	}
 }
@@ -120,7 +124,7 @@ func TestCommandUnderNohupSurvivesHangup(t *testing.T) {
 		signal.Stop(c)
 	}()
 	program, _ := scriptProgram(t, "kill -HUP $PPID $$; exit 5")
-	if code := exitCode(superviseInTest(t).run(program, nil)); code != 5 {
+	if code := exitCode(superviseInTest(t).Run(program, nil)); code != 5 {
 		t.Errorf("exit code %d, want 5", code)
 	}
 }
@@ -133,7 +137,7 @@ func TestSignalBeforeStartPreventsProgram(t *testing.T) {
 	}
 	<-s.ctx.Done()
 	program, _ := scriptProgram(t, "echo")
-	if err := s.run(program, nil); program.Process != nil || exitCode(err) != 128+1 {
+	if err := s.Run(program, nil); program.Process != nil || exitCode(err) != 128+1 {
 		t.Errorf("started: %v, %v; want no program, and the exit code for SIGHUP", program.Process != nil, err)
 	}
 }
@@ -167,13 +171,12 @@ func testEndWithBalsa(t *testing.T, wrapper ...string) {
 		t.Fatal(err)
 	}
 	group.pipe.Close()
-	if err := program.Wait(); exitCode(err) != exitError || !strings.Contains(err.Error(), "killed") {
+	if err := program.Wait(); err == nil || !strings.Contains(err.Error(), "killed") {
 		t.Errorf("the program ended with %v, want that it is killed", err)
 	}
-	eventually(t, "the child of the program has ended", func(context.Context) error {
-		if err := syscall.Kill(child, 0); !errors.Is(err, syscall.ESRCH) {
-			return errors.New("it exists")
+	for deadline := time.Now().Add(time.Minute); !errors.Is(syscall.Kill(child, 0), syscall.ESRCH); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("the child of the program still exists")
 		}
-		return nil
-	})
+	}
 }

@@ -1,13 +1,13 @@
-package main
+package simreport
 
 import (
 	"fmt"
 	"io"
 	"reflect"
-	"regexp"
 	"strings"
 	"unicode"
 
+	"balsa/cmd/internal/checking"
 	"balsa/cmd/internal/english"
 	"balsa/cmd/internal/shell"
 	"balsa/raft/sim"
@@ -73,14 +73,14 @@ func (r *simReport) fill(result sim.Result, violation *sim.Violation) {
 }
 
 // print prints a report. It returns an error unless the outcome is clean.
-func (s *simSettings) print(r simReport) error {
-	out := s.cmd.OutOrStdout()
-	if s.record == "-" {
-		out = s.cmd.ErrOrStderr() // the scenario goes to standard output
+func (s *Simulation) print(r simReport) error {
+	out := s.Out
+	if s.Record == "-" {
+		out = s.Errs // the scenario goes to standard output
 	}
-	if s.output == outputJSON {
+	if s.JSON {
 		r.Statistics = numbers(reflect.ValueOf(r.statistics)).(map[string]any)
-		if err := printJSON(out, r); err != nil {
+		if err := checking.PrintJSON(out, r); err != nil {
 			return err
 		}
 	} else if _, err := io.WriteString(out, s.text(r)); err != nil {
@@ -96,12 +96,12 @@ func (s *simSettings) print(r simReport) error {
 }
 
 // text formats the report for a terminal. It has only a few of the statistics.
-func (s *simSettings) text(r simReport) string {
+func (s *Simulation) text(r simReport) string {
 	var b strings.Builder
 	if r.Rule == "" {
 		b.WriteString("No guarantee of Raft was violated.\n")
 	} else {
-		if !s.trace {
+		if !s.Trace {
 			b.WriteString(r.traceEnd)
 		}
 		fmt.Fprintf(&b, "This run %s.\n%s is violated at tick %s: %s\n", sim.Consequence(r.Rule), r.Rule, r.At, r.Detail)
@@ -127,7 +127,7 @@ func (s *simSettings) text(r simReport) string {
 	if r.Recorded != "" && r.Recorded != "-" {
 		again("trace the recorded run", shell.Command("balsa", "sim", "--trace", "--scenario", r.Recorded))
 	}
-	if r.Outcome != outcomeClean && !s.trace {
+	if r.Outcome != outcomeClean && !s.Trace {
 		again("trace the whole run", r.Replay)
 	}
 	if r.Found != "" {
@@ -175,65 +175,4 @@ func snake(name string) string {
 		b.WriteRune(unicode.ToLower(r))
 	}
 	return b.String()
-}
-
-// traceWriter returns the destination of the trace, or nil without --trace.
-func (s *simSettings) traceWriter() io.Writer {
-	if !s.trace {
-		return nil
-	}
-	out := s.cmd.OutOrStdout()
-	if colored(s.color, out) {
-		return coloredTraceWriter{out}
-	}
-	return out
-}
-
-// coloredTraceWriter colours a trace: leaders green, candidates yellow, crashed servers red,
-// and actions of the simulator blue. Each Write must be one line.
-type coloredTraceWriter struct{ out io.Writer }
-
-// The escape sequences of the colours.
-const (
-	red, green, yellow, blue, plain = "\x1b[31m", "\x1b[32m", "\x1b[33m", "\x1b[34m", "\x1b[0m"
-)
-
-var (
-	// traceCell is a server's column in a trace.
-	traceCell = regexp.MustCompile(`( |\[)([Lpc]\d+|x)(\]| )`)
-	cellColor = map[byte]string{'L': green, 'p': yellow, 'c': yellow, 'x': red}
-)
-
-func (c coloredTraceWriter) Write(line []byte) (int, error) {
-	text := string(line)
-	// The description of the event follows the last column.
-	columns, words := text, ""
-	if i := wordsBegin(text); i >= 0 {
-		columns, words = text[:i], text[i:]
-	}
-	columns = traceCell.ReplaceAllStringFunc(columns, func(cell string) string {
-		color := cellColor[cell[1]]
-		return cell[:1] + color + cell[1:len(cell)-1] + plain + cell[len(cell)-1:]
-	})
-	switch {
-	case strings.HasPrefix(words, "-- "):
-		words = blue + strings.TrimSuffix(words, "\n") + plain + "\n"
-	case strings.Contains(words, " is violated: "):
-		words = red + strings.TrimSuffix(words, "\n") + plain + "\n"
-	}
-	if _, err := io.WriteString(c.out, columns+words); err != nil {
-		return 0, err
-	}
-	return len(line), nil
-}
-
-// traceColumns matches the time and the columns of all servers in a line of a trace.
-var traceColumns = regexp.MustCompile(`^ *\d+\.\d+ (?:[ \[](?:[Lfpc]\d+|x|\?)[ \]] *)+`)
-
-func wordsBegin(line string) int {
-	loc := traceColumns.FindStringIndex(line)
-	if loc == nil {
-		return -1
-	}
-	return loc[1]
 }

@@ -1,0 +1,5 @@
+package main
+
+import "balsa/cmd/balsa/internal/bench"
+
+type benchReport = bench.Report
