@@ -1,0 +1,11 @@
+// Package compat contains the tests that compare balsa with its releases. They guard two promises:
+// a program written against a release keeps working, and the files of a release open in every
+// later version.
+//
+// Plain go test uses the files in testdata/COMMIT, which the released programs wrote. With
+// -releases, further tests build each release from the git history; .ci/compat runs them.
+//
+// To add a release, add a line to the list in releases_test.go, and record its files:
+//
+//	go test ./linearizability_test/compat -run Record -record COMMIT
+package compat

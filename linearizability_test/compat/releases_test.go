@@ -1,0 +1,78 @@
+package compat
+
+import (
+	"errors"
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+// releases lists all releases, oldest first. Every test in this package covers each of them.
+var releases = []release{
+	{commit: "743903b13127fc8a23a9fbf0af0d17cb18e96173", stopAll: true},
+	{commit: "ce76c3820348d71674f90552895e8acc0298ebe5"},
+}
+
+type release struct {
+	commit string
+	// stopAll means that its nodes cannot be in one cluster with those of later versions.
+	stopAll bool
+}
+
+var (
+	withReleases = flag.Bool("releases", false, "also run the tests that build the releases from the git history")
+	record       = flag.String("record", "", "write testdata/`COMMIT` again, with the program of that release")
+)
+
+// repository is the root of the module.
+const repository = "../.."
+
+func (r release) String() string { return r.commit[:7] }
+
+// file returns the path of a file that belongs to the release.
+func (r release) file(name string) string { return filepath.Join("testdata", r.String(), name) }
+
+func forEachRelease(t *testing.T, test func(*testing.T, release)) {
+	for _, r := range releases {
+		t.Run(r.String(), func(t *testing.T) { test(t, r) })
+	}
+}
+
+// source returns a directory with the source code of the release. It is the same in every run, so
+// that Go's build cache applies.
+func (r release) source(t *testing.T) string {
+	t.Helper()
+	if !*withReleases && *record == "" {
+		t.Skip("builds a release from the git history: add -releases, or run .ci/compat")
+	}
+	if err := exec.Command("git", "cat-file", "-e", r.commit+"^{commit}").Run(); err != nil {
+		t.Skipf("commit %s is not in the git history (%v): use a full clone, or run git fetch --unshallow", r, err)
+	}
+	cache, err := os.UserCacheDir()
+	check(t, err)
+	dir := filepath.Join(cache, "balsa", r.commit)
+	if _, err := os.Stat(dir); err == nil {
+		return dir
+	}
+	check(t, os.MkdirAll(filepath.Dir(dir), 0o777))
+	partial, err := os.MkdirTemp(filepath.Dir(dir), "partial")
+	check(t, err)
+	defer os.RemoveAll(partial)
+	archive := filepath.Join(t.TempDir(), "source.zip")
+	mustRun(t, repository, "git", "archive", "--output", archive, r.commit)
+	unzip(t, archive, partial)
+	if err := os.Rename(partial, dir); !errors.Is(err, os.ErrExist) { // another test run was faster
+		check(t, err)
+	}
+	return dir
+}
+
+// program builds the release, and returns the path of its program.
+func (r release) program(t *testing.T) string {
+	t.Helper()
+	dir := r.source(t)
+	mustRun(t, dir, "go", "build", "-buildvcs=false", "-o", "balsa", "./cmd/balsa")
+	return filepath.Join(dir, "balsa")
+}
