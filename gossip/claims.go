@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"cmp"
+	"context"
 	"net"
 	"net/netip"
 	"sync"
@@ -11,8 +12,8 @@ import (
 //
 //   - A node has restarted. memberlist considers its previous run alive for some more
 //     seconds. The newer run counts immediately, wherever it is.
-//   - A data directory was copied, and both copies are in use. The older run counts,
-//     because the members communicate with it already.
+//   - A data directory was copied, and both copies are in use. The run that joined first
+//     counts, because the members communicate with it already: see seniority.go.
 //   - Nodes with different data directories use the same ID. Both are listed.
 //
 // The last two are conflicts. To recognize them, each node asks all runs that claim an ID
@@ -80,7 +81,7 @@ func (r *record) replaces(other *record) bool {
 	case r.contact() != other.contact():
 		return r.contact() > other.contact()
 	case r.reply == answered && other.reply == answered && r.addr != other.addr:
-		return r.isOlder(other) // the directory was copied
+		return r.joinedBefore(other) // the directory was copied
 	}
 	return other.isOlder(r)
 }
@@ -89,9 +90,13 @@ func (r *record) replaces(other *record) bool {
 // compares when this node noticed them.
 func (r *record) isOlder(other *record) bool {
 	if r.instance != other.instance || r.generation == other.generation {
-		return cmp.Or(r.since.Compare(other.since), cmp.Compare(r.run, other.run)) < 0
+		return r.noticedBefore(other)
 	}
 	return r.generation < other.generation
+}
+
+func (r *record) noticedBefore(other *record) bool {
+	return cmp.Or(r.since.Compare(other.since), cmp.Compare(r.generation, other.generation), cmp.Compare(r.run, other.run)) < 0
 }
 
 // maxClaims is how many runs are asked at a time. More than two only claim the same ID
@@ -120,7 +125,7 @@ func (v *view) claims() []*record {
 // checkClaims asks all runs that claim the same ID whether they exist. memberlist's
 // ping contains the name of the run, so no other process answers it, not even one that
 // has the same address now.
-func (g *Gossip) checkClaims() {
+func (g *Gossip) checkClaims(ctx context.Context) {
 	claims := g.view.claims()
 	var all sync.WaitGroup
 	for _, r := range claims {
@@ -129,10 +134,16 @@ func (g *Gossip) checkClaims() {
 			if r.run == g.view.run || g.ping(r) {
 				r.reply = answered
 			}
+			if r.reply == answered && r.run != g.view.run && r.instance == g.config.InstanceID {
+				g.join(ctx, []string{r.addr}) // to learn its seniority
+			}
 		})
 	}
 	all.Wait()
 	g.view.recordReplies(claims)
+	if g.view.becomeSenior() {
+		g.announce()
+	}
 }
 
 // ping reports whether a run answers. It takes at most half a second.
@@ -159,7 +170,14 @@ func (v *view) recordReplies(claims []*record) {
 			r.reply = asked.reply
 			v.changed()
 		}
-		if r.reply == answered {
+		if v.isCopy(r) && !r.sendsSeniority() {
+			r.order = joinedLater
+			if r.inFirstTable {
+				r.order = joinedEarlier
+			}
+		}
+		// The conflict makes the later run stop, so it must be certain which one that is.
+		if r.reply == answered && (!v.isCopy(r) || r.order != orderUnknown) {
 			conflicting = append(conflicting, r)
 		}
 	}
@@ -167,7 +185,7 @@ func (v *view) recordReplies(claims []*record) {
 		for _, newer := range conflicting {
 			// Two runs cannot have the same address. If both have answered, the second answer was a
 			// recorded one, which an attacker has sent again.
-			if older.id == newer.id && older.addr != newer.addr && older.isOlder(newer) {
+			if older.id == newer.id && older.addr != newer.addr && older.joinedBefore(newer) {
 				v.recordIDConflict(older, newer)
 			}
 		}

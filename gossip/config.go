@@ -128,7 +128,7 @@ func (c Config) withDefaults() (Config, error) {
 // meta returns the data that this node announces.
 func (c Config) meta() meta {
 	return meta{
-		id: c.ID, instance: c.InstanceID, cluster: c.ClusterID, generation: c.Generation,
+		id: c.ID, instance: c.InstanceID, cluster: c.ClusterID, generation: announcedGeneration(c.Generation),
 		rpcAddr: c.RPCAddr, apiAddr: c.APIAddr, expect: c.Expect,
 	}
 }

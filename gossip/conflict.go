@@ -33,8 +33,9 @@ type Conflict struct {
 	// ID is the ID that is claimed twice, or the ID of the node of another cluster. It
 	// is 0 if unknown.
 	ID uint64
-	// Addr is the gossip address of the conflicting node, as ip:port. It is empty for
-	// ConflictKey: any process can cause that conflict, so only the last one is listed.
+	// Addr is the gossip address of the conflicting node, as ip:port. Of two that claim one
+	// ID, it is the one that joined later. It is empty for ConflictKey: any process can cause
+	// that conflict, so only the last one is listed.
 	Addr string
 	// Message describes the conflict and what to do about it.
 	Message string
@@ -114,8 +115,10 @@ func (v *view) recordIDConflict(older, newer *record) {
 	if older.instance == newer.instance {
 		c.Kind = ConflictInstance
 		c.Message = fmt.Sprintf("node %d runs twice from copies of one data directory (%s), at %s and at %s; "+
-			"stop the copy, delete its data directory, and start it with an ID that no node has used",
+			"the second one joined later and must stay stopped: to add its machine to the cluster, "+
+			"start it with an empty data directory and an ID that no node has used",
 			older.id, older.instance, older.addr, newer.addr)
+		delete(v.conflicts, conflictKey{ConflictInstance, older.addr}) // from before the order was known
 	}
 	v.recordConflict(c)
 }

@@ -39,13 +39,16 @@ func (d delegate) NotifyUpdate(n *memberlist.Node) { d.view.recordAlive(n.Name, 
 func (d delegate) NotifyLeave(n *memberlist.Node) { d.view.recordGone(n.Name) }
 
 // LocalState returns the data that is added to a push/pull exchange.
-func (d delegate) LocalState(bool) []byte { return encodeLeaves(d.view.leaves()) }
+func (d delegate) LocalState(bool) []byte {
+	return encodeLeaves(append([]string{d.view.encodeSeniority()}, d.view.leaves()...))
+}
 
 // MergeRemoteState receives the LocalState of another node. Undecodable data is
 // ignored: NotifyAlive reports nodes of other versions.
 func (d delegate) MergeRemoteState(b []byte, _ bool) {
 	if runs, err := decodeLeaves(b); err == nil {
 		d.view.applyLeaves(runs)
+		d.view.applySeniority(runs)
 	}
 }
 

@@ -26,7 +26,7 @@ type Gossip struct {
 	stop context.CancelFunc // ends the goroutines
 	wg   sync.WaitGroup     // waits for them
 
-	// turn serializes open, SetClusterID, Leave and Close: memberlist panics if it is
+	// turn serializes open, announce, Leave and Close: memberlist panics if it is
 	// told to leave after its shutdown, and does not support concurrent updates. A
 	// goroutine that has sent the one token may use left and closed. It is a channel,
 	// not a mutex, because it is held during network calls.
@@ -186,9 +186,14 @@ func (g *Gossip) Join(ctx context.Context, gossipAddr string) {
 // SetClusterID announces the cluster that this node has bootstrapped or joined. From
 // then on, nodes of other clusters are rejected and reported by [Gossip.Conflicts].
 func (g *Gossip) SetClusterID(id UUID) {
+	g.view.setCluster(id)
+	g.announce()
+}
+
+// announce tells the other nodes that the data of this node has changed.
+func (g *Gossip) announce() {
 	g.turn <- struct{}{}
 	defer func() { <-g.turn }()
-	g.view.setCluster(id)
 	if g.left || g.closed || !g.isOpen() {
 		return
 	}

@@ -41,7 +41,7 @@ func TestOthersLearnTheGenerationOfEachStart(t *testing.T) {
 			await(t, a, "the new generation", func() bool {
 				a.view.mu.Lock()
 				defer a.view.mu.Unlock()
-				return slices.ContainsFunc(a.view.current(), func(r *record) bool { return r.id == 2 && r.alive && r.generation == generation+1 })
+				return slices.ContainsFunc(a.view.current(), func(r *record) bool { return r.id == 2 && r.alive && r.generation == announcedGeneration(generation+1) })
 			})
 			b.Close()
 		}

@@ -54,6 +54,10 @@ type record struct {
 	// leaving reports whether the node has announced that it is leaving.
 	leaving bool
 	reply   reply
+	// order is known only for runs with the data directory of this node; see seniority.go.
+	order order
+	// inFirstTable reports whether the cluster knew the run when this one joined.
+	inFirstTable bool
 }
 
 // separator divides the name of a run into the name of the node and a random number.

@@ -36,9 +36,9 @@ type meta struct {
 	instance UUID
 	// cluster is zero until the node has bootstrapped or joined a cluster.
 	cluster UUID
-	// generation counts the starts from this data directory; see Config.Generation. It
-	// orders the runs of a node, but is not unique: a wiped directory starts again at 1,
-	// and a copied one continues with the same numbers.
+	// generation counts the starts from this data directory; see Config.Generation and
+	// seniority.go. It orders the runs of a node, but is not unique: a wiped directory starts
+	// again at the beginning, and a copied one continues with the same numbers.
 	generation uint64
 	rpcAddr    string
 	// apiAddr is empty if the node serves no clients.

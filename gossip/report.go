@@ -35,7 +35,7 @@ func (g *Gossip) reportLoop(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		g.checkClaims()
+		g.checkClaims(ctx)
 		select {
 		case <-time.After(reportPause):
 		case <-ctx.Done():

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -27,6 +28,13 @@ type view struct {
 	runs      map[string]*record // by name in memberlist, including this node
 	conflicts map[conflictKey]*Conflict
 	watchers  map[chan struct{}]struct{}
+
+	// firstContact is when this run first heard of a node with another ID, and hasTable reports
+	// whether it has exchanged tables with any node; see seniority.go.
+	firstContact time.Time
+	hasTable     bool
+	// calls counts the exchanges in progress that this node has begun.
+	calls atomic.Int32
 }
 
 func newView(run string, own meta) *view {
@@ -172,6 +180,9 @@ func (v *view) recordAlive(run, addr string, encoded []byte) {
 	}
 	if !r.alive {
 		r.alive, r.since = true, time.Now()
+	}
+	if v.firstContact.IsZero() && m.id != v.own.id {
+		v.firstContact = time.Now()
 	}
 	if m.cluster == (UUID{}) {
 		m.cluster = r.cluster // no run leaves its cluster: the announcement is outdated

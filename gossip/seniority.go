@@ -1,0 +1,143 @@
+package gossip
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+)
+
+// If two runs use copies of one data directory, the one that joined the cluster first
+// continues, and the other one must stop. The restart counters cannot tell which one that is,
+// because each copy counts its own restarts. Clocks cannot either: that of a cloned machine is
+// often wrong. So the two runs tell each other for how long they have taken part.
+//
+// Older versions of balsa do not send that. They take the run with the lower generation for the
+// original. So a run announces a generation above all of theirs, which never makes one of them
+// stop, until it knows that it is the senior one. Then it announces generationSenior.
+
+const (
+	// generationBase is added to the restart counter.
+	generationBase = 1 << 40
+	// generationSenior is announced by a run that has met a copy, and continues.
+	generationSenior = 0
+)
+
+// announcedGeneration returns the generation with which a run begins. An invalid counter stays so.
+func announcedGeneration(counter uint64) uint64 {
+	return max(counter, min(counter+generationBase, maxGeneration))
+}
+
+// order tells when a run with the data directory of this node has joined, compared with this run.
+type order int8
+
+const (
+	joinedEarlier order = iota - 1
+	orderUnknown
+	joinedLater
+)
+
+// seniority is for how long a run has taken part in gossip.
+type seniority struct {
+	// contact is the time since it first heard of a node with another ID. A copy that has run in
+	// isolation for a long time must not win.
+	contact time.Duration
+	uptime  time.Duration
+}
+
+func (s seniority) compare(other seniority) int {
+	return cmp.Or(cmp.Compare(s.contact, other.contact), cmp.Compare(s.uptime, other.uptime))
+}
+
+func (v *view) seniority() seniority {
+	s := seniority{uptime: time.Since(v.runs[v.run].since)}
+	if !v.firstContact.IsZero() {
+		s.contact = time.Since(v.firstContact)
+	}
+	return s
+}
+
+// seniorityFormat has the name of a run and its seniority. The text is sent in the list of leaving
+// runs. It is not a valid name, so older versions ignore it.
+const seniorityFormat = "%s %d %d"
+
+func (v *view) encodeSeniority() string {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	s := v.seniority()
+	return fmt.Sprintf(seniorityFormat, v.run, s.contact, s.uptime)
+}
+
+// applySeniority is called after each exchange of tables, with the texts that the other node has
+// added. Its seniority has grown since it was sent, so two runs never both take themselves for
+// the later one.
+func (v *view) applySeniority(texts []string) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if !v.hasTable {
+		v.hasTable = true
+		v.markFirstTable()
+	}
+	for _, text := range texts {
+		var run string
+		var s seniority
+		if _, err := fmt.Sscanf(text, seniorityFormat, &run, &s.contact, &s.uptime); err != nil || !v.isCopy(v.runs[run]) {
+			continue
+		}
+		r := v.runs[run]
+		r.order = joinedLater
+		if cmp.Or(s.compare(v.seniority()), cmp.Compare(v.own.generation, r.generation), cmp.Compare(run, v.run)) > 0 {
+			r.order = joinedEarlier
+		}
+	}
+}
+
+// markFirstTable records which runs had joined before this one, according to the first table that
+// it has received. If a single node has called this one, it is that node which is joining.
+func (v *view) markFirstTable() {
+	if v.calls.Load() == 0 && v.firstContact.IsZero() {
+		return
+	}
+	for _, r := range v.runs {
+		r.inFirstTable = true
+	}
+}
+
+// isCopy reports whether r is another run with the data directory of this node.
+func (v *view) isCopy(r *record) bool {
+	return r != nil && r.run != v.run && r.id == v.own.id && r.instance == v.own.instance
+}
+
+// sendsSeniority reports whether the run has a version of balsa that does so.
+func (r *record) sendsSeniority() bool {
+	return r.generation == generationSenior || r.generation >= generationBase
+}
+
+// joinedBefore reports whether r has joined before another run with the same ID. Both are running.
+func (r *record) joinedBefore(other *record) bool {
+	if r.order != other.order {
+		return r.order < other.order
+	}
+	if senior := r.generation == generationSenior; r.instance == other.instance && senior != (other.generation == generationSenior) {
+		return senior
+	}
+	return r.noticedBefore(other)
+}
+
+// becomeSenior changes the generation of this run if it has joined before a copy that is running.
+// It reports whether that must be announced.
+func (v *view) becomeSenior() bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	senior := false
+	for _, r := range v.runs {
+		if r.reply == answered && r.order == joinedEarlier {
+			return false
+		}
+		senior = senior || r.reply == answered && r.order == joinedLater && r.addr != v.runs[v.run].addr
+	}
+	if !senior || v.own.generation == generationSenior {
+		return false
+	}
+	v.own.generation = generationSenior
+	return true
+}

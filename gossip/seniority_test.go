@@ -1,0 +1,133 @@
+package gossip
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+)
+
+func copyOf(c Config, generation uint64) Config {
+	c.Generation = generation
+	c.Bind, c.RPCAddr = "10.0.0.99:7000", "10.0.0.99:21000"
+	return c
+}
+
+// mustStop reports whether a node takes itself for the copy.
+func mustStop(g *Gossip) bool {
+	return slices.ContainsFunc(g.Conflicts(), func(c Conflict) bool {
+		return c.Kind == ConflictInstance && c.Addr == g.Self().GossipAddr
+	})
+}
+
+// wantCopyStops checks that the copy finds out, and that the original at no time takes itself for it.
+func wantCopyStops(t *testing.T, original, copied *Gossip) {
+	t.Helper()
+	for range 200 {
+		pass(100 * time.Millisecond)
+		if mustStop(original) {
+			t.Fatalf("the original stops: %+v", original.Conflicts())
+		}
+	}
+	if !mustStop(copied) {
+		t.Fatalf("the copy continues: %+v", copied.Conflicts())
+	}
+}
+
+func TestCopyStopsWhateverTheRestartCounters(t *testing.T) {
+	for _, id := range []uint64{1, 2} { // node 1 is alone
+		for _, generation := range []uint64{0, 2, 5, 9} {
+			inBubble(t, func(t *testing.T, n *memoryNetwork) {
+				var other *Gossip
+				if id == 2 {
+					other = n.start(t, testConfig(t, 1))
+				}
+				c := testConfig(t, id)
+				c.Generation = 5
+				original := n.start(t, c)
+				pass(100 * time.Millisecond)
+				wantCopyStops(t, original, n.start(t, copyOf(c, generation)))
+				if other != nil && !slices.Equal(other.Addresses(id, c.InstanceID), []string{c.RPCAddr}) {
+					t.Errorf("the cluster uses %q", other.Addresses(id, c.InstanceID))
+				}
+			})
+		}
+	}
+}
+
+func TestCopyThatRanInIsolationStops(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *memoryNetwork) {
+		isolated := copyOf(testConfig(t, 2), 1)
+		isolated.Seeds = nil
+		copied := n.start(t, isolated)
+		pass(time.Minute)
+		nodes := n.cluster(t, 2)
+		pass(time.Second)
+		copied.Join(t.Context(), "10.0.0.1:7000")
+		wantCopyStops(t, nodes[1], copied)
+	})
+}
+
+// olderDelegate is that of a version that announces its restart counter unchanged, and no seniority.
+type olderDelegate struct{ delegate }
+
+func (olderDelegate) LocalState(bool) []byte { return encodeLeaves(nil) }
+
+// startOlder starts such a node. The function reports whether it would stop, because another run with
+// its data directory has a lower generation.
+func (n *memoryNetwork) startOlder(t *testing.T, c Config) (stops func() bool) {
+	t.Helper()
+	c, err := c.withDefaults()
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := c.meta()
+	m.generation = c.Generation
+	v := newView(newRun(c.Name), m)
+	d := olderDelegate{delegate{v}}
+	mc := c.Timing.profile()
+	mc.Name, mc.Label, mc.Transport, mc.LogOutput = v.run, c.Cluster, n.listen(c.Bind), t.Output()
+	mc.Delegate, mc.Events = d, d
+	list, err := memberlist.Create(mc)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { list.Shutdown() })
+	if _, err := list.Join(c.Seeds); err != nil {
+		t.Fatal(err)
+	}
+	return func() bool {
+		return slices.ContainsFunc(v.claims(), func(r *record) bool { return r.generation < m.generation })
+	}
+}
+
+func TestCopyStopsIfEitherRunsAnOlderVersion(t *testing.T) {
+	for _, id := range []uint64{1, 2} { // node 1 is alone
+		for _, olderIsOriginal := range []bool{false, true} {
+			inBubble(t, func(t *testing.T, n *memoryNetwork) {
+				if id == 2 {
+					n.start(t, testConfig(t, 1))
+				}
+				c := testConfig(t, id)
+				c.Generation = 5
+				var current *Gossip
+				var olderStops func() bool
+				if olderIsOriginal {
+					olderStops = n.startOlder(t, c)
+					pass(100 * time.Millisecond)
+					current = n.start(t, copyOf(c, 2))
+				} else {
+					current = n.start(t, c)
+					pass(100 * time.Millisecond)
+					olderStops = n.startOlder(t, copyOf(c, 2))
+				}
+				pass(20 * time.Second)
+				if mustStop(current) != olderIsOriginal || olderStops() == olderIsOriginal {
+					t.Errorf("node %d, the older version is the original: %t; it stops: %t; the current one stops: %t",
+						id, olderIsOriginal, olderStops(), mustStop(current))
+				}
+			})
+		}
+	}
+}
