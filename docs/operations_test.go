@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"balsa/linearizability_test/testcluster"
 )
 
 // TestBackupCommands follows the section about backups: it saves a cluster of one node, and
@@ -11,25 +13,17 @@ import (
 func TestBackupCommands(t *testing.T) {
 	needTools(t)
 	dir := build(t)
-	background := func(args []string) {
-		out := start(t, dir, args...)
-		go func() {
-			for out.Scan() {
-			}
-		}()
-	}
-	old := freeAddress(t)
-	background([]string{"serve", "--id", "1", "--data-dir", "old", "--api-addr", old, "--rpc-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0"})
+	old := startNode(t, dir)
 	env := []string{"PATH=" + dir + string(os.PathListSeparator) + os.Getenv("PATH"), "BALSA_ENDPOINTS=" + old, "BALSA_TIMEOUT=20s"}
 	shown{command: "balsa put hello world"}.run(t, dir, strings.NewReplacer(), env)
 
-	restored := freeAddress(t)
+	restored := testcluster.FreeAddresses(t, 1)[0]
 	replace := strings.NewReplacer("127.0.0.1:3011", restored, "127.0.0.1:21011", "127.0.0.1:0", "127.0.0.1:20011", "127.0.0.1:0")
 	served := false
 	for _, block := range consoleBlocks(t, "operations.md", "Back up and restore") {
 		for _, s := range block {
 			if args, ok := strings.CutPrefix(s.command, "balsa serve "); ok {
-				background(append([]string{"serve"}, strings.Fields(replace.Replace(args))...))
+				start(t, dir, append([]string{"serve"}, strings.Fields(replace.Replace(args))...)...)
 				served = true
 				continue
 			}

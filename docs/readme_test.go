@@ -1,12 +1,9 @@
 package docs_test
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"balsa/linearizability_test/testcluster"
 )
 
 // shown is a command in a page, with its output.
@@ -82,60 +81,65 @@ func needTools(t *testing.T) {
 	}
 }
 
-// build builds balsa in a new directory, in which the commands of the README can run.
+func TestMain(m *testing.M) { os.Exit(testcluster.Main(m)) }
+
+// build returns a new directory with the program balsa, in which the commands of a page can run.
 func build(t *testing.T) (dir string) {
 	t.Helper()
-	dir = t.TempDir()
-	command := exec.Command("go", "build", "-o", filepath.Join(dir, "balsa"), "./cmd/balsa")
-	command.Dir = ".."
-	if out, err := command.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	program, dir := testcluster.Program(t), t.TempDir()
+	if err := os.Link(program, filepath.Join(dir, filepath.Base(program))); err != nil {
+		t.Fatal(err)
 	}
 	return dir
 }
 
-// start runs balsa until the test ends and returns a scanner for its output.
-func start(t *testing.T, dir string, args ...string) *bufio.Scanner {
+// start runs balsa in dir until the test ends.
+func start(t *testing.T, dir string, args ...string) *testcluster.Process {
 	t.Helper()
-	ctx, cancel := context.WithCancel(context.Background())
-	command := exec.CommandContext(ctx, filepath.Join(dir, "balsa"), args...)
+	command := exec.Command(testcluster.Program(t), args...)
 	command.Dir = dir
-	command.Cancel = func() error { return command.Process.Signal(os.Interrupt) }
-	command.WaitDelay = 20 * time.Second
-	out, err := command.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
+	return testcluster.Start(t, command)
+}
+
+// startNode runs a cluster of one node until the test ends, and returns its API address.
+func startNode(t *testing.T, dir string) (api string) {
+	t.Helper()
+	n := testcluster.New(t, 1)[0]
+	n.Start()
+	waitForVoters(t, dir, []string{"BALSA_ENDPOINTS=" + n.API}, 1)
+	return n.API
+}
+
+// waitForMatches waits until a process has printed n matches of a pattern, and returns them with
+// their groups.
+func waitForMatches(t *testing.T, p *testcluster.Process, pattern string, n int) [][]string {
+	t.Helper()
+	compiled, timeout := regexp.MustCompile(pattern), time.After(time.Minute)
+	for ended := false; ; {
+		if found := compiled.FindAllStringSubmatch(p.Output().String(), n); len(found) == n {
+			return found
+		}
+		if ended {
+			t.Fatalf("the process has not printed %q %d times", pattern, n)
+		}
+		select {
+		case <-time.After(20 * time.Millisecond):
+		case <-p.Exited():
+			ended = true
+		case <-timeout:
+			ended = true
+		}
 	}
-	command.Stderr = command.Stdout
-	if err := command.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		cancel()
-		_ = command.Wait() // ended by the signal
-	})
-	return bufio.NewScanner(out)
 }
 
 // startDemo runs balsa demo until the test ends and returns the API addresses of its nodes.
 func startDemo(t *testing.T, dir string) (endpoints []string) {
 	t.Helper()
 	demo := start(t, dir, "demo", "--base-api-port", "0", "--base-rpc-port", "0", "--base-gossip-port", "0")
-	at := regexp.MustCompile(`node [0-9]\s+http://(\S+)`)
-	var printed bytes.Buffer
-	for len(endpoints) < 3 && demo.Scan() {
-		printed.WriteString(demo.Text() + "\n")
-		if m := at.FindStringSubmatch(demo.Text()); m != nil {
-			endpoints = append(endpoints, m[1])
-		}
+	t.Cleanup(demo.Terminate) // so that it deletes its data
+	for _, found := range waitForMatches(t, demo, `node [0-9]\s+http://(\S+)\s`, 3) {
+		endpoints = append(endpoints, found[1])
 	}
-	if len(endpoints) < 3 {
-		t.Fatalf("the demo did not start three nodes:\n%s", &printed)
-	}
-	go func() {
-		for demo.Scan() { // read all output, or the demo would block
-		}
-	}()
 	return endpoints
 }
 
@@ -175,7 +179,7 @@ func TestReadmeNodesStart(t *testing.T) {
 				continue
 			}
 			seen[a] = true
-			free := freeAddress(t)
+			free := testcluster.FreeAddresses(t, 1)[0]
 			replace = append(replace, a, free)
 			if strings.Contains(s.command, "--api-addr "+a) {
 				api = append(api, free)
@@ -184,11 +188,7 @@ func TestReadmeNodesStart(t *testing.T) {
 	}
 	for _, s := range blocks[2] {
 		args := strings.Fields(strings.NewReplacer(replace...).Replace(s.command))
-		out := start(t, dir, args[1:]...)
-		go func() {
-			for out.Scan() {
-			}
-		}()
+		start(t, dir, args[1:]...)
 	}
 	env := []string{"BALSA_ENDPOINTS=" + strings.Join(api, ",")}
 	shown{command: "./balsa put --timeout 20s key value"}.run(t, dir, strings.NewReplacer(), env)
@@ -198,19 +198,16 @@ func TestReadmeNodesStart(t *testing.T) {
 
 func TestReadmeFollowChanges(t *testing.T) {
 	needTools(t)
-	dir, api := build(t), freeAddress(t)
-	out := start(t, dir, "serve", "--id", "1", "--rpc-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0", "--api-addr", api)
-	go func() {
-		for out.Scan() {
-		}
-	}()
+	dir := build(t)
+	api := startNode(t, dir)
 	for _, s := range consoleBlocks(t, "../README.md", "Follow changes")[0] {
 		if arguments, ok := strings.CutPrefix(s.command, "./balsa watch "); ok {
 			// The watch does not end by itself.
 			watch := start(t, dir, append([]string{"watch", "--endpoints", api}, strings.Fields(arguments)...)...)
-			for line := range strings.Lines(strings.TrimSpace(s.output)) {
-				if watch.Scan(); numbers.ReplaceAllString(watch.Text(), "N") != numbers.ReplaceAllString(strings.TrimSpace(line), "N") {
-					t.Errorf("$ %s\nprinted %q, but the README shows %q", s.command, watch.Text(), line)
+			want := strings.Split(strings.TrimSpace(s.output), "\n")
+			for i, line := range waitForMatches(t, watch, `(.*)\n`, len(want)) {
+				if numbers.ReplaceAllString(line[1], "N") != numbers.ReplaceAllString(strings.TrimSpace(want[i]), "N") {
+					t.Errorf("$ %s\nprinted %q, but the README shows %q", s.command, line[1], want[i])
 				}
 			}
 			continue
@@ -221,14 +218,9 @@ func TestReadmeFollowChanges(t *testing.T) {
 
 func TestReadmeLocks(t *testing.T) {
 	needTools(t)
-	dir, api := build(t), freeAddress(t)
-	out := start(t, dir, "serve", "--id", "1", "--rpc-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0", "--api-addr", api)
-	go func() {
-		for out.Scan() {
-		}
-	}()
+	dir := build(t)
+	api := startNode(t, dir)
 	env := []string{"BALSA_ENDPOINTS=" + api}
-	waitForVoters(t, dir, env, 1)
 	blocks := append(consoleBlocks(t, "../README.md", "Locks, elections and services"), consoleBlocks(t, "locks.md", "Run a job under a lock")...)
 	for _, s := range slices.Concat(blocks...) {
 		s.run(t, dir, strings.NewReplacer(), env)
@@ -255,22 +247,4 @@ func waitForVoters(t *testing.T, dir string, env []string, want int) {
 			t.Fatalf("the cluster does not have %d voters: %v\n%s", want, err, out)
 		}
 	}
-}
-
-// freeAddress returns a loopback address whose TCP and UDP ports are currently free.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	for range 20 {
-		tcp, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer tcp.Close()
-		if udp, err := net.ListenPacket("udp", tcp.Addr().String()); err == nil {
-			defer udp.Close()
-			return tcp.Addr().String()
-		}
-	}
-	t.Fatal("no free port")
-	return ""
 }

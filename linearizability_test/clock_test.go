@@ -35,7 +35,7 @@ var leaderDisconnected = nemesis{
 func (s *testRun) disconnect(ctx context.Context, p *process) {
 	recovered := s.fault("disconnected", p)
 	s.split([]*process{p}, s.others(p))
-	s.links.(*proxies).reset(func(d direction) bool { return d.from == p.id || d.to == p.id })
+	s.links.(*proxies).reset(func(d direction) bool { return d.from == p.ID || d.to == p.ID })
 	load.Pause(ctx, time.Second)
 	s.links.heal()
 	recovered()
@@ -57,7 +57,7 @@ var clocksDiffer = nemesis{
 		behindProxies(c)
 		for i, speed := range []float64{1. / 3, 1, 1.5} {
 			p := c.nodes[i]
-			p.flags = append(p.flags[:len(p.flags):len(p.flags)],
+			p.Flags = append(p.Flags,
 				"--heartbeat-interval", fmt.Sprintf("%.0fms", 50/speed), "--election-timeout", fmt.Sprintf("%.0fms", 300/speed))
 		}
 	},
@@ -77,8 +77,8 @@ var clocksDiffer = nemesis{
 func (s *testRun) transfer(to *process) {
 	ctx, cancel := context.WithTimeout(s.t.Context(), 5*time.Second)
 	defer cancel()
-	if _, err := to.client.TransferLeadership(ctx, uint64(to.id)); err != nil {
-		s.t.Logf("n%d did not take over: %v", to.id, err)
+	if _, err := to.client.TransferLeadership(ctx, uint64(to.ID)); err != nil {
+		s.t.Logf("n%d did not take over: %v", to.ID, err)
 	}
 }
 
@@ -90,7 +90,7 @@ var wallClocksJump = func() nemesis {
 	n.prepare = func(c *cluster) {
 		program := buildMutant(c.t, jumpingWallClock(c.t))
 		for _, p := range c.nodes {
-			p.program = program
+			p.Program = program
 		}
 	}
 	return n
@@ -128,7 +128,7 @@ func moduleRoot(t *testing.T) string {
 // buildMutant builds balsa with a mutant and returns the path of the program.
 func buildMutant(t *testing.T, change mutants.Mutant) string {
 	t.Helper()
-	r := &mutants.Runner{Root: moduleRoot(t), Dir: filepath.Dir(binary), Timeout: mutants.CheckTimeout}
+	r := &mutants.Runner{Root: moduleRoot(t), Dir: t.TempDir(), Timeout: mutants.CheckTimeout}
 	p, err := r.Build(&change, "cmd/balsa")
 	if err != nil {
 		t.Fatal(err)

@@ -2,15 +2,12 @@ package linearizability_test
 
 import (
 	"context"
-	"fmt"
-	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
 
 	"balsa/api/load"
+	"balsa/linearizability_test/testcluster"
 )
 
 // cluster is a cluster of real processes on this machine. Only the goroutine of the test may
@@ -36,28 +33,15 @@ func startCluster(t *testing.T, n int, flags ...string) *cluster {
 func prepareCluster(t *testing.T, n int, flags ...string) *cluster {
 	t.Helper()
 	c := &cluster{t: t}
-	dir := t.TempDir()
-	addresses := freeAddresses(t, 3*n)
-	for i := range n {
-		p := &process{
-			t: t, id: i + 1, api: addresses[i], rpc: addresses[n+i], gossip: addresses[2*n+i], flags: flags,
-			dir: filepath.Join(dir, fmt.Sprintf("n%d", i+1)), log: filepath.Join(dir, fmt.Sprintf("n%d.log", i+1)),
-		}
-		for j := range n {
-			if i > 0 && j != i {
-				p.seeds = append(p.seeds, addresses[2*n+j])
-			}
-		}
-		c.nodes = append(c.nodes, p)
+	for _, node := range testcluster.New(t, n, flags...) {
+		node.Flags = append(securityFlags(t, node), node.Flags...)
+		c.nodes = append(c.nodes, &process{Node: node, t: t})
 	}
 	t.Cleanup(func() {
 		for _, p := range c.nodes {
 			p.kill()
 			if p.client != nil {
 				p.client.Close()
-			}
-			if t.Failed() && p.exited != nil {
-				t.Logf("last log lines of n%d:\n%s", p.id, tail(p.log, 40))
 			}
 		}
 		for _, clean := range c.cleanups {
@@ -71,50 +55,15 @@ func prepareCluster(t *testing.T, n int, flags ...string) *cluster {
 // other nodes join when a test starts them.
 func (c *cluster) bootstrap(n int) {
 	c.t.Helper()
-	bootstrapNodes := c.nodes[:n]
-	if n > 1 {
-		bootstrapNodes[0].seeds = []string{bootstrapNodes[1].gossip}
+	var nodes []*testcluster.Node
+	for _, p := range c.nodes[:n] {
+		nodes = append(nodes, p.Node)
 	}
-	for _, p := range bootstrapNodes {
-		p.flags = append(p.flags[:len(p.flags):len(p.flags)], "--bootstrap-expect", fmt.Sprint(n))
-		p.start()
+	testcluster.Bootstrap(nodes)
+	for _, p := range c.nodes[:n] {
+		p.noteStart()
 	}
 	c.waitReady()
-}
-
-// freeAddresses returns n loopback addresses whose TCP and UDP ports are currently free.
-func freeAddresses(t *testing.T, n int) []string {
-	t.Helper()
-	host := uniqueLoopback()
-	var addresses []string
-	for len(addresses) < n {
-		tcp, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer tcp.Close() // at the end, so that no port is returned twice
-		udp, err := net.ListenPacket("udp", tcp.Addr().String())
-		if err != nil {
-			continue
-		}
-		defer udp.Close()
-		addresses = append(addresses, tcp.Addr().String())
-	}
-	return addresses
-}
-
-// uniqueLoopback returns a loopback IP address that only this test uses, if the system has
-// more than one. On 127.0.0.1, the kernel could assign the port of a stopped node to an
-// outgoing connection of another process.
-func uniqueLoopback() string {
-	pid := os.Getpid()
-	host := fmt.Sprintf("127.%d.%d.%d", 1+pid>>16, pid>>8&0xff, pid&0xff)
-	l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
-	if err != nil {
-		return "127.0.0.1"
-	}
-	l.Close()
-	return host
 }
 
 // readyTimeout limits how long a cluster without faults may take until all nodes serve
@@ -127,7 +76,7 @@ func (c *cluster) waitReady() {
 	ctx, cancel := context.WithTimeout(c.t.Context(), readyTimeout)
 	defer cancel()
 	for _, p := range c.nodes {
-		if !p.running() {
+		if !p.started {
 			continue
 		}
 		for {
@@ -144,7 +93,7 @@ func (c *cluster) waitReady() {
 				break
 			}
 			if ctx.Err() != nil {
-				c.t.Fatalf("n%d is not ready after %v: %v", p.id, readyTimeout, err)
+				c.t.Fatalf("n%d is not ready after %v: %v", p.ID, readyTimeout, err)
 			}
 			load.Pause(ctx, 20*time.Millisecond)
 		}
@@ -157,7 +106,7 @@ func (c *cluster) leader() *process {
 	var leader *process
 	var term uint64
 	for _, p := range c.nodes {
-		if !p.running() || p.paused {
+		if !p.started || p.paused {
 			continue
 		}
 		if s, err := p.status(c.t.Context()); err == nil && s.Role == "leader" && s.Term > term {

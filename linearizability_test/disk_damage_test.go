@@ -118,9 +118,9 @@ const recoveringMessage = "the disk has lost the end of the log; recovering it f
 // newestLogFile returns the newest file of the node's log and its length.
 func (p *process) newestLogFile() (name string, length int64) {
 	p.t.Helper()
-	files, err := filepath.Glob(filepath.Join(p.dir, "log", "*.log"))
+	files, err := filepath.Glob(filepath.Join(p.Dir, "log", "*.log"))
 	if err != nil || len(files) == 0 {
-		p.t.Fatalf("log files of n%d: %v, %v", p.id, files, err)
+		p.t.Fatalf("log files of n%d: %v, %v", p.ID, files, err)
 	}
 	name = slices.Max(files)
 	info, err := os.Stat(name)
@@ -135,7 +135,7 @@ func (p *process) newestLogFile() (name string, length int64) {
 func (p *process) exitsWith(advice string) bool {
 	p.t.Helper()
 	for ctx := p.t.Context(); ctx.Err() == nil; load.Pause(ctx, 20*time.Millisecond) {
-		if len(p.exited) > 0 {
+		if !p.Running() {
 			p.endsWith(advice)
 			return true
 		}
@@ -165,12 +165,12 @@ func flipBit(name string, at int64, bit int) error {
 // lets it join again as a new one.
 func (s *testRun) rejoin(p *process) {
 	s.t.Helper()
-	entries, err := os.ReadDir(p.dir)
+	entries, err := os.ReadDir(p.Dir)
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	for _, e := range entries {
-		if err := os.RemoveAll(filepath.Join(p.dir, e.Name())); err != nil {
+		if err := os.RemoveAll(filepath.Join(p.Dir, e.Name())); err != nil {
 			s.t.Fatal(err)
 		}
 	}
@@ -178,7 +178,7 @@ func (s *testRun) rejoin(p *process) {
 	s.waitForStatus(p, "data directory")
 	s.remove(p)
 	s.waitForMembers("the new voter", func(m wire.Membership) bool {
-		return m.Change == nil && slices.Contains(m.Voters, uint64(p.id))
+		return m.Change == nil && slices.Contains(m.Voters, uint64(p.ID))
 	})
 }
 
@@ -193,7 +193,7 @@ func (s *testRun) waitForStatus(p *process, words string) {
 			return
 		}
 		if ctx.Err() != nil {
-			s.t.Fatalf("the status of n%d is %q (error %v), want %q", p.id, status.Message, err, words)
+			s.t.Fatalf("the status of n%d is %q (error %v), want %q", p.ID, status.Message, err, words)
 		}
 		load.Pause(ctx, 20*time.Millisecond)
 	}
@@ -208,7 +208,7 @@ func (s *testRun) waitForStatus(p *process, words string) {
 func olderCopy(part string) func(context.Context, *testRun) {
 	return func(ctx context.Context, s *testRun) {
 		victim := s.others(s.waitForLeader())[s.rng.IntN(2)]
-		original, copied := filepath.Join(victim.dir, part), filepath.Join(s.t.TempDir(), "copy")
+		original, copied := filepath.Join(victim.Dir, part), filepath.Join(s.t.TempDir(), "copy")
 		victim.kill()
 		if err := os.CopyFS(copied, os.DirFS(original)); err != nil {
 			s.t.Fatal(err)
@@ -229,7 +229,7 @@ func olderCopy(part string) func(context.Context, *testRun) {
 		victim.start()
 		s.waitReady()
 		if victim.logCount(recoveringMessage) == before {
-			s.t.Errorf("n%d has not detected that its data is old", victim.id)
+			s.t.Errorf("n%d has not detected that its data is old", victim.ID)
 		}
 		recovered()
 	}
@@ -237,11 +237,7 @@ func olderCopy(part string) func(context.Context, *testRun) {
 
 // logCount returns how often the given words occur in the node's log.
 func (p *process) logCount(words string) int {
-	text, err := os.ReadFile(p.log)
-	if err != nil && !os.IsNotExist(err) {
-		p.t.Fatal(err)
-	}
-	return strings.Count(string(text), words)
+	return strings.Count(p.Output().String(), words)
 }
 
 // swapped restarts two nodes with each other's data directories. Both must refuse to start.
@@ -249,8 +245,8 @@ func swapped(_ context.Context, s *testRun) {
 	two := s.randomNodes(2)
 	recovered := s.fault("swapped", two...)
 	swap := func() {
-		aside := two[0].dir + ".aside"
-		for _, move := range [][2]string{{two[0].dir, aside}, {two[1].dir, two[0].dir}, {aside, two[1].dir}} {
+		aside := two[0].Dir + ".aside"
+		for _, move := range [][2]string{{two[0].Dir, aside}, {two[1].Dir, two[0].Dir}, {aside, two[1].Dir}} {
 			if err := os.Rename(move[0], move[1]); err != nil {
 				s.t.Fatal(err)
 			}

@@ -77,13 +77,13 @@ func eachNode(do func(*process)) func(*cluster) {
 // must contain all the given words.
 func (p *process) endsWith(words ...string) {
 	p.t.Helper()
-	if err := p.waitExit(); err == nil {
-		p.t.Errorf("n%d exited without an error", p.id)
+	if p.waitExit() == 0 {
+		p.t.Errorf("n%d exited without an error", p.ID)
 	}
-	last := tail(p.log, 1)
+	last := p.Output().Tail(1)
 	for _, w := range words {
 		if !strings.HasPrefix(last, "balsa: ") || !strings.Contains(last, w) {
-			p.t.Errorf("the last line of n%d is %q, want %q", p.id, last, w)
+			p.t.Errorf("the last line of n%d is %q, want %q", p.ID, last, w)
 		}
 	}
 }
@@ -147,7 +147,7 @@ func diskReadOnly(_ context.Context, s *testRun) {
 func (p *process) onSmallDisk() { p.mounted("-t", "tmpfs", "-o", "size=1g", "balsa") }
 
 // filler returns the path of the file that fills the disk of a node.
-func filler(p *process) string { return filepath.Join(p.dir, "filler") }
+func filler(p *process) string { return filepath.Join(p.Dir, "filler") }
 
 // diskFull returns a function that takes away all free space of some nodes. They must keep
 // running, and start again. If too few nodes have room, only deletions succeed.

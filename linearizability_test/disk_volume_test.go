@@ -28,12 +28,12 @@ func lacksRoot() string {
 // command of this process may still be running.
 func (p *process) mounted(arguments ...string) {
 	p.t.Helper()
-	guard := exec.Command("sh", "-c", `trap "" HUP INT TERM; read -r _ || sleep 2; fsfreeze -u "$0" 2>/dev/null; umount -l "$0"`, p.dir)
+	guard := exec.Command("sh", "-c", `trap "" HUP INT TERM; read -r _ || sleep 2; fsfreeze -u "$0" 2>/dev/null; umount -l "$0"`, p.Dir)
 	testIsOver, err := guard.StdinPipe()
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	if err := os.MkdirAll(p.dir, 0o755); err != nil {
+	if err := os.MkdirAll(p.Dir, 0o755); err != nil {
 		p.t.Fatal(err)
 	}
 	if err := guard.Start(); err != nil {
@@ -43,7 +43,7 @@ func (p *process) mounted(arguments ...string) {
 		p.kill()
 		_, _ = io.WriteString(testIsOver, "\n")
 		if err := guard.Wait(); err != nil {
-			p.t.Errorf("unmounting %s: %v", p.dir, err)
+			p.t.Errorf("unmounting %s: %v", p.Dir, err)
 		}
 	})
 	p.mount(arguments...)
@@ -51,7 +51,7 @@ func (p *process) mounted(arguments ...string) {
 
 func (p *process) mount(arguments ...string) {
 	p.t.Helper()
-	p.command("mount", append(arguments, p.dir)...)
+	p.command("mount", append(arguments, p.Dir)...)
 }
 
 // command runs a program that must succeed.
@@ -65,7 +65,7 @@ func (p *process) command(name string, arguments ...string) {
 }
 
 // image returns the path of the image file for onItsOwnDisk.
-func (p *process) image() string { return p.dir + ".img" }
+func (p *process) image() string { return p.Dir + ".img" }
 
 // onItsOwnDisk gives the node its own file system, which can lose power.
 func (p *process) onItsOwnDisk() {
@@ -87,14 +87,14 @@ func (p *process) onItsOwnDisk() {
 // In between, every read and write fails.
 func (p *process) losesPower() {
 	p.t.Helper()
-	if err := shutDown(p.dir); err != nil {
-		p.t.Fatalf("cannot shut down the file system of n%d: %v", p.id, err)
+	if err := shutDown(p.Dir); err != nil {
+		p.t.Fatalf("cannot shut down the file system of n%d: %v", p.ID, err)
 	}
 }
 
 // powerReturns mounts the disk again. The node must be stopped.
 func (p *process) powerReturns() {
 	p.t.Helper()
-	p.command("umount", p.dir)
+	p.command("umount", p.Dir)
 	p.mount("-o", "loop", p.image())
 }

@@ -37,7 +37,8 @@
 //
 // # Reading order
 //
-//	process_test.go           one node: start, stop, kill, pause
+//	testcluster/              starts and stops the processes
+//	process_test.go           one node and its client; pause_unix_test.go pauses it
 //	cluster_test.go           several nodes
 //	security_test.go          certificates, gossip key and token
 //	nemesis_test.go           the definition of a nemesis

@@ -84,7 +84,7 @@ func measureGap(t *testing.T, through []*process, event func()) time.Duration {
 	g.Start(ctx, 2*len(through), func(i int) {
 		p := through[i%len(through)]
 		_ = g.Do(ctx, load.Write, func() error {
-			_, err := p.client.Put(ctx, []byte(p.api), []byte("x"))
+			_, err := p.client.Put(ctx, []byte(p.API), []byte("x"))
 			return err
 		})
 	})

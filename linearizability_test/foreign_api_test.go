@@ -12,9 +12,9 @@ const largeForeignKey = "foreign-large"
 // sendToAPI sends a request to the API.
 func sendToAPI(f *foreignProcess) {
 	if f.trusted {
-		f.sendRequest(f.to.api, &tls.Config{InsecureSkipVerify: true}, secrets.token)
+		f.sendRequest(f.to.API, &tls.Config{InsecureSkipVerify: true}, secrets.token)
 	} else {
-		f.sendRequest(f.to.api, nil, "")
+		f.sendRequest(f.to.API, nil, "")
 	}
 }
 

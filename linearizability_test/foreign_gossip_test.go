@@ -33,10 +33,10 @@ func sendToGossip(f *foreignProcess) {
 		message = append(append([]byte{gossipLabel, byte(len(label))}, label...), message...)
 	}
 	if overTCP {
-		f.send(f.to.gossip, nil, message)
+		f.send(f.to.Gossip, nil, message)
 		return
 	}
-	c, err := net.Dial("udp", f.to.gossip)
+	c, err := net.Dial("udp", f.to.Gossip)
 	if err != nil {
 		f.to.t.Error(err)
 		return

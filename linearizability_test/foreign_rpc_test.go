@@ -19,7 +19,7 @@ import (
 // requests.
 func sendToRPC(f *foreignProcess) {
 	if f.coin() {
-		f.send(f.to.rpc, f.certificate(), f.bytes(64<<10))
+		f.send(f.to.RPC, f.certificate(), f.bytes(64<<10))
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
@@ -30,14 +30,14 @@ func sendToRPC(f *foreignProcess) {
 		return
 	}
 	f.leaveOpen(peer)
-	to := raft.NodeID(f.to.id)
+	to := raft.NodeID(f.to.ID)
 	switch f.rng.IntN(8) {
 	case 0:
 		_, _, _ = peer.Forward(ctx, to, f.bytes(64<<10))
 	case 1:
 		_, _, _ = peer.ForwardChange(ctx, to, f.bytes(1000))
 	case 2:
-		_, _ = peer.AskBootstrap(ctx, f.to.rpc, f.id())
+		_, _ = peer.AskBootstrap(ctx, f.to.RPC, f.id())
 	case 3:
 		_, _ = peer.AskReport(ctx, to)
 	case 4:
@@ -68,7 +68,7 @@ func (f *foreignProcess) greet(ctx context.Context) (peer *rpc.Transport, id raf
 	peer, err = rpc.New(rpc.Config{
 		Listener: listener, Node: id, Instance: f.id(), Handler: struct{ rpc.Handler }{},
 		Cluster:  func() [16]byte { return cluster },
-		Resolver: func(raft.NodeID) []string { return []string{f.to.rpc} },
+		Resolver: func(raft.NodeID) []string { return []string{f.to.RPC} },
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 			if secure := f.certificate(); secure != nil && err == nil {
@@ -85,7 +85,7 @@ func (f *foreignProcess) greet(ctx context.Context) (peer *rpc.Transport, id raf
 	case 1:
 		cluster = f.id()
 	default:
-		if _, who, err := peer.AskAdmission(ctx, f.to.rpc); err == nil {
+		if _, who, err := peer.AskAdmission(ctx, f.to.RPC); err == nil {
 			cluster = who.Cluster
 		}
 	}

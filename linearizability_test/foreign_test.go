@@ -118,9 +118,9 @@ func (s *testRun) checkMemory(before map[*process]int, limit int) {
 			s.t.Fatal(err)
 		}
 		peak := p.memory("VmHWM")
-		s.t.Logf("n%d needs up to %d MiB, and %d MiB before the traffic", p.id, peak, before[p])
+		s.t.Logf("n%d needs up to %d MiB, and %d MiB before the traffic", p.ID, peak, before[p])
 		if peak > before[p]+limit {
-			s.t.Errorf("n%d needs %d MiB more than before, want at most %d MiB", p.id, peak-before[p], limit)
+			s.t.Errorf("n%d needs %d MiB more than before, want at most %d MiB", p.ID, peak-before[p], limit)
 		}
 	}
 }
@@ -128,7 +128,7 @@ func (s *testRun) checkMemory(before map[*process]int, limit int) {
 // memory returns a value of /proc/PID/status in MiB: VmRSS is the memory in use, and VmHWM its
 // peak. It returns 0 on systems without that file.
 func (p *process) memory(name string) int {
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid()))
 	_, rest, _ := strings.Cut(string(status), name+":")
 	kib := 0
 	_, _ = fmt.Sscan(rest, &kib)

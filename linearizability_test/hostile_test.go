@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"balsa/api/wire"
+	"balsa/linearizability_test/testcluster"
 	"balsa/raft"
 	"balsa/raft/node"
 	"balsa/rpc"
@@ -34,8 +35,9 @@ var hostileTraffic = nemesis{
 		return ""
 	},
 	prepare: func(c *cluster) {
-		for i, address := range freeAddresses(c.t, len(c.nodes)) {
-			c.nodes[i].health = address
+		for i, address := range testcluster.FreeAddresses(c.t, len(c.nodes)) {
+			p := c.nodes[i]
+			p.health, p.Flags = address, append(p.Flags, "--health-addr", address)
 		}
 	},
 	inject: func(ctx context.Context, s *testRun) {
@@ -75,7 +77,7 @@ func (a *attacker) certificate(f *foreignProcess, but uint64) *tls.Config {
 
 // sendRequest sends a request without a valid token.
 func (a *attacker) sendRequest(f *foreignProcess) {
-	address := f.to.api
+	address := f.to.API
 	if f.rng.IntN(4) == 0 {
 		address = f.to.health
 	}
@@ -84,7 +86,7 @@ func (a *attacker) sendRequest(f *foreignProcess) {
 
 // openConnections opens thousands of connections per second, and begins a TLS handshake on each.
 func (a *attacker) openConnections(f *foreignProcess) {
-	address := []string{f.to.api, f.to.health, f.to.rpc, f.to.gossip}[f.rng.IntN(4)]
+	address := []string{f.to.API, f.to.health, f.to.RPC, f.to.Gossip}[f.rng.IntN(4)]
 	clientHello := []byte{22, 3, 1, 0x40, 0, 1, 0, 0xff, 0xff}
 	for range 50 {
 		f.send(address, nil, append(clientHello, f.bytes(1000)...))
@@ -102,7 +104,7 @@ func (a *attacker) impersonate(f *foreignProcess) {
 	defer peer.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	to, term := raft.NodeID(f.to.id), raft.Term(a.cluster.Term+f.rng.Uint64N(3))
+	to, term := raft.NodeID(f.to.ID), raft.Term(a.cluster.Term+f.rng.Uint64N(3))
 	switch f.rng.IntN(5) {
 	case 0:
 		_, _, err = peer.Forward(ctx, to, f.bytes(1000))
@@ -113,10 +115,10 @@ func (a *attacker) impersonate(f *foreignProcess) {
 		err = peer.SendSnapshot(ctx, offer, randomSnapshot{f: f}, nil)
 	default:
 		peer.Send([]raft.Message{{From: id, To: to, Term: term, Body: f.body()}})
-		_, _, err = peer.AskAdmission(ctx, f.to.rpc)
+		_, _, err = peer.AskAdmission(ctx, f.to.RPC)
 	}
 	if err == nil || peer.Stats().Peers[to].Connections > 0 {
-		f.to.t.Errorf("n%d has accepted an attacker as %s", f.to.id, id)
+		f.to.t.Errorf("n%d has accepted an attacker as %s", f.to.ID, id)
 	}
 }
 
@@ -127,14 +129,14 @@ func (a *attacker) greet(f *foreignProcess) (*rpc.Transport, raft.NodeID, error)
 		return nil, 0, err
 	}
 	claimed := a.member(f)
-	for claimed.ID == uint64(f.to.id) {
+	for claimed.ID == uint64(f.to.ID) {
 		claimed = a.member(f)
 	}
 	id, certificate := raft.NodeID(claimed.ID), a.certificate(f, claimed.ID)
 	config := rpc.Config{
 		Listener: listener, Node: id, Instance: parseUUID(claimed.InstanceID), Handler: struct{ rpc.Handler }{},
 		Cluster:  func() [16]byte { return parseUUID(a.cluster.ClusterID) },
-		Resolver: func(raft.NodeID) []string { return []string{f.to.rpc} },
+		Resolver: func(raft.NodeID) []string { return []string{f.to.RPC} },
 	}
 	if certificate != nil {
 		config.TLS = func() *tls.Config { return certificate }

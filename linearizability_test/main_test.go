@@ -4,10 +4,10 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"testing"
 	"time"
+
+	"balsa/linearizability_test/testcluster"
 )
 
 var (
@@ -17,9 +17,6 @@ var (
 	plain    = flag.Bool("plain", false, "run the nodes without TLS, gossip key and access control")
 	seedFlag = flag.Uint64("seed", 0, "seed for the random choices of clients and nemeses (default random, printed)")
 )
-
-// binary is the path of the balsa program under test, built once for all tests.
-var binary string
 
 func TestMain(m *testing.M) {
 	flag.Parse()
@@ -33,28 +30,21 @@ func TestMain(m *testing.M) {
 			*duration = 4 * time.Second
 		}
 	}
-	os.Exit(buildAndRun(m))
+	os.Exit(runWithSecrets(m))
 }
 
-func buildAndRun(m *testing.M) int {
+func runWithSecrets(m *testing.M) int {
 	dir, err := os.MkdirTemp("", "balsa-linearizability-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
 	defer os.RemoveAll(dir)
-	binary = filepath.Join(dir, "balsa")
-	build := exec.Command("go", "build", "-o", binary, "balsa/cmd/balsa")
-	build.Stderr = os.Stderr
-	if err := build.Run(); err != nil {
-		fmt.Fprintln(os.Stderr, "cannot build the program under test:", err)
-		return 1
-	}
 	if !*plain {
-		if err := createSecrets(filepath.Join(dir, "certs")); err != nil {
+		if err := createSecrets(dir); err != nil {
 			fmt.Fprintln(os.Stderr, "cannot create the certificates:", err)
 			return 1
 		}
 	}
-	return m.Run()
+	return testcluster.Main(m)
 }

@@ -45,13 +45,13 @@ func replaceLeaders(ctx context.Context, s *testRun) {
 			return
 		}
 		spare.start()
-		s.waitForMembers("a new learner", func(m wire.Membership) bool { return slices.Contains(m.Learners, uint64(spare.id)) })
+		s.waitForMembers("a new learner", func(m wire.Membership) bool { return slices.Contains(m.Learners, uint64(spare.ID)) })
 		leader := s.waitForLeader()
 		recovered := s.fault("removed", leader)
 		s.remove(leader)
-		_ = leader.waitExit() // a removed node exits by itself
+		leader.waitExit() // a removed node exits by itself
 		s.waitForMembers("a new voter", func(m wire.Membership) bool {
-			return m.Change == nil && len(m.Voters) == 3 && slices.Contains(m.Voters, uint64(spare.id))
+			return m.Change == nil && len(m.Voters) == 3 && slices.Contains(m.Voters, uint64(spare.ID))
 		})
 		recovered()
 	}
@@ -61,7 +61,7 @@ func replaceLeaders(ctx context.Context, s *testRun) {
 func (c *cluster) members(ctx context.Context) (wire.Membership, error) {
 	var last error
 	for _, p := range c.nodes {
-		if !p.running() {
+		if !p.started {
 			continue
 		}
 		attempt, cancel := context.WithTimeout(ctx, time.Second) // leaves time for the other nodes
@@ -98,7 +98,7 @@ func (c *cluster) waitForMembers(goal string, want func(wire.Membership) bool) w
 // new data directory, remove returns.
 func (c *cluster) remove(p *process) {
 	c.t.Helper()
-	isMember := func(m wire.Member) bool { return m.ID == uint64(p.id) && m.Role != wire.RoleNone }
+	isMember := func(m wire.Member) bool { return m.ID == uint64(p.ID) && m.Role != wire.RoleNone }
 	before := c.waitForMembers("the member to remove", func(m wire.Membership) bool { return slices.ContainsFunc(m.Members, isMember) })
 	old := before.Members[slices.IndexFunc(before.Members, isMember)]
 	isOld := func(m wire.Member) bool { return isMember(m) && m.InstanceID == old.InstanceID }
@@ -110,12 +110,12 @@ func (c *cluster) remove(p *process) {
 		if asked == p {
 			// Every node accepts the request, but the removed one may exit before it responds.
 			for _, other := range c.nodes {
-				if other != p && other.running() {
+				if other != p && other.started {
 					asked = other
 				}
 			}
 		}
-		_, err := asked.client.RemoveMember(ctx, uint64(p.id))
+		_, err := asked.client.RemoveMember(ctx, uint64(p.ID))
 		if err == nil {
 			return
 		}
@@ -123,7 +123,7 @@ func (c *cluster) remove(p *process) {
 			return
 		}
 		if ctx.Err() != nil {
-			c.t.Fatalf("n%d was not removed: %v", p.id, err)
+			c.t.Fatalf("n%d was not removed: %v", p.ID, err)
 		}
 		load.Pause(ctx, 100*time.Millisecond)
 	}

@@ -33,7 +33,7 @@ const (
 	hubIP                        = "10.99.0.254"
 )
 
-func ipOf(p *process) string { return fmt.Sprintf("10.99.0.%d", p.id) }
+func ipOf(p *process) string { return fmt.Sprintf("10.99.0.%d", p.ID) }
 
 // namespacesMissing returns what this machine lacks for network namespaces, or "".
 func namespacesMissing() string {
@@ -57,24 +57,24 @@ func inNamespaces(c *cluster) {
 	n.in(n.hub, "ip link add br0 type bridge", "ip addr add "+hubIP+"/24 dev br0", "ip link set br0 up")
 	for _, p := range c.nodes {
 		ns := n.make()
-		n.nodes[p.id] = ns
+		n.nodes[p.ID] = ns
 		n.in(n.hub,
-			fmt.Sprintf("ip link add v%d type veth peer name eth0 netns /proc/%d/fd/%d", p.id, os.Getpid(), ns.file.Fd()),
-			fmt.Sprintf("ip link set v%d master br0 up", p.id))
+			fmt.Sprintf("ip link add v%d type veth peer name eth0 netns /proc/%d/fd/%d", p.ID, os.Getpid(), ns.file.Fd()),
+			fmt.Sprintf("ip link set v%d master br0 up", p.ID))
 		n.in(ns, "ip link set lo up", "ip addr add "+ipOf(p)+"/24 dev eth0", "ip link set eth0 up",
 			"nft add table ip faults", "nft add chain ip faults input { type filter hook input priority 0 ; }")
-		p.api, p.rpc, p.gossip = fmt.Sprintf("%s:%d", ipOf(p), apiPort), fmt.Sprintf("%s:%d", ipOf(p), rpcPort), fmt.Sprintf("%s:%d", ipOf(p), gossipPort)
+		p.API, p.RPC, p.Gossip = fmt.Sprintf("%s:%d", ipOf(p), apiPort), fmt.Sprintf("%s:%d", ipOf(p), rpcPort), fmt.Sprintf("%s:%d", ipOf(p), gossipPort)
 		if *plain {
-			p.flags = append(p.flags[:len(p.flags):len(p.flags)], "--insecure")
+			p.Flags = append(p.Flags, "--insecure")
 		}
-		p.spawn = func(cmd *exec.Cmd) error { return ns.do(cmd.Start) }
-		p.proxyAddress = n.forward(c, p.api)
+		p.Spawn = func(cmd *exec.Cmd) error { return ns.do(cmd.Start) }
+		p.proxyAddress = n.forward(c, p.API)
 	}
 	for _, p := range c.nodes {
-		p.seeds = nil
+		p.Seeds = nil
 		for _, other := range c.nodes {
 			if other != p && p != c.nodes[0] {
-				p.seeds = append(p.seeds, other.gossip)
+				p.Seeds = append(p.Seeds, other.Gossip)
 			}
 		}
 	}
@@ -93,7 +93,7 @@ func (n *namespaces) heal() {
 // expression.
 func (n *namespaces) drop(at *process, match string) {
 	n.t.Helper()
-	n.in(n.nodes[at.id], "nft add rule ip faults input ip saddr != "+hubIP+" "+match+" drop")
+	n.in(n.nodes[at.ID], "nft add rule ip faults input ip saddr != "+hubIP+" "+match+" drop")
 }
 
 // in runs commands in a namespace.
@@ -195,7 +195,7 @@ func (ns *namespace) do(f func() error) error {
 
 // inOtherNamespace calls f, which may move its thread to another namespace, and moves the
 // thread back. The thread must not end, because the kernel would then kill the nodes that it
-// has started (see dieWithParent).
+// has started (see package testcluster).
 func inOtherNamespace(f func() error) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

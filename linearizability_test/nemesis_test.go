@@ -79,7 +79,7 @@ func (s *testRun) fault(description string, victims ...*process) (recovered func
 	var names []string
 	hitsLeader := false
 	for _, p := range victims {
-		names = append(names, fmt.Sprintf("n%d", p.id))
+		names = append(names, fmt.Sprintf("n%d", p.ID))
 		hitsLeader = hitsLeader || p == leader
 	}
 	if stats := s.run.Load(); stats.InFlight > 0 && stats.Writes > 0 {

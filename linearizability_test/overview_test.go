@@ -15,6 +15,7 @@ import (
 
 	"balsa/api/load"
 	"balsa/api/wire"
+	"balsa/linearizability_test/testcluster"
 )
 
 // waitForOverview waits until the overview of each node satisfies want. The goal describes the
@@ -29,7 +30,7 @@ func waitForOverview(t *testing.T, goal string, want func(wire.Overview) bool, n
 				break
 			}
 			if ctx.Err() != nil {
-				t.Fatalf("n%d does not report %s, but: %s %s (%v)", p.id, goal, o.Heading, o.Text, err)
+				t.Fatalf("n%d does not report %s, but: %s %s (%v)", p.ID, goal, o.Heading, o.Text, err)
 			}
 			load.Pause(ctx, 50*time.Millisecond)
 		}
@@ -53,7 +54,7 @@ func follow(t *testing.T, o wire.Overview, title string) string {
 		t.Fatalf("no advice %q in %+v", title, o.Advice)
 	}
 	command := exec.CommandContext(t.Context(), "sh", "-c", o.Advice[i].Command)
-	command.Env = append(append(os.Environ(), securityEnvironment()...), "PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"))
+	command.Env = append(append(os.Environ(), securityEnvironment()...), "PATH="+filepath.Dir(testcluster.Program(t))+":"+os.Getenv("PATH"))
 	out, err := command.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%s: %v\n%s", o.Advice[i].Command, err, out)
@@ -112,15 +113,15 @@ func TestOverviewNamesStalledDisk(t *testing.T) {
 	if _, err := others[0].client.Put(t.Context(), []byte("key"), []byte("value")); err != nil {
 		t.Error(err)
 	}
-	goal, want := reports("Writes work. If another voter fails, they stop.", fmt.Sprintf("The disk of node %d has not completed a write for ", leader.id))
+	goal, want := reports("Writes work. If another voter fails, they stop.", fmt.Sprintf("The disk of node %d has not completed a write for ", leader.ID))
 	waitForOverview(t, goal, want, leader)
 	o := waitForOverview(t, goal, want, others...)
 	if !slices.ContainsFunc(o.Events, func(e wire.Event) bool {
-		return e.Text == fmt.Sprintf("Node %d gives up leadership, because its disk is slower than the others.", leader.id)
+		return e.Text == fmt.Sprintf("Node %d gives up leadership, because its disk is slower than the others.", leader.ID)
 	}) {
 		t.Errorf("no event names the disk: %+v", o.Events)
 	}
-	follow(t, o, fmt.Sprintf("Remove node %d, if its disk is broken", leader.id))
+	follow(t, o, fmt.Sprintf("Remove node %d, if its disk is broken", leader.ID))
 	goal, want = reports("Writes work. If one of the two voters fails, they stop.", "Both voters are up to date.")
 	waitForOverview(t, goal, want, others...)
 }

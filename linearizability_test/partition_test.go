@@ -248,7 +248,7 @@ var connectionsReset = nemesis{
 				victim = s.waitForLeader()
 			}
 			s.fault("connections reset", victim)()
-			s.links.(*proxies).reset(func(d direction) bool { return d.from == victim.id || d.to == victim.id })
+			s.links.(*proxies).reset(func(d direction) bool { return d.from == victim.ID || d.to == victim.ID })
 			s.pauseBetween(ctx, 100*time.Millisecond, time.Second)
 		}
 	},

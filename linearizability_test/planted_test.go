@@ -121,7 +121,7 @@ func TestPlantedBugsAreFound(t *testing.T) {
 					prepare(c)
 				}
 				for _, node := range c.nodes {
-					node.program = program
+					node.Program = program
 				}
 			}
 			_, _, err := p.run(t, seed)

@@ -59,11 +59,11 @@ func behindProxies(c *cluster) {
 		open: map[net.Conn]direction{}, closed: make(chan struct{}),
 	}
 	for _, from := range c.nodes {
-		n.out[from.id], n.in[from.id] = &queue{}, &queue{}
+		n.out[from.ID], n.in[from.ID] = &queue{}, &queue{}
 		for _, to := range c.nodes {
 			passable := make(chan struct{})
 			close(passable)
-			n.links[direction{from.id, to.id}] = &link{passable: passable}
+			n.links[direction{from.ID, to.ID}] = &link{passable: passable}
 		}
 	}
 	var listeners []net.Listener
@@ -73,7 +73,7 @@ func behindProxies(c *cluster) {
 			c.t.Fatal(err)
 		}
 		listeners = append(listeners, l)
-		p.flags = append(p.flags[:len(p.flags):len(p.flags)], "--advertise-rpc-addr", l.Addr().String())
+		p.Flags = append(p.Flags, "--advertise-rpc-addr", l.Addr().String())
 		n.workers.Go(func() { n.accept(l, p) })
 	}
 	c.links = n
@@ -90,7 +90,7 @@ func behindProxies(c *cluster) {
 func (n *proxies) cut(from, to *process) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	l := n.links[direction{from.id, to.id}]
+	l := n.links[direction{from.ID, to.ID}]
 	select {
 	case <-l.passable:
 		l.passable = make(chan struct{})
@@ -129,7 +129,7 @@ func (n *proxies) limitBandwidth(rate int, nodes ...*process) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, p := range nodes {
-		n.out[p.id].rate, n.in[p.id].rate = rate, rate
+		n.out[p.ID].rate, n.in[p.ID].rate = rate, rate
 	}
 }
 
@@ -167,7 +167,7 @@ func (n *proxies) carry(tcp net.Conn, to *process) {
 	defer tcp.Close()
 	dialed := tcp
 	if !*plain {
-		dialed = tlsConn{tls.Server(tcp, secrets.peers[to.id])}
+		dialed = tlsConn{tls.Server(tcp, secrets.peers[to.ID])}
 	}
 	hello := make([]byte, helloSize)
 	_ = dialed.SetReadDeadline(time.Now().Add(10 * time.Second))
@@ -175,7 +175,7 @@ func (n *proxies) carry(tcp net.Conn, to *process) {
 		return
 	}
 	_ = dialed.SetReadDeadline(time.Time{})
-	there := direction{from: int(endian.LittleEndian.Uint64(hello[senderAt:])), to: to.id}
+	there := direction{from: int(endian.LittleEndian.Uint64(hello[senderAt:])), to: to.ID}
 	back := direction{from: there.to, to: there.from}
 	if n.links[there] == nil {
 		return // not a node of this cluster
@@ -188,7 +188,7 @@ func (n *proxies) carry(tcp net.Conn, to *process) {
 	if !n.waitUntilPassable(there) { // a cut link also blocks new connections
 		return
 	}
-	node, err := net.Dial("tcp", to.rpc)
+	node, err := net.Dial("tcp", to.RPC)
 	if err != nil {
 		return
 	}

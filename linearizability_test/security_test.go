@@ -4,11 +4,14 @@ import (
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/tls"
-	"fmt"
+	"net"
+	"os"
 	"path/filepath"
+	"testing"
 
 	"balsa/api/access"
 	"balsa/gossip"
+	"balsa/linearizability_test/testcluster"
 	"balsa/rpc/certs"
 )
 
@@ -31,7 +34,7 @@ func createSecrets(dir string) error {
 	}
 	secrets.dir, secrets.peers = dir, map[int]*tls.Config{}
 	for _, id := range []int{1, 2, 3, 4, 5, 6, 7, 8, 9, foreignNode} {
-		path, err := certs.CreateNode(dir, uint64(id), []string{uniqueLoopback()})
+		path, err := certs.CreateNode(dir, uint64(id), nil)
 		if err != nil {
 			return err
 		}
@@ -63,12 +66,29 @@ func createSecrets(dir string) error {
 
 func tokenFile() string { return filepath.Join(secrets.dir, "tokens") }
 
-// securityFlags returns the flags with which a node finds its secrets.
-func securityFlags(id int) []string {
+// securityFlags creates a certificate for the address of a node, and returns the flags with which
+// the node finds its secrets.
+func securityFlags(t *testing.T, n *testcluster.Node) []string {
+	t.Helper()
 	if *plain {
 		return nil
 	}
-	return []string{"--certs-dir", filepath.Join(secrets.dir, fmt.Sprintf("node%d", id)), "--token-file", tokenFile()}
+	ca := t.TempDir() // a CA has one directory for each ID, but every cluster has other addresses
+	for _, name := range []string{"ca.crt", "ca.key", certs.GossipKeyFile} {
+		content, err := os.ReadFile(filepath.Join(secrets.dir, name))
+		if err == nil {
+			err = os.WriteFile(filepath.Join(ca, name), content, 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	host, _, _ := net.SplitHostPort(n.API)
+	dir, err := certs.CreateNode(ca, uint64(n.ID), []string{host})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return []string{"--certs-dir", dir, "--token-file", tokenFile()}
 }
 
 // securityEnvironment returns the variables with which the commands of balsa find theirs.

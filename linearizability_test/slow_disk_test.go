@@ -1,10 +1,8 @@
 package linearizability_test
 
 import (
-	"bufio"
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"strings"
@@ -12,6 +10,7 @@ import (
 	"time"
 
 	"balsa/api/load"
+	"balsa/linearizability_test/testcluster"
 )
 
 // slowDiskNemeses slow down disks or make them hang. Writes must continue, with or without the
@@ -91,8 +90,8 @@ func slowDisks(victims func(*testRun) []*process, slow func(*process) (restore f
 // disk. Thaw it before the node is killed: a frozen file system blocks even SIGKILL.
 func (p *process) freezeDisk() (thaw func()) {
 	p.t.Helper()
-	p.command("fsfreeze", "--freeze", p.dir)
-	return func() { p.command("fsfreeze", "--unfreeze", p.dir) }
+	p.command("fsfreeze", "--freeze", p.Dir)
+	return func() { p.command("fsfreeze", "--unfreeze", p.Dir) }
 }
 
 // slowSyncs makes each sync take half a second longer. Other system calls keep their speed.
@@ -105,29 +104,20 @@ func (p *process) slowSyncs() (restore func()) {
 // expression for the option inject of strace(1). Syncs that are delayed then continue at once.
 func (p *process) traceSyncs(fault string) (restore func()) {
 	p.t.Helper()
-	strace := exec.Command("strace", "-f", "-p", fmt.Sprint(p.cmd.Process.Pid), "-o", os.DevNull,
+	cmd := exec.Command("strace", "-f", "-p", fmt.Sprint(p.Pid()), "-o", os.DevNull,
 		"-e", "trace=fsync,fdatasync", "-e", "inject=fsync,fdatasync:"+fault)
-	dieWithParent(strace)
-	stderr, err := strace.StderrPipe()
-	if err == nil {
-		err = strace.Start()
+	strace := testcluster.Start(p.t, cmd)
+	ctx, cancel := context.WithTimeout(p.t.Context(), readyTimeout)
+	defer cancel()
+	for !strings.Contains(strace.Output().String(), "\n") && ctx.Err() == nil {
+		load.Pause(ctx, time.Millisecond)
 	}
-	if err != nil {
-		p.t.Fatal(err)
+	if first, _, _ := strings.Cut(strace.Output().String(), "\n"); !strings.Contains(first, "attached") {
+		p.t.Fatalf("strace cannot trace n%d: %s", p.ID, first)
 	}
-	messages := bufio.NewReader(stderr)
-	if first, err := messages.ReadString('\n'); !strings.Contains(first, "attached") {
-		p.t.Fatalf("strace cannot trace n%d: %s (%v)", p.id, first, err)
-	}
-	exited := make(chan struct{})
-	go func() {
-		defer close(exited)
-		_, _ = io.Copy(io.Discard, messages)
-		_ = strace.Wait() // fails: SIGTERM ended it
-	}()
 	return func() {
-		_ = strace.Process.Signal(syscall.SIGTERM) // fails if the node has exited, and strace with it
-		<-exited
+		_ = cmd.Process.Signal(syscall.SIGTERM) // fails if the node has exited, and strace with it
+		strace.Wait()
 	}
 }
 

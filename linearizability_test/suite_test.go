@@ -260,11 +260,7 @@ func (s *testRun) saveReport(report torture.Report) {
 		s.t.Error(err)
 	}
 	for _, p := range s.nodes {
-		text, err := os.ReadFile(p.log)
-		if err == nil {
-			err = os.WriteFile(filepath.Join(dir, filepath.Base(p.log)), text, 0o600)
-		}
-		if err != nil {
+		if err := os.WriteFile(filepath.Join(dir, fmt.Sprintf("n%d.log", p.ID)), []byte(p.Output().String()), 0o600); err != nil {
 			s.t.Error(err)
 		}
 	}

@@ -54,7 +54,7 @@ func (l *writeLog) close() {
 // Call it after close, when all nodes are ready.
 func (l *writeLog) check(ctx context.Context, c *cluster) error {
 	for _, p := range c.nodes {
-		if !p.running() {
+		if !p.started {
 			continue
 		}
 		// The first read is linearizable, so the node catches up. The stale reads after it
@@ -64,7 +64,7 @@ func (l *writeLog) check(ctx context.Context, c *cluster) error {
 			item, err := read(ctx, []byte(key))
 			if err != nil || item.Revision != revision || string(item.Value) != key {
 				return fmt.Errorf("%s was acknowledged at revision %d; n%d has %q at revision %d, error %v",
-					key, revision, p.id, item.Value, item.Revision, err)
+					key, revision, p.ID, item.Value, item.Revision, err)
 			}
 			read = p.client.GetStale
 		}

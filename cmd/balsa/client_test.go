@@ -22,10 +22,10 @@ import (
 func (n *node) balsa(t *testing.T, stdin string, args ...string) (out, errs string, code int) {
 	t.Helper()
 	cmd := exec.Command("balsa", append(args, "--endpoints", n.api)...)
-	var stdout, stderr output
+	var stdout, stderr strings.Builder
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &stdout, &stderr
-	_ = cmd.Run()
-	return stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()
+	code = startCommand(t, cmd).exitCode()
+	return stdout.String(), stderr.String(), code
 }
 
 func aloneNode(t *testing.T) *node {

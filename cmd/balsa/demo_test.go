@@ -40,6 +40,7 @@ var (
 
 func startDemo(t *testing.T, args ...string) *demoProcess {
 	t.Helper()
+	skipIfShort(t)
 	d := &demoProcess{process: start(t, append(append([]string{"demo"}, freePorts...), args...)...)}
 	d.waitFor(t, bannerKill)
 	text := d.out.String()

@@ -2,7 +2,6 @@ package main
 
 import (
 	"net"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -12,11 +11,10 @@ import (
 //
 // Fault 32.
 func TestSilentConnectionsDoNotEndNode(t *testing.T) {
+	skipIfShort(t)
 	n := &node{id: 1, dir: filepath.Join(t.TempDir(), "n1"), api: anyPort, rpc: anyPort, gossip: anyPort}
 	limited := append([]string{"-c", `ulimit -n 1024; exec balsa "$@"`, "balsa"}, n.serve()...)
-	n.process = &process{t: t, cmd: exec.Command("bash", limited...), out: &output{}, exited: make(chan struct{})}
-	n.cmd.Stdout, n.cmd.Stderr = n.out, n.out
-	n.run()
+	n.process = startProgram(t, "bash", limited...)
 	n.waitUntilListening(t)
 	if log := n.out.String(); !strings.Contains(log, "ulimit -n") {
 		t.Errorf("the node does not warn about the limit:\n%s", log)

@@ -3,11 +3,11 @@ package main
 import (
 	"errors"
 	"fmt"
-	"net"
-	"os"
 	"os/exec"
 	"strconv"
 	"testing"
+
+	"balsa/linearizability_test/testcluster"
 
 	"github.com/rogpeppe/go-internal/testscript"
 )
@@ -30,13 +30,8 @@ func TestCommandLine(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata/script",
 		Setup: func(env *testscript.Env) error {
-			for i := range 4 {
-				l, err := net.Listen("tcp", ownLoopback()+":0")
-				if err != nil {
-					return err
-				}
-				defer l.Close() // after all have been selected, so that they differ
-				env.Setenv(fmt.Sprintf("ADDR%d", i+1), l.Addr().String())
+			for i, address := range testcluster.FreeAddresses(t, 4) {
+				env.Setenv(fmt.Sprintf("ADDR%d", i+1), address)
 			}
 			return nil
 		},
@@ -44,19 +39,6 @@ func TestCommandLine(t *testing.T) {
 			"exits": runCommand,
 		},
 	})
-}
-
-// ownLoopback returns a loopback IP address that only this process uses, if the system has more
-// than one. On 127.0.0.1, another process can take a port before the script does.
-func ownLoopback() string {
-	pid := os.Getpid()
-	host := fmt.Sprintf("127.%d.%d.%d", 1+pid>>16, pid>>8&0xff, pid&0xff)
-	l, err := net.Listen("tcp", host+":0")
-	if err != nil {
-		return "127.0.0.1"
-	}
-	l.Close()
-	return host
 }
 
 func runCommand(ts *testscript.TestScript, neg bool, args []string) {

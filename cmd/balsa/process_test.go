@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -9,15 +8,14 @@ import (
 	"fmt"
 	"net/http"
 	"os/exec"
-	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"balsa/api/client"
 	"balsa/api/wire"
+	"balsa/linearizability_test/testcluster"
 )
 
 // testTimeout is how long tests wait for an event that must happen. It is long because the
@@ -44,30 +42,11 @@ func eventually(t *testing.T, what string, try func(ctx context.Context) error) 
 	}
 }
 
-// output collects the output of a process.
-type output struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (o *output) Write(p []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.text.Write(p)
-}
-
-func (o *output) String() string {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.text.String()
-}
-
 // process is a running balsa command. It is killed at the end of the test.
 type process struct {
-	t      *testing.T
-	cmd    *exec.Cmd
-	out    *output // stdout and stderr
-	exited chan struct{}
+	*testcluster.Process
+	out    *testcluster.Output // stdout and stderr
+	exited <-chan struct{}
 }
 
 func start(t *testing.T, args ...string) *process {
@@ -78,56 +57,26 @@ func start(t *testing.T, args ...string) *process {
 // startProgram starts one of the programs of TestMain.
 func startProgram(t *testing.T, program string, args ...string) *process {
 	t.Helper()
-	p := &process{t: t, cmd: exec.Command(program, args...), out: &output{}, exited: make(chan struct{})}
-	p.cmd.Stdout, p.cmd.Stderr = p.out, p.out
-	p.run()
-	return p
+	return startCommand(t, exec.Command(program, args...))
 }
 
-func (p *process) run() {
-	p.t.Helper()
-	if err := p.cmd.Start(); err != nil {
-		p.t.Fatal(err)
-	}
-	go func() {
-		_ = p.cmd.Wait()
-		close(p.exited)
-	}()
-	p.t.Cleanup(func() {
-		_ = p.cmd.Process.Kill()
-		<-p.exited
-		if p.t.Failed() {
-			p.t.Logf("%v\n%s", p.cmd.Args, p.out)
-		}
-	})
+func startCommand(t *testing.T, cmd *exec.Cmd) *process {
+	t.Helper()
+	p := testcluster.Start(t, cmd)
+	return &process{Process: p, out: p.Output(), exited: p.Exited()}
 }
 
-func (p *process) signal(s syscall.Signal) {
-	p.t.Helper()
-	if err := p.cmd.Process.Signal(s); err != nil {
-		p.t.Fatal(err)
-	}
-}
+func (p *process) signal(s syscall.Signal) { p.Signal(s) }
 
-// kill kills the process without a clean stop, and waits until it has ended.
+// kill kills the process without a clean stop, and waits until it has ended. The process must
+// still be running.
 func (p *process) kill() {
-	p.t.Helper()
-	p.signal(syscall.SIGKILL)
-	<-p.exited
+	p.Signal(syscall.SIGKILL)
+	p.Wait()
 }
 
-// exitCode waits until the process has ended. It returns the exit code, or -1 if a signal ended
-// the process.
-func (p *process) exitCode() int {
-	p.t.Helper()
-	select {
-	case <-p.exited:
-		return p.cmd.ProcessState.ExitCode()
-	case <-time.After(testTimeout):
-		p.t.Fatalf("balsa %v did not end in %v", p.cmd.Args, testTimeout)
-		return 0
-	}
-}
+// exitCode waits until the process has ended. It returns -1 if a signal ended the process.
+func (p *process) exitCode() int { return p.Wait() }
 
 // runBalsa runs a command to its end and returns its output and exit code.
 func runBalsa(t *testing.T, args ...string) (string, int) {
@@ -163,7 +112,8 @@ type node struct {
 	api, rpc, gossip string
 }
 
-// anyPort lets the kernel select a port, which the node announces through gossip.
+// anyPort lets the kernel select a port, which the node announces through gossip. A node gets a
+// loopback address of its own instead of 127.0.0.1, so that its ports are still free at a restart.
 const anyPort = "127.0.0.1:0"
 
 // startNode starts a node on free ports and waits until it listens.
@@ -177,8 +127,16 @@ func startNode(t *testing.T, id int, dir string, args ...string) *node {
 // restart starts the node on the same ports as before.
 func (n *node) restart(t *testing.T) {
 	t.Helper()
+	skipIfShort(t)
 	n.process = startProgram(t, cmp.Or(n.program, "balsa"), n.serve()...)
 	n.waitUntilListening(t)
+}
+
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("starts nodes: run without -short")
+	}
 }
 
 func (n *node) waitUntilListening(t *testing.T) {
@@ -203,10 +161,12 @@ func (n *node) waitUntilListening(t *testing.T) {
 
 // serve returns the arguments that start the node.
 func (n *node) serve() []string {
-	return append([]string{
-		"serve", "--id", strconv.Itoa(n.id), "--data-dir", n.dir, "--log-format", "json",
-		"--api-addr", n.api, "--rpc-addr", n.rpc, "--gossip-addr", n.gossip,
-	}, n.args...)
+	own := strings.NewReplacer(anyPort, testcluster.Loopback()+":0")
+	settings := testcluster.Node{
+		ID: n.id, Dir: n.dir, API: own.Replace(n.api), RPC: own.Replace(n.rpc), Gossip: own.Replace(n.gossip),
+		Flags: append([]string{"--log-format", "json"}, n.args...),
+	}
+	return settings.Args()
 }
 
 // clientOf returns a client that uses only the given nodes.

@@ -15,12 +15,14 @@ import (
 
 	"balsa/api/access"
 	"balsa/api/client"
+	"balsa/linearizability_test/testcluster"
 	"balsa/rpc/certs"
 )
 
 // secureCluster is a cluster whose nodes have certificates and a token file.
 type secureCluster struct {
 	t          *testing.T
+	host       string // of all API addresses
 	dir        string // of the CA
 	tokenFile  string
 	token      string
@@ -31,19 +33,21 @@ type secureCluster struct {
 func startSecureCluster(t *testing.T) *secureCluster {
 	t.Helper()
 	dir := t.TempDir()
-	c := &secureCluster{t: t, dir: filepath.Join(dir, "certs"), tokenFile: filepath.Join(dir, "tokens"), clientsDir: filepath.Join(dir, "clients")}
+	c := &secureCluster{t: t, host: testcluster.Loopback(), dir: filepath.Join(dir, "certs"), tokenFile: filepath.Join(dir, "tokens"), clientsDir: filepath.Join(dir, "clients")}
 	c.balsa("cert", "ca", "--certs-dir", c.dir)
 	var err error
 	if c.token, err = access.AddToken(c.tokenFile, "tester", access.Admin); err != nil {
 		t.Fatal(err)
 	}
 	for id := 1; id <= 3; id++ {
-		c.balsa("cert", "node", fmt.Sprint(id), "--certs-dir", c.dir)
+		c.balsa("cert", "node", fmt.Sprint(id), c.host, "--certs-dir", c.dir)
 		args := []string{"--bootstrap-expect", "3", "--certs-dir", c.certsOf(id), "--token-file", c.tokenFile}
 		if id > 1 {
 			args = append(args, "--seed-gossip-addrs", c.nodes[0].gossip)
 		}
-		c.nodes = append(c.nodes, startNode(t, id, filepath.Join(dir, fmt.Sprint("n", id)), args...))
+		n := &node{id: id, dir: filepath.Join(dir, fmt.Sprint("n", id)), args: args, api: c.host + ":0", rpc: anyPort, gossip: anyPort}
+		n.restart(t)
+		c.nodes = append(c.nodes, n)
 	}
 	c.copy(filepath.Join(c.dir, "ca.crt"), c.clientsDir)
 	return c
@@ -213,7 +217,7 @@ func (c *secureCluster) replaceCA(t *testing.T) {
 	}
 	underLoad(func(n *node) { c.copy(filepath.Join(newDir, "ca.crt"), c.certsOf(n.id)) })
 	underLoad(func(n *node) {
-		c.balsa("cert", "node", fmt.Sprint(n.id), "--certs-dir", newDir)
+		c.balsa("cert", "node", fmt.Sprint(n.id), c.host, "--certs-dir", newDir)
 		for _, file := range []string{"node.key", "node.crt"} {
 			c.copy(filepath.Join(newDir, fmt.Sprint("node", n.id), file), c.certsOf(n.id))
 		}

@@ -20,9 +20,10 @@ import (
 // from the reader of its output.
 func startOneNodeDemo(t *testing.T, reader io.Reader, out *os.File, attributes *syscall.SysProcAttr) (p *process, dir string) {
 	t.Helper()
-	p = &process{t: t, cmd: exec.Command("balsa", append([]string{"demo", "--nodes", "1"}, freePorts...)...), out: &output{}, exited: make(chan struct{})}
-	p.cmd.Stdin, p.cmd.Stdout, p.cmd.Stderr, p.cmd.SysProcAttr = out, out, out, attributes
-	p.run()
+	skipIfShort(t)
+	cmd := exec.Command("balsa", append([]string{"demo", "--nodes", "1"}, freePorts...)...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = out, out, out, attributes
+	p = startCommand(t, cmd)
 	for lines := bufio.NewScanner(reader); lines.Scan(); {
 		if found := bannerData.FindStringSubmatch(lines.Text()); found != nil {
 			dir = found[1]
@@ -137,9 +138,9 @@ func TestPausedTerminalDoesNotDelayCommand(t *testing.T) {
 func TestCommandUnderLockReadsTerminal(t *testing.T) {
 	n := aloneNode(t)
 	user, terminal := openTerminal(t)
-	p := &process{t: t, cmd: exec.Command("balsa", "lock", "a", "--endpoints", n.api, "--", "sh", "-c", "echo continue?; read answer; [ $answer = yes ]"), out: &output{}, exited: make(chan struct{})}
-	p.cmd.Stdin, p.cmd.Stdout, p.cmd.Stderr, p.cmd.SysProcAttr = terminal, terminal, terminal, &syscall.SysProcAttr{Setsid: true, Setctty: true}
-	p.run()
+	cmd := exec.Command("balsa", "lock", "a", "--endpoints", n.api, "--", "sh", "-c", "echo continue?; read answer; [ $answer = yes ]")
+	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = terminal, terminal, terminal, &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	p := startCommand(t, cmd)
 	lines := bufio.NewScanner(user)
 	for lines.Scan() && !strings.Contains(lines.Text(), "continue?") {
 	}

@@ -41,6 +41,7 @@ func (p logPipe) next(t *testing.T, message string) (line struct {
 // startLogging starts a node of a single-node cluster, whose log is read only by the test.
 func startLogging(t *testing.T) (*node, logPipe) {
 	t.Helper()
+	skipIfShort(t)
 	reader, writer, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -49,9 +50,9 @@ func startLogging(t *testing.T) (*node, logPipe) {
 	log := logPipe{reader, bufio.NewScanner(reader)}
 	log.lines.Buffer(nil, 1<<20)
 	n := &node{id: 1, dir: filepath.Join(t.TempDir(), "n1"), api: anyPort, rpc: anyPort, gossip: anyPort, args: []string{"--log-level", "debug"}}
-	n.process = &process{t: t, cmd: exec.Command("balsa", n.serve()...), out: &output{}, exited: make(chan struct{})}
-	n.cmd.Stderr = writer
-	n.run()
+	cmd := exec.Command("balsa", n.serve()...)
+	cmd.Stderr = writer
+	n.process = startCommand(t, cmd)
 	t.Cleanup(func() { reader.Close() })
 	n.api = strings.TrimPrefix(log.next(t, "listening").API, "http://")
 	return n, log

@@ -1,4 +1,4 @@
-package linearizability_test
+package testcluster
 
 import (
 	"os/exec"
@@ -8,5 +8,8 @@ import (
 // dieWithParent makes the kernel kill the process when the test process ends, even if that
 // crashes.
 func dieWithParent(cmd *exec.Cmd) {
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if cmd.SysProcAttr == nil {
+		cmd.SysProcAttr = &syscall.SysProcAttr{}
+	}
+	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
 }

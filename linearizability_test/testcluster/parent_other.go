@@ -1,6 +1,6 @@
 //go:build !linux
 
-package linearizability_test
+package testcluster
 
 import "os/exec"
 

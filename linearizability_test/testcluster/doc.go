@@ -1,0 +1,24 @@
+// Package testcluster starts and stops balsa processes for the tests of this repository.
+//
+//	func TestMain(m *testing.M) { os.Exit(testcluster.Main(m)) }
+//
+//	func TestUpgrade(t *testing.T) {
+//		nodes := testcluster.New(t, 3)
+//		for _, n := range nodes {
+//			n.Program = released
+//		}
+//		testcluster.Bootstrap(nodes)
+//		for _, n := range nodes {
+//			n.Terminate()
+//			n.Program = "" // the program of this checkout
+//			n.Start()
+//			// Wait until the node serves requests.
+//		}
+//	}
+//
+// A process is killed when its test ends, and the end of its output is logged if the test has
+// failed. Linux also kills it if the test process crashes.
+//
+// Tests that need nodes are skipped with -short. On Windows, a test is skipped when it sends
+// a signal other than SIGKILL.
+package testcluster
