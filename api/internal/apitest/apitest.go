@@ -4,6 +4,7 @@ package apitest
 
 import (
 	"context"
+	"net/http/httptest"
 	"sync"
 	"testing"
 	"time"
@@ -38,21 +39,47 @@ const HistoryBytes = MaxValue
 // NewStore returns an empty store.
 func NewStore(t testing.TB) *Store {
 	t.Helper()
-	state, err := kv.OpenState("state", kv.Options{
-		Identity: kv.Identity{Cluster: [16]byte{1}, Node: 1}, FS: vfs.NewMem(), CacheBytes: 1 << 20,
-		Fatal: func(err error) { t.Error(err) }, HistoryBytes: HistoryBytes,
-	})
+	s, err := openStore(func(err error) { t.Error(err) })
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := state.Close(); err != nil {
+		if err := s.state.Close(); err != nil {
 			t.Error(err)
 		}
 	})
+	return s
+}
+
+func openStore(fatal func(error)) (*Store, error) {
+	state, err := kv.OpenState("state", kv.Options{
+		Identity: kv.Identity{Cluster: [16]byte{1}, Node: 1}, FS: vfs.NewMem(), CacheBytes: 1 << 20,
+		Fatal: fatal, HistoryBytes: HistoryBytes,
+	})
+	if err != nil {
+		return nil, err
+	}
 	options := kv.StoreOptions{MaxValue: MaxValue}
 	p := &proposer{state: state}
-	return &Store{store: kv.NewStore(state, p, nil, options), state: state, proposer: p}
+	return &Store{store: kv.NewStore(state, p, nil, options), state: state, proposer: p}, nil
+}
+
+// Serve serves the API of an empty store with the newest state version, until stop is called. It is
+// for Example functions, which have no testing.TB, so it panics on errors.
+func Serve() (address string, stop func()) {
+	must := func(err error) {
+		if err != nil {
+			panic(err)
+		}
+	}
+	s, err := openStore(must)
+	must(err)
+	must(s.raiseVersion(context.Background()))
+	server := httptest.NewServer(api.New(api.Config{Store: Always(s), Cluster: &Cluster{}, NodeID: 1}))
+	return server.Listener.Addr().String(), func() {
+		server.Close()
+		must(s.state.Close())
+	}
 }
 
 // Always returns a value for api.Config.Store: that of a node that is always a member.
@@ -138,12 +165,16 @@ func (s *Store) begin(ctx context.Context) error {
 // it. This takes two entries of the log.
 func (s *Store) RaiseVersion(t testing.TB) {
 	t.Helper()
+	if err := s.raiseVersion(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (s *Store) raiseVersion(ctx context.Context) error {
 	if err := s.configure(); err != nil {
-		t.Fatal(err)
+		return err
 	}
-	if err := s.store.RaiseVersion(t.Context(), kv.NewestVersion, raft.Index(s.Applied())); err != nil {
-		t.Fatal(err)
-	}
+	return s.store.RaiseVersion(ctx, kv.NewestVersion, raft.Index(s.Applied()))
 }
 
 // RunClock lets sessions expire, as the leader of a cluster does.
