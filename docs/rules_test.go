@@ -16,9 +16,10 @@ import (
 	"testing"
 )
 
-// sections contains all sections and figures of the paper and the dissertation.
+// sections contains all sections and figures of the paper and the dissertation, and the two other
+// sources of rules.
 var sections = func() map[string]bool {
-	all := map[string]bool{}
+	all := map[string]bool{"balsa": true, "raft-dev": true}
 	for _, s := range strings.Fields("1 2 3 4 5 5.1 5.2 5.3 5.4 5.4.1 5.4.2 5.4.3 5.5 5.6 6 7 8 9 9.1 9.2 9.3 10 11 12") {
 		all["§"+s] = true
 	}
@@ -34,7 +35,7 @@ var sections = func() map[string]bool {
 }()
 
 var (
-	tagPattern      = regexp.MustCompile(`// rule:([a-z]+\.[a-z-]+) (§[0-9.]*[0-9]|thesis [0-9.]*[0-9]|Fig\. [0-9]+)$`)
+	tagPattern      = regexp.MustCompile(`// rule:([a-z]+\.[a-z-]+) (§[0-9.]*[0-9]|thesis [0-9.]*[0-9]|Fig\. [0-9]+|balsa|raft-dev)$`)
 	citationPattern = regexp.MustCompile(`§[0-9.]*[0-9]|thesis (?:[0-9]+(?:\.[0-9]+)*)`)
 	rowPattern      = regexp.MustCompile("^\\| `([a-z]+\\.[a-z-]+)` \\| ([^|]+) \\| ([^|]+) \\|")
 )
@@ -84,6 +85,22 @@ func TestRulesAreCovered(t *testing.T) {
 		t.Error(problem)
 	}
 	checkPage(t, "rules.md", page)
+}
+
+func TestTagsCiteSourceOfTheirRule(t *testing.T) {
+	sources := map[string][]string{}
+	for line := range strings.Lines(readText(t, "rules.md")) {
+		if m := rowPattern.FindStringSubmatch(line); m != nil {
+			sources[m[1]] = strings.Split(m[3], ", ")
+		}
+	}
+	goFiles(t, func(path string, lines []string) {
+		for i, line := range lines {
+			if m := tagPattern.FindStringSubmatch(line); m != nil && !slices.Contains(sources[m[1]], m[2]) {
+				t.Errorf("%s:%d: the tag cites %s, but rules.md has %q for %s", path, i+1, m[2], sources[m[1]], m[1])
+			}
+		}
+	})
 }
 
 // rulesPage returns the updated docs/rules.md, and problems that it found. It keeps the first

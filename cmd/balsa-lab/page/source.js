@@ -50,6 +50,7 @@ function describe(name, rule, mutant, off) {
   const {name: value, why} = rule.mutants.find(m => m.name === mutant) ?? rule.mutants[0] ?? {}
   const control = value ? `<label>${off ? 'off' : 'on'} <input type="checkbox" role="switch" aria-label="Rule ${escape(name)}" value="${escape(value)}"${off ? '' : ' checked'}></label>` : ''
   const text = rule.source.startsWith('§') ? 'https://raft.github.io/raft.pdf' : 'https://github.com/ongardie/dissertation'
-  return `<div class="rule"><div class="name"><code>${escape(name)}</code> <a href="${text}">${escape(rule.source)}</a>${control}</div><h3>${escape(rule.text)}.</h3>` +
+  const cited = /^(§|thesis)/.test(rule.source) ? `<a href="${text}">${escape(rule.source)}</a>` : escape(rule.source === 'balsa' ? "balsa's own rule" : rule.source)
+  return `<div class="rule"><div class="name"><code>${escape(name)}</code> ${cited}${control}</div><h3>${escape(rule.text)}.</h3>` +
     (why ? `<p>Without this rule: ${escape(why)}</p>` : '') + '</div>'
 }
