@@ -10,12 +10,15 @@
 //	GET    /api/read/{key}              read text from the local state, possibly stale
 //	GET    /api/consistent_read/{key}   read text, linearizable
 //	GET    /api/kv/{key}                read bytes; ?consistency=linearizable|stale, &min_revision=
-//	PUT    /api/kv/{key}                write bytes; If-Match, If-None-Match: *
+//	PUT    /api/kv/{key}                write bytes; If-Match, If-None-Match: *, ?ttl=, ?session=
 //	DELETE /api/kv/{key}                delete; If-Match
 //	GET    /api/kv                      list keys; ?prefix=, &after=, &limit=, &values=false
 //	POST   /api/batch                   {"operations"}: many reads and writes in one request
+//	POST   /api/txn                     {"if","then","else"}: compare revisions, then write several keys
 //	GET    /api/watch                   follow keys: a stream of changes, or with &wait= one answer
-//	POST   /api/sessions                open a session, to make retries of writes safe
+//	POST   /api/sessions                open a session, which makes retries safe and can own keys
+//	GET    /api/sessions/{id}           the lifetime of a session, and the number of its keys
+//	PUT    /api/sessions/{id}           renew a session
 //	DELETE /api/sessions/{id}           close a session
 //	GET    /api/members                 list the members and pending changes
 //	POST   /api/members                 {"id","voter"}: add a node, promote or demote a member
@@ -121,6 +124,7 @@
 //	raw.go         get, put, delete: bytes
 //	list.go        lists of keys
 //	batch.go       many operations in one request
+//	txn.go         transactions
 //	watch.go       watches: parameters; events.go sends the changes
 //	etag.go        revisions as entity tags, conditional writes
 //	sessions.go    sessions, and the Idempotency-Key of a write
@@ -133,7 +137,7 @@
 //	memory.go      the memory for bodies that clients send and receive
 //	bodies.go      request bodies: their limits, and the rest that a handler does not read
 //	spec.go        the OpenAPI document, and the adapter between huma and chi
-//	ui.go          Swagger UI
+//	ui.go          Swagger UI; dashboard.go serves /ui
 //	serve.go       the HTTP server, with its limits and shutdown
 //	connections.go the limit of connections, and those for health checks
 //	secure.go      TLS, and a limit for connections without an authenticated client

@@ -1,0 +1,127 @@
+package main
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+var updateReference = flag.Bool("update", false, "write docs/reference/commands.md")
+
+const commandsIntroduction = `# Commands
+
+This page is generated from the help of each command, by ~go generate ./docs~. ~balsa COMMAND --help~
+prints the same text.
+
+%s
+The program ~balsa-check~ contains only the checker: ~balsa-check FILE~ is [~balsa check~](#balsa-check), and
+~balsa-check torture~ is [~balsa torture~](#balsa-torture) with ~--driver~. It reads no ~BALSA_~ variables.
+
+## Exit codes
+
+~~~text
+%s
+~~~
+
+Some commands have codes of their own, which their sections list.
+
+## Environment variables
+
+The tables show the variable of each flag that has one. The command line takes precedence over the
+variable, and the variable over the file of ~balsa serve --config~. An empty variable counts as unset.
+Other variables:
+
+| Variable | Effect |
+|---|---|
+| ~BALSA_LOCK~ | ~KEY@TOKEN~ of a lock; set by ~balsa lock~ and ~balsa elect~, read by ~--if-held~ |
+| ~NO_COLOR~ | no colours |
+| ~NOTIFY_SOCKET~ | a node reports its start to systemd |
+| ~GITHUB_ACTIONS~ | if it is ~true~, ~balsa check~ and ~balsa torture~ also print an error as an annotation |
+`
+
+// machineDefaults describes the defaults that depend on the machine.
+var machineDefaults = map[string]string{"balsa sim --jobs": "the number of cores"}
+
+func TestCommandReferenceIsCurrent(t *testing.T) {
+	const path = "../../docs/reference/commands.md"
+	page := commandsPage(newRoot())
+	if *updateReference {
+		if err := os.WriteFile(path, []byte(page), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	current, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if string(current) != page {
+		t.Errorf("docs/reference/commands.md is out of date: run go test ./cmd/balsa -run %s -update", t.Name())
+	}
+}
+
+func commandsPage(root *cobra.Command) string {
+	var index, sections strings.Builder
+	index.WriteString("| Command | Purpose |\n|---|---|\n")
+	for _, group := range append(root.Groups(), &cobra.Group{Title: "Other:"}) {
+		fmt.Fprintf(&index, "| **%s** | |\n", strings.TrimSuffix(group.Title, ":"))
+		for _, c := range root.Commands() {
+			if c.GroupID == group.ID {
+				describeCommand(&index, &sections, c)
+			}
+		}
+	}
+	return fmt.Sprintf(strings.ReplaceAll(commandsIntroduction, "~", "`"), &index, exitCodesHelp) + sections.String()
+}
+
+// describeCommand adds a command and its subcommands to the index and the sections of the page.
+func describeCommand(index, sections *strings.Builder, c *cobra.Command) {
+	name := c.CommandPath()
+	fmt.Fprintf(index, "| [`%s`](#%s) | %s |\n", name, strings.ReplaceAll(name, " ", "-"), tableCell(c.Short))
+	fmt.Fprintf(sections, "\n## %s\n\n```text\n%s\n\n%s\n", name, c.UseLine(), strings.TrimSpace(cmp.Or(c.Long, c.Short)))
+	if len(c.Aliases) > 0 {
+		fmt.Fprintf(sections, "\nAliases: %s\n", strings.Join(c.Aliases, ", "))
+	}
+	if c.Example != "" {
+		fmt.Fprintf(sections, "\nExamples:\n%s\n", c.Example)
+	}
+	sections.WriteString("```\n")
+	if c.HasAvailableFlags() {
+		sections.WriteString("\n| Flag | Default | Variable | Meaning |\n|---|---|---|---|\n")
+		c.Flags().VisitAll(func(f *pflag.Flag) { sections.WriteString(flagRow(name, f)) })
+	}
+	for _, sub := range c.Commands() {
+		describeCommand(index, sections, sub)
+	}
+}
+
+func flagRow(command string, f *pflag.Flag) string {
+	argument, meaning := pflag.UnquoteUsage(f)
+	name := strings.TrimSpace("--" + f.Name + " " + argument)
+	if f.Shorthand != "" {
+		name = "-" + f.Shorthand + ", " + name
+	}
+	variable := strings.Join(f.Annotations[variableAnnotation], "")
+	meaning = strings.TrimSuffix(meaning, " [$"+variable+"]")
+	value := strings.Trim(f.DefValue, "[]")
+	switch value {
+	case "0", "0s", "false": // as in the help: the meaning explains what the zero value stands for
+		value = ""
+	}
+	return fmt.Sprintf("| %s | %s | %s | %s |\n",
+		codeCell(name), cmp.Or(machineDefaults[command+" --"+f.Name], codeCell(value)), codeCell(variable), tableCell(meaning))
+}
+
+var tableCell = strings.NewReplacer("|", `\|`, "\n", " ", "<", "&lt;", "$", `\$`, "*", `\*`).Replace
+
+func codeCell(text string) string {
+	if text == "" {
+		return ""
+	}
+	return "`" + strings.ReplaceAll(text, "|", `\|`) + "`"
+}
