@@ -44,6 +44,7 @@ var excludedFromState = map[string]string{
 	`diskCheck\..*`:                                     "only decides when leadership is transferred",
 	`log\.inFlight\[\]\.began`:                          "time is not encoded",
 	`forwardedReads\[\]\.expires`:                       "time is not encoded",
+	`forwardedReads\[\]\.committed`:                     "used by the Guard only",
 	`reads\.confirming\[\]\.began`:                      "time is not encoded",
 	`peers\[\]\.lastReply`:                              "time is not encoded",
 	`peers\[\]\.snapshotRetryAt`:                        "only whether it has passed is encoded",

@@ -77,6 +77,7 @@
 //	host.go           TakeOutput, and the host's reports of completed work
 //	quiet.go          how long a host can sleep
 //	guard.go          refusing messages of processes that do not follow Raft
+//	diverged.go       detecting that committed entries conflict with the leader's log
 //	errors.go         errors that reach the clients
 //	encoding.go       the binary encoding of messages
 //	invariants.go     conditions that always hold, checked by tests

@@ -48,19 +48,39 @@ type Guard struct {
 	term   Term
 	// reportedLoss is the entry that the last unknown server reported to be lost.
 	reportedLoss EntryID
+	// applied is an entry that was applied before the restart, and conflicting is the last
+	// unknown server whose log conflicted with this one: see diverged.go.
+	applied     Index
+	conflicting sender
 }
+
+// sender identifies a process in one term.
+type sender struct {
+	id       NodeID
+	instance InstanceID
+	term     Term
+}
+
+func senderOf(m Message) sender { return sender{m.From, m.Instance, m.Term} }
 
 // NewGuard returns a guard for a core.
 func NewGuard(c *Core) *Guard { return &Guard{core: c} }
 
 // Check returns an error if the core must not receive the message. Call it immediately
-// before [Core.Step].
+// before [Core.Step]. After a [*DivergedError], the core must receive no message at all.
 func (g *Guard) Check(m Message) error {
 	c := g.core
 	if c.leader != None {
 		g.leader, g.term = c.leader, c.currentTerm
 	}
 	if err := c.checkTerms(m); err != nil {
+		return err
+	}
+	if senderOf(m) == g.conflicting {
+		// If this server answered its other messages, both would believe that it follows.
+		return impossible("its log conflicts with that of this server")
+	}
+	if err := g.checkCommitted(m); err != nil {
 		return err
 	}
 	if err := c.checkConflicts(m); err != nil || m.Term < c.currentTerm {

@@ -44,10 +44,11 @@ func (c *Core) Written(id WriteID) {
 // nextApply returns the next committed entries to apply, once the host has applied the
 // previous ones. An entry must also be on this server's own disk, so that the state
 // machine is never ahead of the log. If it were, a crash could leave a state with
-// effects that no entry explains.
+// effects that no entry explains. The same holds for the term: after a crash, the server
+// could otherwise follow a deposed leader that lacks the applied entries.
 func (c *Core) nextApply() Apply {
 	end := min(c.commitIndex, c.log.durable)
-	if c.installing != nil || c.applying > c.lastApplied || c.applying >= end {
+	if c.installing != nil || c.applying > c.lastApplied || c.applying >= end || c.durableTerm < c.currentTerm {
 		return Apply{}
 	}
 	apply := Apply{First: c.applying + 1, Last: end} // rule:apply.order §5.3

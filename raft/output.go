@@ -88,8 +88,8 @@ type ReadResult struct {
 	ID uint64
 	// Index is the read index: serve the read when the state machine has applied this
 	// entry. It is zero if Failed is set. A read fails if no leader is known, if the
-	// leader changes, or if the leader does not reply in time. The caller may retry it
-	// with a new ID.
+	// leader changes, if the leader does not reply in time, or if this log has yet to be
+	// compared with the leader's. The caller may retry it with a new ID.
 	Index  Index
 	Failed bool
 }

@@ -45,6 +45,8 @@ type readBatch struct {
 type forwardedRead struct {
 	id      uint64
 	expires uint64 // the tick at which it fails
+	// committed is the commitIndex when the read arrived. The read index cannot be lower.
+	committed Index
 }
 
 // ReadIndex requests an index at which a read that arrives now can be served. The
@@ -65,7 +67,7 @@ func (c *Core) ReadIndex(id uint64) {
 
 // forwardRead sends a read to the leader.
 func (c *Core) forwardRead(request *ReadIndex) {
-	c.forwardedReads = append(c.forwardedReads, forwardedRead{request.ID, c.now + uint64(c.cfg.ElectionTicks)})
+	c.forwardedReads = append(c.forwardedReads, forwardedRead{request.ID, c.now + uint64(c.cfg.ElectionTicks), c.commitIndex})
 	c.send(c.leader, request)
 }
 
@@ -131,6 +133,12 @@ func (c *Core) handleReadIndexReply(m Message, reply *ReadIndexReply) {
 	// is known to equal the leader's. The read then need not wait for the next
 	// AppendEntries.
 	c.commitTo(min(reply.Index, c.verifiedIndex))
+	// The read waits until its index is applied, and commitIndex advances only over verified
+	// entries. But those committed earlier may differ from this leader's: see diverged.go.
+	if c.verifiedIndex < reply.Index && reply.Index <= c.commitIndex { // rule:read.verified thesis 6.4
+		c.readFailed(reply.ID)
+		return
+	}
 	c.out.Reads = append(c.out.Reads, ReadResult{ID: reply.ID, Index: reply.Index})
 }
 

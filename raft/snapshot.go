@@ -161,7 +161,7 @@ func (c *Core) Installed() {
 func (c *Core) acknowledgeCommitted() {
 	if c.role == Follower && c.leader != None {
 		c.sendAfterWrite(c.leader, c.currentTerm, &AppendEntriesReply{
-			Success: true, MatchIndex: min(c.commitIndex, c.log.durable), Round: c.leaderRound, Room: c.room,
+			Success: true, MatchIndex: min(c.commitIndex, c.verifiedIndex, c.log.durable), Round: c.leaderRound, Room: c.room,
 		})
 	}
 }

@@ -72,6 +72,22 @@ var readMutants = []Mutant{
 		KilledBy: explored("reads-and-heartbeats", "Linearizable Reads"),
 	},
 	{
+		Name: "follower-reads-from-unverified-log", Rule: "read.verified",
+		File:     "raft/read.go",
+		Old:      `	if c.verifiedIndex < reply.Index && reply.Index <= c.commitIndex { // rule:read.verified`,
+		New:      `	if false { // rule:read.verified`,
+		Why:      "A follower serves a read before it has compared its log with the leader's. If another server has forgotten committed entries, the read returns values that the cluster does not have.",
+		KilledBy: tested("raft", "TestFollowerReadWaitsUntilLogIsVerified", "verified only up to"),
+	},
+	{
+		Name: "diverged-server-continues", Rule: "diverge.detect",
+		File:     "raft/diverged.go",
+		Old:      `			if contradicts(e.ID()) { // rule:diverge.detect`,
+		New:      `			if false { // rule:diverge.detect`,
+		Why:      "A server does not notice that the leader's entries conflict with its committed ones, so it continues to vote, and to serve local reads from another history.",
+		KilledBy: tested("raft", "TestConflictWithCommittedEntryIsDetected", "the conflict is not detected"),
+	},
+	{
 		Name: "read-does-not-wait-for-apply", Rule: "read.wait", Source: "M42",
 		File:     "raft/node/reads.go",
 		Old:      `		if c.index > i { // rule:read.wait`,

@@ -26,6 +26,10 @@ type Config struct {
 	Log          LogStore
 	Transport    Transport
 	StateMachine StateMachine
+	// WasApplied, if set, is an entry that this node applied before its restart. The node then
+	// keeps the log up to it even if the state machine has lost its effects in a crash: see
+	// raft/diverged.go.
+	WasApplied raft.EntryID
 
 	// Tick is the unit of Heartbeat and Election. Default 10 ms.
 	Tick time.Duration
@@ -108,7 +112,7 @@ func (cfg Config) withDefaults() (Config, error) {
 	return cfg, nil
 }
 
-func orDefault[T ~int | ~int64](value, fallback T) T {
+func orDefault[T ~int | ~int64 | ~uint64](value, fallback T) T {
 	if value == 0 {
 		return fallback
 	}

@@ -33,8 +33,9 @@ type inputs struct {
 	lost         []raft.NodeID // peers whose connection broke
 	receiving    []raft.NodeID // peers of which a part of a message has arrived
 	loaded       []loadedEntries
-	written      raft.WriteID // the last durable write
-	applied      raft.Index   // the last applied entry
+	stored       *[]raft.Entry // the result of the comparer
+	written      raft.WriteID  // the last durable write
+	applied      raft.Index    // the last applied entry
 
 	changes   []*changeRequest
 	transfers []*transferRequest
@@ -208,6 +209,12 @@ func (b *inbox) applied(i raft.Index) {
 func (b *inbox) loaded(l loadedEntries) {
 	_ = b.add(func(next *inputs) {
 		next.loaded = append(next.loaded, l)
+	})
+}
+
+func (b *inbox) stored(entries []raft.Entry) {
+	_ = b.add(func(next *inputs) {
+		next.stored = &entries
 	})
 }
 

@@ -18,6 +18,9 @@ type loop struct {
 	waiters waiters
 	reads   reads
 
+	comparison comparison
+	diverged   *raft.DivergedError // ends the loop before the output of this turn
+
 	changes    []*pendingChange
 	transfers  []pendingTransfer
 	installing *incomingSnapshot // the snapshot being installed, or nil
@@ -26,10 +29,12 @@ type loop struct {
 }
 
 func newLoop(n *Node, core *raft.Core) *loop {
+	guard := raft.NewGuard(core)
+	guard.WasApplied(n.cfg.WasApplied)
 	return &loop{
 		node:    n,
 		core:    core,
-		guard:   raft.NewGuard(core),
+		guard:   guard,
 		waiters: waiters{max: n.cfg.MaxWaiting},
 		reads:   newReads(n.cfg.MaxWaiting, core.Status().LastApplied),
 	}
@@ -54,6 +59,9 @@ func (l *loop) run() error {
 		l.letRequestsArrive()
 		in = l.node.inbox.take(in.cleared())
 		l.advance(clock, in)
+		if l.diverged != nil {
+			return l.diverged
+		}
 		l.publish()
 		l.processOutput(l.core.TakeOutput())
 		l.endTurn()
@@ -142,6 +150,9 @@ func (l *loop) deliver(in inputs) {
 	}
 	for _, loaded := range in.loaded {
 		l.core.Loaded(loaded.to, loaded.entries)
+	}
+	if in.stored != nil {
+		l.compare(*in.stored)
 	}
 	for _, m := range in.messages {
 		l.step(m)

@@ -29,9 +29,9 @@
 //
 // Reading order:
 //
-//   - The main path: node.go (the API), inbox.go, loop.go, clock.go, refused.go, pipeline.go
-//     (log writer, marker writer, applier, loader), view.go (state that can be read without
-//     asking the loop).
+//   - The main path: node.go (the API), inbox.go, loop.go, clock.go, pipeline.go (log writer,
+//     marker writer, applier, loader), view.go (state that can be read without asking the loop).
+//   - Messages that must not reach the core: refused.go, compare.go.
 //   - Requests that wait for a result: waiters.go (proposals), reads.go, membership.go,
 //     transfer.go.
 //   - Snapshots and compaction: snapshot.go (types), snapshot_send.go,
@@ -60,6 +60,7 @@ type Node struct {
 	markerWriter *stage[markerJob]
 	apply        *stage[applyJob]
 	load         *stage[raft.Load]
+	comparer     *stage[indexRange]
 	compactor    *compactor
 	senders      *senders
 	receiver     *receiver
@@ -107,12 +108,13 @@ func Start(cfg Config) (*Node, error) {
 	n.markerWriter = newStage(n.syncMarkers)
 	n.apply = newStage(n.applyJobs)
 	n.load = newStage(n.loadEntries)
+	n.comparer = newStage(n.readStored)
 	n.compactor = newCompactor(n, status.LastIndex)
 	n.senders = newSenders(n)
 	n.receiver = newReceiver(n)
 	n.loop = newLoop(n, core)
 
-	for _, run := range []func() error{n.loop.run, n.writer.run, n.markerWriter.run, n.apply.run, n.load.run, n.compactor.checks.run} {
+	for _, run := range []func() error{n.loop.run, n.writer.run, n.markerWriter.run, n.apply.run, n.load.run, n.comparer.run, n.compactor.checks.run} {
 		n.goroutines.Go(func() {
 			if err := run(); err != nil {
 				n.stop(err)
@@ -265,8 +267,8 @@ func (n *Node) TickInterval() time.Duration { return n.cfg.Tick }
 // a failure.
 func (n *Node) Done() <-chan struct{} { return n.stopping }
 
-// Err returns the failure of the log store or the state machine that stopped the node.
-// It returns nil while the node runs and after a regular Stop.
+// Err returns the failure of the log store or the state machine that stopped the node, or a
+// [*raft.DivergedError]. It returns nil while the node runs and after a regular Stop.
 func (n *Node) Err() error {
 	select {
 	case <-n.stopping:
@@ -296,6 +298,7 @@ func (n *Node) stop(err error) {
 		n.markerWriter.close()
 		n.apply.close()
 		n.load.close()
+		n.comparer.close()
 		n.compactor.checks.close()
 	})
 }

@@ -19,13 +19,19 @@ const refusalLogInterval = time.Minute
 
 // step passes a message to the core, unless the guard refuses it.
 func (l *loop) step(m raft.Message) {
-	err := l.guard.Check(m)
-	switch {
-	case err == nil:
+	if l.diverged == nil && !l.refuses(m, l.guard.Check(m)) && !l.holdForComparison(m) {
 		l.core.Step(m)
-	case errors.Is(err, raft.ErrImpossibleMessage):
+	}
+}
+
+// refuses handles the guard's result for a message, and reports whether it is an error.
+func (l *loop) refuses(m raft.Message, err error) bool {
+	if diverged, ok := errors.AsType[*raft.DivergedError](err); ok {
+		l.diverged = diverged
+	} else if errors.Is(err, raft.ErrImpossibleMessage) {
 		l.logRefused(m, err)
 	}
+	return err != nil
 }
 
 func (l *loop) logRefused(m raft.Message, reason error) {
@@ -35,7 +41,7 @@ func (l *loop) logRefused(m raft.Message, reason error) {
 		return
 	}
 	l.node.cfg.Logger.Warn("raft: ignoring messages that no server of this cluster can have sent. Find the process that sends them and stop it; "+
-		"if it is a member, replace it, because its data does not belong to this cluster",
+		"if it is a member, an old copy of a data directory is probably in use: see \"Diverged logs\" in docs/operations.md",
 		"sender", m.From, "reason", reason, "count", r.count)
 	*r = refusedMessages{logged: now}
 }
