@@ -76,8 +76,8 @@ var snapshotMutants = []Mutant{
 	{
 		Name: "applies-during-snapshot-install", Rule: "snap.order",
 		File:     "raft/host.go",
-		Old:      `	if c.installing != nil || c.applying > c.lastApplied || c.applying >= end {`,
-		New:      `	if c.applying > c.lastApplied || c.applying >= end {`,
+		Old:      `	if c.installing != nil || c.applying > c.lastApplied || c.applying >= end ||`,
+		New:      `	if c.applying > c.lastApplied || c.applying >= end ||`,
 		Why:      "A server applies entries to a state that is being replaced by a snapshot.",
 		Lab:      "snap.suffix/10",
 		KilledBy: simulated("Apply", 20, "any"),
