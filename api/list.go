@@ -64,7 +64,7 @@ func (h *handler) list(ctx context.Context, store Store, in *listInput) (*listOu
 	}
 	page, err := store.List(ctx, kv.Query{
 		Prefix: []byte(in.Prefix), After: []byte(in.After), Limit: in.Limit, KeysOnly: !in.Values,
-		Linearizable: in.Consistency == linearizable, MinRevision: in.MinRevision,
+		Linearizable: in.Consistency != stale, MinRevision: in.MinRevision,
 	})
 	if err != nil {
 		return nil, h.readFailed(err)

@@ -30,8 +30,9 @@ type readInput struct {
 }
 
 type readOutput struct {
-	Leader string `header:"Balsa-Leader" doc:"The ID of the leader, if another node leads."`
-	Body   func(huma.Context)
+	AppliedIndex uint64 `header:"Balsa-Applied-Index" doc:"The same as applied_index."`
+	Leader       string `header:"Balsa-Leader" doc:"The ID of the leader, if another node leads."`
+	Body         func(huma.Context)
 }
 
 // registerText adds the endpoints for text, which use JSON.
@@ -132,6 +133,7 @@ func (h *handler) sendText(w http.ResponseWriter, key string, item kv.Item, foun
 		return newProblem(wire.NotUTF8, "the key or its value is not valid UTF-8: use GET /api/kv/{key} to read the bytes")
 	}
 	h.setLeader(w)
+	w.Header()[wire.HeaderAppliedIndex] = []string{strconv.FormatUint(item.Applied, 10)}
 	w.Header()["Content-Type"] = jsonType
 	h.respond(w, len(item.Value)+jsonLength(item.Value), func(w io.Writer) {
 		writeText(w, func(b []byte) []byte { return appendReadResult(b, key, item) })

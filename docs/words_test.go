@@ -31,6 +31,7 @@ var privateWords = map[string]string{
 // allowedWords lists the files that may contain a private word, and why.
 var allowedWords = map[string]string{
 	"docs/words_test.go": "lists the words",
+	"docs/upgrading.md":  "lists former names",
 	"go.sum":             "checksums can contain any letters",
 }
 
@@ -51,6 +52,9 @@ func TestPrivateWordsStayOut(t *testing.T) {
 				return filepath.SkipDir
 			}
 			return nil
+		}
+		if strings.HasPrefix(d.Name(), "deprecated") || strings.HasPrefix(name, "linearizability_test/compat/") {
+			return nil // they contain the names of earlier releases
 		}
 		text, err := os.ReadFile(path)
 		if err != nil || allowedWords[name] != "" || bytes.IndexByte(text, 0) >= 0 { // a zero byte: a binary

@@ -88,6 +88,11 @@ type Config struct {
 	// WithoutBatches makes the client send each operation in a request of its own. It then
 	// uses as many connections as there are concurrent operations.
 	WithoutBatches bool
+	// Connections limits the idle connections to each node.
+	//
+	// Deprecated: Leave it 0. The client then keeps all connections that it has needed at the
+	// same time.
+	Connections int
 }
 
 // Client is a client of one cluster. It is safe for concurrent use.
@@ -125,6 +130,10 @@ func New(config Config) (*Client, error) {
 	if config.Token != "" {
 		c.authorization = "Bearer " + config.Token
 	}
+	idle := math.MaxInt // keep all connections that were in use at the same time
+	if config.Connections > 0 {
+		idle = config.Connections
+	}
 	dialer := &net.Dialer{Timeout: 2 * time.Second}
 	c.http = &http.Client{
 		Transport: &http.Transport{
@@ -132,7 +141,7 @@ func New(config Config) (*Client, error) {
 			DialContext:         dialer.DialContext,
 			TLSClientConfig:     config.TLS.Clone(), // net/http changes it
 			TLSHandshakeTimeout: 2 * time.Second,
-			MaxIdleConnsPerHost: math.MaxInt, // keep all connections that were in use at the same time
+			MaxIdleConnsPerHost: idle,
 			// Less than the server's idle timeout, so that the server does not close a
 			// connection just when the client reuses it.
 			IdleConnTimeout: time.Minute,

@@ -156,7 +156,9 @@ func (r Report) MarshalJSON() ([]byte, error) {
 		Verdict      string   `json:"result"`
 		Violations   []string `json:"violations,omitempty"`
 		Inconclusive []string `json:"inconclusive,omitempty"`
+		formerFields
 	}{
 		r.Workload, r.Counts, r.Checked, r.LongestGap.Milliseconds(), r.Leaders, r.Faults, verdict, r.Violations, r.Inconclusive,
+		formerFieldsOf(verdict, r.Inconclusive),
 	})
 }

@@ -277,8 +277,8 @@ type readItem struct {
 
 func newGet() *cobra.Command {
 	var (
-		k     keyCommand
-		stale bool
+		k            keyCommand
+		stale, lease bool
 	)
 	cmd := &cobra.Command{
 		Use:        "get KEY",
@@ -292,6 +292,9 @@ The value is written to stdout unchanged. Only on a terminal, a line break follo
 To read several keys, use balsa list.`,
 		Args: exactly("a key"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if stale && lease {
+				return usageErrorf(cmd, "--lease asks for a linearizable read, and --stale for a local one: remove one of them")
+			}
 			c, err := k.open(cmd)
 			if err != nil {
 				return err
@@ -318,6 +321,7 @@ To read several keys, use balsa list.`,
 		},
 	}
 	addStaleFlag(cmd.Flags(), &stale)
+	addLeaseFlag(cmd.Flags(), &lease)
 	k.addFlags(cmd)
 	return cmd
 }

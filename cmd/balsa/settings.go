@@ -44,6 +44,7 @@ const configFlag = "config"
 // The scope separates the variables of commands whose flags have the same name and
 // different meanings. Call it after all flags have been defined.
 func fromEnvironment(cmd *cobra.Command, scope string) {
+	former := addFormerFlags(cmd)
 	var flags []*pflag.Flag
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		f.Usage += " [$" + envName(scope, f.Name) + "]"
@@ -57,9 +58,11 @@ func fromEnvironment(cmd *cobra.Command, scope string) {
 		}
 		given := map[*pflag.Flag]bool{}
 		cmd.Flags().Visit(func(f *pflag.Flag) { given[f] = true })
+		former.merge(cmd.Flags(), given)
 		if err := readEnvironment(flags, scope, given); err != nil {
 			return usageErrorf(cmd, "%w", err)
 		}
+		former.merge(cmd.Flags(), given)
 		if f := cmd.Flags().Lookup(configFlag); f != nil && f.Value.String() != "" {
 			if err := readFile(cmd.Flags(), f.Value.String(), given); err != nil {
 				return usageErrorf(cmd, "%w", err)

@@ -44,7 +44,7 @@ voters are up to date. If they are not after this time, the exit code is 5, too.
 				return err
 			}
 			if output == outputJSON {
-				err = printJSON(cmd.OutOrStdout(), overview)
+				err = printJSON(cmd.OutOrStdout(), withFormerFields(overview))
 			} else {
 				err = printStatus(cmd.OutOrStdout(), overview)
 			}

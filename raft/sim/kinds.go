@@ -188,7 +188,7 @@ func ParseKinds(text string) (map[string]bool, error) {
 		}
 	}
 	for _, word := range words {
-		word = strings.TrimSpace(word)
+		word = currentKind(strings.TrimSpace(word))
 		name := strings.TrimLeft(word, "+-")
 		switch {
 		case word == "none":

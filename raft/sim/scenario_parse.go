@@ -28,7 +28,7 @@ func ParseScenario(text []byte) (Scenario, error) {
 		if i := slices.IndexFunc(words, func(word string) bool { return word[0] == '#' }); i >= 0 {
 			words = words[:i]
 		}
-		if len(words) == 0 {
+		if words = currentWords(words); len(words) == 0 {
 			continue
 		}
 		if err := p.line(words); err != nil {

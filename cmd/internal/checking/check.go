@@ -185,7 +185,7 @@ func (s *checkSettings) writeCore(h history.History, c history.Contradiction, ev
 func (s *checkSettings) print(report checkReport) error {
 	out := s.cmd.OutOrStdout()
 	if *s.output == outputJSON {
-		return PrintJSON(out, report)
+		return PrintJSON(out, report.withFormerFields())
 	}
 	_, err := io.WriteString(out, report.text(s))
 	return err
