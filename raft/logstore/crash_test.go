@@ -3,7 +3,6 @@ package logstore
 import (
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"strings"
 	"sync"
@@ -59,9 +58,8 @@ type crashRun struct {
 	markerSynced int
 	identity     Identity
 	crashes      int
-	// torn counts the crashes that damaged a slot of the marker. restored counts those after
-	// which the store appended the copied entries.
-	torn, restored int
+	// torn counts the crashes that damaged a slot of the marker.
+	torn int
 	// outcomes counts the crashes by the number of surviving steps, relative to
 	// returned.
 	outcomes map[int]int
@@ -92,14 +90,12 @@ func newCrashRun(t *testing.T, seed uint64) *crashRun {
 	for i := range 17 {
 		r.saveStep(i)
 		if i%5 == 0 {
-			r.removeCopied(i / 5)
+			r.appendAndRemove(i / 5)
 		}
 		if i%4 == 2 {
 			id := h.compaction()
 			r.step(func(s *Store) error { return s.Compact(id) })
 			r.step(func(s *Store) error { return s.reclaim(0) })
-			// The tail marker makes later steps durable, but not the compaction.
-			r.step((*Store).syncLog)
 		}
 		if i%8 == 3 {
 			r.step(func(s *Store) error { return s.db.Flush() })
@@ -143,9 +139,9 @@ func (r *crashRun) saveStep(i int) {
 	r.steps[len(r.steps)-1].syncsMarker = true
 }
 
-// removeCopied adds steps that append entries, which the marker copies, and remove the last of
-// them again. After that, the copy must not be restored.
-func (r *crashRun) removeCopied(i int) {
+// appendAndRemove adds steps that append entries, which a lazy marker does not sync, and remove
+// the last of them again.
+func (r *crashRun) appendAndRemove(i int) {
 	h := &r.history
 	var previous raft.EntryID
 	for range 2 {
@@ -216,10 +212,10 @@ func (r *crashRun) run() {
 	if err := s.Close(); err != nil {
 		r.t.Fatal(err)
 	}
-	r.t.Logf("%d crashes, %d with a torn marker, %d with restored entries; steps that survived without having returned, or were lost, and how often: %v",
-		r.crashes, r.torn, r.restored, r.outcomes)
+	r.t.Logf("%d crashes, %d with a torn marker; steps that survived without having returned, or were lost, and how often: %v",
+		r.crashes, r.torn, r.outcomes)
 	lost := r.crashes - r.outcomes[0] - r.outcomes[1]
-	if r.crashes < 200 || !r.lazy && (r.torn == 0 || r.restored == 0) || lost == 0 || r.outcomes[0] == 0 || r.outcomes[1] == 0 {
+	if r.crashes < 200 || r.torn == 0 || lost == 0 || r.outcomes[0] == 0 || r.outcomes[1] == 0 {
 		r.t.Fatal("the crashes do not cover all the intended outcomes")
 	}
 }
@@ -246,39 +242,20 @@ func (r *crashRun) crash(op errorfs.Op) {
 }
 
 // cloneWithMarker returns the disk after a crash during a sync of the marker. Of the unsynced
-// data, only the marker's newest slot survives, each sector with the given probability in
-// percent, and the same ones in both copies. A CrashClone keeps or loses whole blocks.
+// data, only the first part of the marker's newest slot survives, given in percent. A CrashClone
+// keeps or loses whole blocks.
 func (r *crashRun) cloneWithMarker(percent int) *vfs.MemFS {
-	m, err := openMarker(r.disk, testMarker, false)
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	newest := slotOnDisk(r.t, r.disk)
 	clone := r.disk.CrashClone(vfs.CrashCloneCfg{})
 	file, err := clone.OpenReadWrite(testMarker, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	sector, survived := make([]byte, 512), false
-	newest := int64(m.number%slots) * 2 * slotSize
-	for at := newest; at < newest+slotSize; at += int64(len(sector)) {
-		if r.rng.IntN(100) >= percent {
-			continue
-		}
-		survived = true
-		for _, copied := range []int64{at, at + slotSize} {
-			_, readErr := m.file.ReadAt(sector, copied)
-			if readErr == io.EOF { // only the blocks in use are written
-				continue
-			}
-			_, writeErr := file.WriteAt(sector, copied)
-			err = errors.Join(err, readErr, writeErr)
-		}
-	}
-	torn, openErr := openMarker(clone, testMarker, false)
-	if err := errors.Join(err, file.Sync(), file.Close(), m.abandon(), openErr, torn.abandon()); err != nil {
+	_, err = file.WriteAt(newest.encode()[:slotLength*percent/100], newest.offset())
+	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
 		r.t.Fatal(err)
 	}
-	if survived && torn.number < m.number {
+	if slotOnDisk(r.t, clone).number < newest.number {
 		r.torn++
 	}
 	return clone
@@ -292,9 +269,6 @@ func (r *crashRun) recover(disk *vfs.MemFS) error {
 	s, survivor, err := r.reopen(disk)
 	if err != nil {
 		return err
-	}
-	if s.Stats().Entries > 0 {
-		r.restored++
 	}
 	got, err := read(s)
 	if err != nil {
@@ -324,23 +298,21 @@ func (r *crashRun) recover(disk *vfs.MemFS) error {
 	return s.Close()
 }
 
-// checkMarker checks a strict marker before the store is opened. It must have the state
-// after one of the steps, and not an earlier one than the last acknowledged step.
+// checkMarker checks the marker before the store is opened. It must have the state after one
+// of the steps, and not an earlier one than the last acknowledged step. Only the last entry of
+// a lazy marker may be older.
 func (r *crashRun) checkMarker(disk *vfs.MemFS) error {
-	if r.lazy || r.returned == 0 {
+	if r.returned == 0 {
 		return nil
 	}
-	w, err := openMarker(disk, markerName(testDir), false)
-	if err := errors.Join(err, w.abandon()); err != nil {
-		return err
-	}
-	var last, hard bool
+	marked := markerOnDisk(r.t, disk)
+	last, hard := r.lazy, false
 	for _, step := range r.steps[r.markerSynced:min(r.returned+2, len(r.steps))] {
-		last = last || step.after.Log.Marker == w.written.last
-		hard = hard || step.after.HardState == w.written.hard
+		last = last || step.after.Log.Marker == marked.last
+		hard = hard || step.after.HardState == marked.hard
 	}
 	if !last || !hard {
-		return fmt.Errorf("the marker has %s and %+v, which is not the state after any of the steps %d to %d", w.written.last, w.written.hard, r.markerSynced, r.returned+1)
+		return fmt.Errorf("the marker has %s and %+v, which is not the state after any of the steps %d to %d", marked.last, marked.hard, r.markerSynced, r.returned+1)
 	}
 	return nil
 }

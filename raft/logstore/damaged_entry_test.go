@@ -158,37 +158,8 @@ func TestOnlyVoterLogIsNotTruncated(t *testing.T) {
 	}
 }
 
-// The tail marker has an undamaged copy of the last entries, which Recover keeps, too.
-func TestRecoverKeepsCopyOfDamagedEntry(t *testing.T) {
-	fs := vfs.NewMem()
-	s := openForTest(t, fs)
-	entries := append([]raft.Entry{configurationEntry(1, 1, 1)}, commands(1, 2, 9)...)
-	for _, e := range entries {
-		mustSave(t, s, write(e))
-	}
-	if err := flip(s.db, indexKey('e', 6), 30); err != nil {
-		t.Fatal(err)
-	}
-	_, err := read(s)
-	mustBeCorrupt(t, err, 6)
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
-
-	s, err = Open(testDir, Options{NodeID: 1, FS: fs, ForRecovery: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	mustContain(t, s, inTerm(1), entries)
-	if err := s.Recover(clusterB, raft.Snapshot{}, false); err != nil {
-		t.Fatal(err)
-	}
-	want := recovered(model{hs: inTerm(1), log: entries}, s.Identity())
-	mustEqual(t, reopen(t, s, fs), want.contents())
-}
-
-// A power failure can leave the configuration that removed the other voters only in the tail
-// marker. The log must not be truncated then, either.
+// The configuration that removed the other voters may be the last write before a power failure.
+// The log must not be truncated then, either.
 func TestOnlyVoterLogIsNotTruncatedAfterPowerFailure(t *testing.T) {
 	fs := vfs.NewCrashableMem()
 	s := openForTest(t, fs)
@@ -197,7 +168,7 @@ func TestOnlyVoterLogIsNotTruncatedAfterPowerFailure(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustSave(t, s, write(command(1, 10, "x")))
-	mustSave(t, s, write(configurationEntry(1, 11, 1))) // synced only in the marker
+	mustSave(t, s, write(configurationEntry(1, 11, 1)))
 	_, err := read(s)
 	mustBeCorrupt(t, err, 6)
 
@@ -211,7 +182,7 @@ func TestLazyMarkerRecordsEndOfDamagedLog(t *testing.T) {
 	fs := vfs.NewMem()
 	entries := append([]raft.Entry{configurationEntry(1, 1, 1, 2, 3)}, commands(1, 2, 20)...)
 	s := openForTest(t, fs)
-	for _, e := range entries[:10] { // the marker has a copy of them
+	for _, e := range entries[:10] {
 		mustSave(t, s, write(e))
 	}
 	if err := s.Close(); err != nil {

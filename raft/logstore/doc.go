@@ -6,14 +6,15 @@
 //
 //   - The store: layout.go (keys and values), store.go (Open and Close), save.go
 //     (writing), entries.go and state.go (reading).
-//   - Lost and damaged entries: marker.go (the tail marker, which reveals them), slot.go (its
-//     file), copied.go (small entries, which are first synced there), loss.go (what the store
-//     does about them).
+//   - Lost and damaged entries: marker.go (the tail marker, which reveals them), slot.go and
+//     marker_read.go (its file), sequence.go (losses in the middle of the log), loss.go (what
+//     the store does about them).
 //   - Deleting old entries: compact.go, and reclaim.go, which frees their disk space.
 //   - Clusters: identity.go (cluster, node and instance IDs), recover.go (a new cluster
 //     from one surviving node).
 //   - Pebble: pebble.go (options), disk.go (watches the file system), failure.go (fatal
 //     errors), stats.go.
+//   - upgrade.go: the stores of earlier releases.
 //   - errors.go: the errors, and their remedies.
 //
 // # Guarantees
@@ -48,14 +49,12 @@
 // records the last entry, the term and the vote. If the log is older than its marker, it
 // has lost entries. The store reports this in [raft.LogState] and takes term and vote from
 // the marker. The core then recovers the lost entries from the leader
-// (raft/recovering.go). If the marker contains a copy of the lost entries, the store
-// restores them itself. Most small entries are at first synced only as such a copy, and
-// in the log at most about 50 ms later.
+// (raft/recovering.go). The marker holds no entries: each one is synced in the log.
 //
 // A damaged entry is handled in the same way. Reading it returns an error, which stops
 // the node, and the marker records its index. When the store is opened again, it
 // truncates the log there, provided that the cluster has another voter that can send
-// the entries again. The store never truncates the log for any other damage.
+// the entries again. It does the same if Pebble has lost batches from the middle of the log.
 //
 // If the marker is missing, unreadable or belongs to another log, the store refuses to
 // open, because it cannot know whether the log is complete.

@@ -52,16 +52,20 @@ func (e *WrongClusterError) Error() string {
 		e.Dir, formatUUID(e.Stored), formatUUID(e.Given))
 }
 
-// FormatError means that another release of the program wrote the store, with a
-// different layout.
+// FormatError means that another version of the program wrote the store, with a layout
+// that this one does not know. The store is not damaged.
 type FormatError struct {
 	Dir           string
 	Stored, Known uint32
 }
 
 func (e *FormatError) Error() string {
-	return fmt.Sprintf("%q is a log store of layout version %d, but this program supports only version %d: "+
-		"use the release of balsa that wrote it", e.Dir, e.Stored, e.Known)
+	if e.Stored > e.Known {
+		return fmt.Sprintf("%q was written by a newer version of balsa: it has layout version %d, but this program supports only up to version %d. "+
+			"Nothing is lost: keep the data directory, and start the node with the newer version", e.Dir, e.Stored, e.Known)
+	}
+	return fmt.Sprintf("%q is a log store of layout version %d, which is older than the first release; this program writes version %d: "+
+		"use the version of balsa that wrote it", e.Dir, e.Stored, e.Known)
 }
 
 // CorruptError means that stored data is damaged or missing. The node must not continue

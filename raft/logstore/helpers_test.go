@@ -34,6 +34,17 @@ func openForTest(t testing.TB, fs vfs.FS) *Store {
 	return s
 }
 
+// openWithMarker is like openForTest, with a lazy or a strict marker.
+func openWithMarker(t testing.TB, fs vfs.FS, lazy bool) *Store {
+	t.Helper()
+	s, err := Open(testDir, Options{NodeID: 1, FS: fs, LazyMarker: lazy, Fatal: func(message string) { panic(message) }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = s.Close() })
+	return s
+}
+
 // reopen closes the store and opens it again.
 func reopen(t testing.TB, s *Store, fs vfs.FS) *Store {
 	t.Helper()
@@ -43,11 +54,11 @@ func reopen(t testing.TB, s *Store, fs vfs.FS) *Store {
 	return openForTest(t, fs)
 }
 
-// stopBackground ends the store's background goroutine, so that only the test's own calls access
-// the disk. Otherwise, on a slow machine, that goroutine might be the one that fails.
+// stopBackground ends the store's background goroutines, so that only the test's own calls access
+// the disk. Otherwise, on a slow machine, one of them might be the one that fails.
 func stopBackground(s *Store) {
 	close(s.stop)
-	<-s.stopped
+	s.background.Wait()
 	s.stop = make(chan struct{}) // for Close
 }
 

@@ -104,10 +104,10 @@ func (s *Store) setIdentity(clusterID [16]byte, writes []raft.Write) error {
 	}
 	s.identity.Store(&id)
 	if s.damagedFrom != 0 {
-		if err := s.marker.setDamaged(0); err != nil {
-			return s.failed(err)
+		if err := s.failed(s.marker.setDamaged(0)); err != nil {
+			return err
 		}
 		s.damagedFrom = 0
 	}
-	return s.syncMarker()
+	return s.failed(s.marker.sync())
 }

@@ -17,6 +17,7 @@ import (
 //	m/hardstate  currentTerm and votedFor, in one record
 //	m/identity   the IDs of the node, the instance and the cluster
 //	m/start      the entry just before the first stored one
+//	s<number>    the sequence number of the last batch, and the last entry then
 //
 // Indexes are 8 bytes big-endian, so that the keys sort in the order of the log. An
 // entry is stored as the leader encoded it and as it was sent over the network, with
@@ -31,6 +32,7 @@ import (
 const (
 	entryPrefix         = 'e'
 	configurationPrefix = 'c'
+	sequencePrefix      = 's'
 )
 
 var (
@@ -40,9 +42,15 @@ var (
 	startKey     = []byte("m/start")
 )
 
-// formatVersion is the version of this layout. The store opens no other version.
-// Version 1 stored the whole entry under c<index>; version 2 had no tail marker.
-const formatVersion = 3
+// formatVersion is the version of this layout, including the tail marker. Raise it with every
+// change of the stored bytes, and teach upgrade.go the version before.
+const formatVersion = 4
+
+// The lengths of an encoded hard state and identity.
+const (
+	hardStateSize = 16
+	identitySize  = 40
+)
 
 // indexKeySize is the length of a key that contains an index.
 const indexKeySize = 1 + 8
@@ -158,14 +166,14 @@ func decodePair(payload []byte) (a, b uint64, err error) {
 }
 
 func encodeIdentity(id Identity) []byte {
-	payload := binary.LittleEndian.AppendUint64(make([]byte, 0, 40), uint64(id.NodeID))
+	payload := binary.LittleEndian.AppendUint64(make([]byte, 0, identitySize), uint64(id.NodeID))
 	payload = append(payload, id.InstanceID[:]...)
 	return append(payload, id.ClusterID[:]...)
 }
 
 func decodeIdentity(payload []byte) (Identity, error) {
-	if len(payload) != 40 {
-		return Identity{}, wrongLength(payload, 40)
+	if len(payload) != identitySize {
+		return Identity{}, wrongLength(payload, identitySize)
 	}
 	return Identity{
 		NodeID:     raft.NodeID(binary.LittleEndian.Uint64(payload)),

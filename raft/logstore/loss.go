@@ -13,51 +13,89 @@ import (
 // finds damage.
 
 // createMarker creates the marker of a new store.
-func (s *Store) createMarker(id Identity, o Options) error {
-	m, err := openMarker(s.files, markerName(s.dir), o.LazyMarker)
-	s.marker, m.onSync = m, s.onSync
-	empty := markerState{identity: m.written.identity}
-	empty.identity.ClusterID = [16]byte{}
-	switch {
-	case err == nil && m.written != empty:
-		return s.markerError("belongs to a log that no longer exists")
-	case err != nil && !errors.Is(err, errNoMarker) && !errors.Is(err, errUnreadableMarker):
-		return fmt.Errorf("reading the tail marker %q: %w", m.name, err)
+func (s *Store) createMarker(id Identity) error {
+	stored, err := readMarker(s.files, s.dir)
+	if err != nil {
+		return err
 	}
-	// If a marker exists, a crash has interrupted an earlier creation of the store.
-	m.update(markerState{identity: id}, false)
-	return m.sync()
+	// If an empty marker exists, a crash has interrupted an earlier creation of the store.
+	empty := markerState{identity: stored.newest.state.identity}
+	empty.identity.ClusterID = [16]byte{}
+	if stored.newest.state != empty {
+		return &MarkerError{Dir: s.dir, File: stored.name, Problem: "belongs to a log that no longer exists"}
+	}
+	s.marker.update(markerState{identity: id}, false)
+	if err := s.marker.sync(); err != nil {
+		return err
+	}
+	return s.removeWitness()
 }
 
-// loadMarker opens the marker of an existing log. If the marker records a damaged
-// entry, it truncates the log there.
-func (s *Store) loadMarker(o Options) error {
-	m, err := openMarker(s.files, markerName(s.dir), o.LazyMarker)
-	s.marker, m.onSync = m, s.onSync
+// verify compares an existing log with its marker, and removes the entries that cannot be trusted.
+func (s *Store) verify(format uint32, o Options) error {
+	stored, err := s.loadMarker(o)
+	if err != nil {
+		return err
+	}
+	// A marker of another log is rejected here, before anything is changed.
+	newest, err := s.newerState(stored.newest.state)
+	if err != nil {
+		return err
+	}
+	if err := s.findEnd(); err != nil {
+		return err
+	}
+	lostFrom, err := s.loadSequence(format)
+	if err != nil {
+		return err
+	}
+	if err := s.upgradeLayout(format, stored); err != nil {
+		return err
+	}
+	if err := s.removeDamaged(lostFrom, o.ForRecovery); err != nil {
+		return err
+	}
+	if err := s.checkFirstEntry(); err != nil {
+		return err
+	}
+	return s.reconcileMarker(newest, o.ForRecovery)
+}
+
+// loadMarker reads the marker of an existing log.
+func (s *Store) loadMarker(o Options) (storedMarker, error) {
+	stored, err := readMarker(s.files, s.dir)
 	switch {
-	case errors.Is(err, errNoMarker), errors.Is(err, errUnreadableMarker):
-		if !o.ForRecovery {
-			return s.markerError(err.Error())
-		}
-		m.durable = markerState{identity: *s.identity.Load()}
-		s.log.Warn("the log's tail marker "+err.Error()+": it is unknown whether the log is complete", "file", m.name)
-		return nil
 	case err != nil:
-		return fmt.Errorf("reading the tail marker %q: %w", m.name, err)
+		return stored, err
+	case stored.problem != "" && !o.ForRecovery:
+		return stored, &MarkerError{Dir: s.dir, File: stored.name, Problem: stored.problem}
+	case stored.problem != "":
+		s.log.Warn("the log's tail marker "+stored.problem+": it is unknown whether the log is complete", "file", stored.name)
+	case stored.flawed:
+		s.log.Warn("a slot of the log's tail marker is damaged: using another one; the marker holds no entries, so none are lost with it",
+			"file", stored.name)
 	}
-	// The last process may have been killed before it synced the newest slot. From now on, this one
-	// relies on its content.
-	if err := m.file.SyncData(); err != nil {
-		return s.failed(err)
+	if stored.newest.number == 0 {
+		stored.newest.state = markerState{identity: s.Identity()}
 	}
-	switch from := m.written.damaged; {
-	case from == 0:
-		return nil
-	case from <= s.start.Load().Index: // the entry was compacted since
-		m.durable.damaged = 0 // reconcileMarker writes this, when it no longer needs the copied entries
-		return nil
+	s.marker.durable, s.marker.unknown = stored.newest.state, stored.problem != ""
+	return stored, nil
+}
+
+// removeDamaged truncates the log at the entry that the marker records as damaged, or at lostFrom,
+// whichever comes first. Either may be zero.
+func (s *Store) removeDamaged(lostFrom raft.Index, recovery bool) error {
+	known, _ := s.marker.state()
+	if known.damaged <= s.start.Load().Index { // the entry was compacted since
+		s.marker.durable.damaged, known.damaged = 0, 0
 	}
-	return s.truncate(m.written.damaged, o.ForRecovery)
+	switch {
+	case lostFrom != 0 && (known.damaged == 0 || lostFrom < known.damaged):
+		return s.truncate(lostFrom, errBatchesLost, recovery)
+	case known.damaged != 0:
+		return s.truncate(known.damaged, errDamaged, recovery)
+	}
+	return nil
 }
 
 func (s *Store) markerError(problem string) error {
@@ -71,17 +109,19 @@ func (s *Store) markerError(problem string) error {
 // If the cluster has no other voter, no server could send the entries again. The
 // entries after the damage may then be the only copy, so the operator must decide what
 // to do.
-func (s *Store) truncate(from raft.Index, recovery bool) error {
+func (s *Store) truncate(from raft.Index, cause error, recovery bool) error {
+	s.last.Store(min(s.last.Load(), uint64(from)-1))
+	s.sequence.last = raft.EntryID{}
 	if recovery {
 		s.damagedFrom = from // Recover removes them
 		return nil
 	}
-	others, err := s.hasOtherVoters(s.marker.found)
+	others, err := s.hasOtherVoters()
 	if err != nil {
 		return err
 	}
 	if !others {
-		return &CorruptError{Dir: s.dir, Index: from, Err: errDamaged, remedy: remedyAlone}
+		return &CorruptError{Dir: s.dir, Index: from, Err: cause, remedy: remedyAlone}
 	}
 	s.log.Warn("the log has a damaged entry: truncating the log there; the leader will send the removed entries again",
 		"file", s.dir, "entry", uint64(from))
@@ -90,6 +130,7 @@ func (s *Store) truncate(from raft.Index, recovery bool) error {
 	if err := s.marker.setDamaged(0); err != nil {
 		return err
 	}
+	s.flushed.Store(min(s.flushed.Load(), s.last.Load()))
 	s.batch.Reset()
 	s.stageDeleteFrom(from)
 	return s.commit(pebble.Sync)
@@ -97,58 +138,52 @@ func (s *Store) truncate(from raft.Index, recovery bool) error {
 
 var errDamaged = fmt.Errorf("%w: the entry was found damaged when it was read", raft.ErrCorrupt)
 
-// stageDeleteFrom removes the entries and configurations with this index and above.
+// stageDeleteFrom removes the entries and configurations with this index and above, and
+// with them the traces of lost batches.
 func (s *Store) stageDeleteFrom(from raft.Index) {
 	for _, prefix := range []byte{entryPrefix, configurationPrefix} {
 		s.stageRangeDeletion(prefix, from, ^raft.Index(0))
 	}
+	if s.sequence.number > 0 {
+		s.stageRangeDeletion(sequencePrefix, 0, raft.Index(s.sequence.number))
+	}
 }
 
-// reconcileMarker resolves differences between log and marker in identity, term and
-// vote, and updates both.
+// newerState resolves differences between log and marker in identity, term and vote.
 //
 // The newer value is always the correct one: these values only move forward, and both
 // files record only values that were valid. Within the same term, one of them may lack
 // a vote that the other has. The vote counts, because a server never takes back a vote
 // in the same term.
-func (s *Store) reconcileMarker(o Options) error {
+func (s *Store) newerState(marked markerState) (newest markerState, err error) {
+	log := markerState{identity: s.Identity(), hard: s.hard}
+	newest.last = marked.last
+	if newest.identity, err = s.newerIdentity(log, marked); err != nil {
+		return newest, err
+	}
+	newest.hard, err = s.newerHardState(log.hard, marked.hard)
+	return newest, err
+}
+
+// reconcileMarker updates log and marker with the result of newerState.
+func (s *Store) reconcileMarker(newest markerState, recovery bool) error {
 	last, err := s.lastID()
 	if err != nil {
 		return s.recordDamage(err)
 	}
-	log := markerState{identity: *s.identity.Load(), hard: s.hard, last: last}
-	newest := log
-	marked, _ := s.marker.state()
-	if newest.identity, err = s.newerIdentity(log, marked); err != nil {
-		return err
-	}
-	if newest.hard, err = s.newerHardState(log.hard, marked.hard); err != nil {
-		return err
-	}
-	// Only now: the checks above reject a marker of another log, whose entries must not get
-	// into this one.
-	if missing := s.marker.missing(last); len(missing) > 0 {
-		if err := s.appendCopied(missing); err != nil {
-			return err
-		}
-		last = missing[len(missing)-1].ID()
+	if !older(last, newest.last) { // otherwise raft.New detects that the log is older
 		newest.last = last
-		if s.damagedFrom != 0 { // the copy has replaced the damaged entry
-			s.damagedFrom = last.Index + 1
-		}
 	}
-	if older(last, marked.last) {
-		newest.last = marked.last // raft.New detects that the log is older
-	}
+	logged := markerState{identity: s.Identity(), hard: s.hard}
 	s.identity.Store(&newest.identity)
-	s.hard = newest.hard
+	s.hard, s.sequence.last = newest.hard, last
 	s.marker.update(newest, false)
-	if o.ForRecovery {
+	if recovery {
 		return nil
 	}
-	if newest.identity != log.identity || newest.hard != log.hard {
+	if newest.identity != logged.identity || newest.hard != logged.hard {
 		s.log.Warn("the log has lost the newest term, vote or cluster id: restoring them from the tail marker",
-			"file", s.dir, "term", uint64(newest.hard.CurrentTerm), "stored", uint64(log.hard.CurrentTerm))
+			"file", s.dir, "term", uint64(newest.hard.CurrentTerm), "stored", uint64(logged.hard.CurrentTerm))
 		s.batch.Reset()
 		s.stageRecord(identityKey, encodeIdentity(newest.identity))
 		s.stageRecord(hardStateKey, encodeHardState(newest.hard))
@@ -156,21 +191,12 @@ func (s *Store) reconcileMarker(o Options) error {
 			return err
 		}
 	}
-	s.marker.found = nil
-	s.marker.logSynced(s.marker.copies()) // Pebble syncs what it has read from its log
 	// The core regards all stored entries as durable and may acknowledge them without
 	// another write. So the marker must include them now.
-	return s.marker.sync()
-}
-
-// appendCopied appends the entries that the tail marker has and the log lacks: a crash has
-// interrupted their write, or the disk has lost them.
-func (s *Store) appendCopied(entries []raft.Entry) error {
-	before := stagedState{hard: s.hard, start: *s.start.Load(), last: raft.Index(s.last.Load())}
-	after := before
-	s.batch.Reset()
-	s.stageEntries(entries, &after)
-	return s.commitLog(before, after, before.last, pebble.Sync)
+	if err := s.marker.sync(); err != nil {
+		return err
+	}
+	return s.removeWitness()
 }
 
 // newerIdentity returns the newer of two identities. The node and instance IDs never
@@ -193,7 +219,7 @@ func (s *Store) newerIdentity(log, marked markerState) (Identity, error) {
 		formatUUID(b.ClusterID), formatUUID(a.ClusterID)))
 }
 
-// newerHardState returns the newer of two hard states; see reconcileMarker.
+// newerHardState returns the newer of two hard states; see newerState.
 func (s *Store) newerHardState(log, marked raft.HardState) (raft.HardState, error) {
 	switch {
 	case log.CurrentTerm > marked.CurrentTerm:
@@ -230,7 +256,7 @@ func (s *Store) recordDamage(err error) error {
 	if !ok || corrupt.Index == 0 || !errors.Is(corrupt.Err, raft.ErrCorrupt) {
 		return err
 	}
-	others, votersErr := s.hasOtherVoters(nil)
+	others, votersErr := s.hasOtherVoters()
 	if votersErr != nil {
 		return err
 	}
@@ -246,9 +272,8 @@ func (s *Store) recordDamage(err error) error {
 	return corrupt
 }
 
-// hasOtherVoters reports whether the latest configuration has a voter other than this node. It
-// is in the log or in the copied entries, which the log may lack after a crash.
-func (s *Store) hasOtherVoters(copied []copiedEntries) (bool, error) {
+// hasOtherVoters reports whether the latest configuration has a voter other than this node.
+func (s *Store) hasOtherVoters() (bool, error) {
 	it, err := s.db.NewIter(&pebble.IterOptions{
 		LowerBound: []byte{configurationPrefix}, UpperBound: prefixEnd(configurationPrefix),
 	})
@@ -262,16 +287,6 @@ func (s *Store) hasOtherVoters(copied []copiedEntries) (bool, error) {
 	latest, err := configurationAt(it)
 	if err != nil {
 		return false, s.readError(latest.Index, err)
-	}
-	for _, c := range copied {
-		for _, e := range c.entries {
-			if e.Kind != raft.EntryConfiguration || e.Index <= latest.Index {
-				continue
-			}
-			if latest.Configuration, err = raft.DecodeConfiguration(e.Data); err != nil {
-				return false, s.readError(e.Index, err)
-			}
-		}
 	}
 	self := s.Identity()
 	for _, m := range latest.Configuration.Members {

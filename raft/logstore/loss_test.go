@@ -29,7 +29,7 @@ func imageOf(t testing.TB, files vfs.FS) diskImage {
 		t.Fatal(err)
 	}
 	m := diskImage{}
-	paths := []string{markerName(testDir)}
+	paths := []string{markerName(testDir), witnessName(testDir)}
 	for _, name := range names {
 		paths = append(paths, files.PathJoin(testDir, name))
 	}
@@ -99,6 +99,8 @@ type lossyRun struct {
 	written map[raft.EntryID]string
 	// images are the files after each write, the last one after a power failure.
 	images []diskImage
+	// killed are the last ones after the process was killed instead.
+	killed diskImage
 }
 
 func newLossyRun(t testing.TB, lazy bool) *lossyRun {
@@ -109,6 +111,7 @@ func newLossyRun(t testing.TB, lazy bool) *lossyRun {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = s.Close() })
+	stopBackground(s) // the power fails before a lazy marker is synced
 	r := &lossyRun{written: map[raft.EntryID]string{}}
 	h := history{rng: rand.New(rand.NewPCG(5, 6)), small: true}
 	first := bootstrapped(t)
@@ -126,7 +129,7 @@ func newLossyRun(t testing.TB, lazy bool) *lossyRun {
 		mustSave(t, s, w)
 		r.images = append(r.images, imageOf(t, disk.CrashClone(vfs.CrashCloneCfg{})))
 	}
-	r.want = h.contents()
+	r.want, r.killed = h.contents(), imageOf(t, disk)
 	return r
 }
 
@@ -263,8 +266,9 @@ func TestOldCopyOfLogIsDetected(t *testing.T) {
 	}
 }
 
-// A lazy marker does not detect the loss of the last few entries. But it never reports
-// a loss that did not happen, and term and vote are as safe as with a strict one.
+// After a power failure, a lazy marker does not detect the loss of the last few entries. But it
+// never reports a loss that did not happen, and term and vote are as safe as with a strict one.
+// After the process was killed, it detects every loss.
 func TestLazyMarkerMissesOnlyEntries(t *testing.T) {
 	r := newLossyRun(t, true)
 	last := r.images[len(r.images)-1]
@@ -276,6 +280,9 @@ func TestLazyMarkerMissesOnlyEntries(t *testing.T) {
 			missed++
 		} else if err != nil && !strings.Contains(err.Error(), "the log had ended with") {
 			t.Errorf("cut at %d: %v", i, err)
+		}
+		if _, err := r.check(r.killed.with(path, data[:i])); err != nil {
+			t.Errorf("killed, cut at %d: %v", i, err)
 		}
 	}
 	if missed == 0 {

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"hash/crc32"
+	"log/slog"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
@@ -48,26 +50,17 @@ func openImage(t testing.TB, m diskImage, recovery bool) (*Store, *vfs.MemFS, er
 	return s, fs, err
 }
 
-// corruptSlot returns a copy of the files in which both copies of a slot of the marker are damaged.
-func corruptSlot(m diskImage, number uint64) diskImage {
+// corruptSlot returns a copy of the files in which a slot of the marker is damaged.
+func corruptSlot(m diskImage, x slot) diskImage {
 	data := bytes.Clone(m[testMarker])
-	for copy := range uint64(2) {
-		if at := (2*(number%slots)+copy)*slotSize + 40; at < uint64(len(data)) {
-			data[at] ^= 1
-		}
-	}
+	data[x.offset()+40] ^= 1
 	return m.with(testMarker, data)
 }
 
-// markerFile returns a marker with these slots.
-func markerFile(written ...slot) []byte {
-	data := make([]byte, 2*slots*slotSize)
-	for _, x := range written {
-		for copy := range uint64(2) {
-			at := (2*(x.number%slots) + copy) * slotSize
-			encodeSlot(data[at:at+slotSize], x)
-		}
-	}
+// markerFile returns a marker with this slot.
+func markerFile(x slot) []byte {
+	data := make([]byte, slots*slotSize)
+	copy(data[x.offset():], x.encode())
 	return data
 }
 
@@ -77,19 +70,15 @@ func TestOlderMarkerSlotIsEnough(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	before := markerOnDisk(t, fs)
-	w, err := openMarker(fs, testMarker, false)
-	if err := errors.Join(err, w.abandon()); err != nil {
+	newest := slotOnDisk(t, fs)
+	if fs, err = corruptSlot(m, newest).disk(); err != nil {
 		t.Fatal(err)
 	}
-	damaged := corruptSlot(m, w.number)
-	if fs, err = damaged.disk(); err != nil {
-		t.Fatal(err)
-	}
-	if older := markerOnDisk(t, fs); older == before {
+	if markerOnDisk(t, fs) == newest.state {
 		t.Fatal("the newest slot is still readable")
 	}
-	s, _, err := openImage(t, damaged, false)
+	var logged bytes.Buffer
+	s, err := Open(testDir, Options{NodeID: 1, FS: fs, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,49 +86,11 @@ func TestOlderMarkerSlotIsEnough(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-}
-
-// version1 returns a marker of version 1: two slots without firstCopy, each in a block of its own.
-func version1(written ...slot) []byte {
-	data := make([]byte, 2*markerBlock)
-	for _, x := range written {
-		text := encodeSlot(make([]byte, slotSize), x)
-		header := slotLength - 8 - checksumSize
-		b := append(data[x.number%2*markerBlock:][:0], text[:header]...)
-		b[len(slotMagic)] = 1
-		b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
-		copy(b[len(b):markerBlock], text[slotLength:])
+	if !strings.Contains(logged.String(), "tail marker is damaged") {
+		t.Errorf("no warning: %s", &logged)
 	}
-	return data
-}
-
-// The marker of an earlier version is replaced when the store is opened. The log may lack the
-// entries that only its newest slot has.
-func TestMarkerOfVersion1IsConverted(t *testing.T) {
-	fs := vfs.NewMem()
-	s := openForTest(t, fs)
-	entries := append([]raft.Entry{configurationEntry(1, 1, 1, 2, 3)}, commands(1, 2, 3)...)
-	mustSave(t, s, write(entries...))
-	older, _ := s.marker.state()
-	newer := older
-	newer.last.Index++
-	next := command(1, 4, "next")
-	for _, number := range []uint64{6, 7, slots - 1, slots} {
-		marker := version1(slot{number: number, state: older},
-			slot{number: number + 1, state: newer, copied: copiedEntries{older.last, []raft.Entry{next}}})
-		for _, recovery := range []bool{true, false} {
-			restored, fs, err := openImage(t, imageOf(t, fs).with(testMarker, marker), recovery)
-			if err != nil {
-				t.Fatal(err)
-			}
-			mustContain(t, restored, inTerm(1), append(entries, next))
-			if err := restored.Close(); err != nil {
-				t.Fatal(err)
-			}
-			if got := markerOnDisk(t, fs); got != newer {
-				t.Errorf("the marker has %+v, want %+v", got, newer)
-			}
-		}
+	if stored, err := readMarker(fs, testDir); err != nil || stored.flawed || stored.newest.state != newest.state {
+		t.Errorf("the marker was not repaired: %+v, %v", stored, err)
 	}
 }
 
@@ -155,8 +106,7 @@ func TestMissingMarkerIsRejected(t *testing.T) {
 		"missing":         {m.with(testMarker, nil), "is missing"},
 		"damaged":         {m.with(testMarker, bytes.Repeat([]byte("x"), len(m[testMarker]))), "none of its slots can be read"},
 		"empty":           {m.with(testMarker, []byte{}), "none of its slots can be read"},
-		"another version": {m.with(testMarker, otherVersion(m[testMarker])), "none of its slots can be read"},
-		"slots exchanged": {m.with(testMarker, append(make([]byte, 2*slotSize), m[testMarker]...)), "none of its slots can be read"},
+		"slots exchanged": {m.with(testMarker, slices.Concat(m[testMarker][slotSize:], m[testMarker][:slotSize])), "none of its slots can be read"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, fs, err := openImage(t, test.image, false)
@@ -208,6 +158,16 @@ func TestMissingMarkerIsRejected(t *testing.T) {
 	})
 }
 
+func TestNewerMarkerIsNotCalledDamaged(t *testing.T) {
+	m, _ := storeOfThree(t)
+	for _, recovery := range []bool{false, true} {
+		_, _, err := openImage(t, m.with(testMarker, otherVersion(m[testMarker])), recovery)
+		if _, ok := errors.AsType[*FormatError](err); !ok || !strings.Contains(err.Error(), "newer version") {
+			t.Errorf("Open: %v", err)
+		}
+	}
+}
+
 // otherVersion returns the marker with a newer format version.
 func otherVersion(data []byte) []byte {
 	data = bytes.Clone(data)
@@ -249,95 +209,29 @@ func TestMarkerContainsClusterAndVote(t *testing.T) {
 	}
 }
 
-// The marker may be synced before the log. If a crash comes in between, or if the disk
-// loses the last write to the log, the store restores the entries from the marker.
-func TestLastEntriesAreRestoredFromMarker(t *testing.T) {
-	fs := vfs.NewMem()
-	s := openForTest(t, fs)
-	entries := append([]raft.Entry{configurationEntry(1, 1, 1, 2, 3)}, commands(1, 2, 3)...)
-	mustSave(t, s, write(entries...))
-	before := imageOf(t, fs)
-	next := []raft.Entry{command(1, 4, "x"), configurationEntry(1, 5, 1, 2)}
-	mustSave(t, s, write(next...))
-	marker := imageOf(t, fs)[testMarker]
-	mustSave(t, s, write(command(1, 6, strings.Repeat("x", slotSize)))) // there is no room for a copy
-	mustSave(t, s, write(command(1, 7, "y")))
-	later := imageOf(t, fs)[testMarker]
-
-	for _, recovery := range []bool{false, true} {
-		restored, _, err := openImage(t, before.with(testMarker, marker), recovery)
+// The marker holds no entries, so the log alone has all of them, however small they are.
+//
+// Rules: log.persist.
+func TestEntriesSurviveWithoutNewestMarker(t *testing.T) {
+	for _, lazy := range []bool{false, true} {
+		fs := vfs.NewCrashableMem()
+		s := openWithMarker(t, fs, lazy)
+		entries := append([]raft.Entry{configurationEntry(1, 1, 1, 2, 3)}, commands(1, 2, 9)...)
+		mustSave(t, s, write(entries[0]))
+		outdated := imageOf(t, fs)[testMarker]
+		for _, e := range entries[1:] {
+			mustSave(t, s, write(e))
+		}
+		after, err := imageOf(t, fs.CrashClone(vfs.CrashCloneCfg{})).with(testMarker, outdated).disk()
 		if err != nil {
 			t.Fatal(err)
 		}
-		mustContain(t, restored, inTerm(1), append(entries, next...))
-		if err := restored.Close(); err != nil {
-			t.Fatal(err)
-		}
-	}
-
-	// If the marker lacks entries in between, it restores none: the log would have a gap.
-	recovering, _, err := openImage(t, before.with(testMarker, later), false)
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := expected(inTerm(1), entries)
-	want.Log.Marker = raft.EntryID{Term: 1, Index: 7}
-	mustEqual(t, recovering, want)
-	if err := recovering.Close(); err != nil {
-		t.Fatal(err)
-	}
-
-}
-
-// Entries that the log no longer has must not come back from the marker.
-func TestTruncatedEntriesAreNotRestored(t *testing.T) {
-	fs := vfs.NewMem()
-	s := openForTest(t, fs)
-	kept := []raft.Entry{configurationEntry(1, 1, 1, 2, 3), command(1, 2, "")}
-	mustSave(t, s, write(kept...))
-	mustSave(t, s, write(command(1, 3, "")))
-	mustSave(t, s, raft.Write{HardState: inTerm(1), TruncateFrom: 3})
-	restored, _, err := openImage(t, imageOf(t, fs), false)
-	if err != nil {
-		t.Fatal(err)
-	}
-	mustContain(t, restored, inTerm(1), kept)
-	if err := restored.Close(); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// A marker of another log may fit this one exactly, because young clusters have the same
-// terms and indexes.
-func TestEntriesOfAnotherLogAreNotRestored(t *testing.T) {
-	var before, after [2]diskImage
-	for i := range 2 {
-		fs := vfs.NewMem()
-		s := openForTest(t, fs)
-		mustSave(t, s, write(configurationEntry(1, 1, 1, 2, 3), command(1, 2, "")))
-		before[i] = imageOf(t, fs)
-		mustSave(t, s, write(command(1, 3, fmt.Sprint("of log ", i))))
-		after[i] = imageOf(t, fs)
-	}
-	for _, recovery := range []bool{false, true} {
-		_, fs, err := openImage(t, before[0].with(testMarker, after[1][testMarker]), recovery)
-		if _, ok := errors.AsType[*MarkerError](err); !ok {
-			t.Fatalf("with the marker of another log: %v", err)
-		}
-		// The operator restores the matching pair, as the error recommends.
-		s, _, err := openImage(t, imageOf(t, fs).with(testMarker, before[0][testMarker]), recovery)
-		if err != nil {
-			t.Fatal(err)
-		}
-		mustContain(t, s, inTerm(1), []raft.Entry{configurationEntry(1, 1, 1, 2, 3), command(1, 2, "")})
-		if err := s.Close(); err != nil {
-			t.Fatal(err)
-		}
+		mustContain(t, openForTest(t, after), inTerm(1), entries)
 	}
 }
 
 // The index of a damaged entry stays in the marker when the entry is compacted.
-func TestLastEntryIsRestoredAfterDamagedOneWasCompacted(t *testing.T) {
+func TestDamageOfCompactedEntryIsForgotten(t *testing.T) {
 	fs := vfs.NewMem()
 	s := openForTest(t, fs)
 	mustSave(t, s, write(configurationEntry(1, 1, 1)), write(commands(1, 2, 5)...))
@@ -346,16 +240,11 @@ func TestLastEntryIsRestoredAfterDamagedOneWasCompacted(t *testing.T) {
 	}
 	mustCompact(t, s, 1, 3)
 	mustSave(t, s, write(command(1, 6, "")))
-	if err := s.syncLog(); err != nil { // otherwise a crash would undo the compaction
-		t.Fatal(err)
-	}
-	before := imageOf(t, fs)
-	mustSave(t, s, write(command(1, 7, "")))
 	want, err := read(s)
 	if err != nil {
 		t.Fatal(err)
 	}
-	restored, fs, err := openImage(t, before.with(testMarker, imageOf(t, fs)[testMarker]), false)
+	restored, fs, err := openImage(t, imageOf(t, fs), false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -414,47 +303,51 @@ func TestNewerIdentity(t *testing.T) {
 	}
 }
 
-// markerOnDisk returns the content of the newest slot.
+// slotOnDisk returns the newest slot.
+func slotOnDisk(t testing.TB, fs vfs.FS) slot {
+	t.Helper()
+	stored, err := readMarker(fs, testDir)
+	if err != nil || stored.problem != "" {
+		t.Fatalf("the marker %s: %v", stored.problem, err)
+	}
+	return stored.newest
+}
+
 func markerOnDisk(t testing.TB, fs vfs.FS) markerState {
 	t.Helper()
-	w, err := openMarker(fs, testMarker, false)
-	if err := errors.Join(err, w.abandon()); err != nil {
-		t.Fatal(err)
-	}
-	return w.written
+	return slotOnDisk(t, fs).state
+}
+
+// markerAfterPowerFailure returns the state of the marker that is synced.
+func markerAfterPowerFailure(t testing.TB, fs *vfs.MemFS) markerState {
+	t.Helper()
+	return markerOnDisk(t, fs.CrashClone(vfs.CrashCloneCfg{}))
 }
 
 func TestMarkerSyncFrequency(t *testing.T) {
-	for name, test := range map[string]struct {
-		lazy bool
-		// These are the expected syncs for 3000 single entries: at least and at most.
-		marker, log [2]uint64
-	}{
-		"strict": {false, [2]uint64{3000, 3000}, [2]uint64{1, 300}}, // many entries fit into the marker
-		"lazy":   {true, [2]uint64{3, 4}, [2]uint64{3000, 3000}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			fs := vfs.NewMem()
-			s, err := Open(testDir, Options{NodeID: 1, FS: fs, LazyMarker: test.lazy})
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() { _ = s.Close() })
+	// These are the expected syncs of the marker for 300 single entries, while no time passes.
+	for lazy, syncs := range map[bool]uint64{false: 300, true: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			fs := vfs.NewCrashableMem()
+			s := openWithMarker(t, fs, lazy)
 			wantMarker := func(want markerState) {
 				t.Helper()
 				want.identity = s.Identity()
-				if got := markerOnDisk(t, fs); got != want {
+				if got := markerAfterPowerFailure(t, fs); got != want {
 					t.Fatalf("the marker has %+v, want %+v", got, want)
 				}
 			}
-			mustSave(t, s, raft.Write{HardState: inTerm(1)})
+			mustSave(t, s, write(commands(1, 1, 2700)...))
 			before := s.Stats()
-			for i := raft.Index(1); i <= 3000; i++ {
+			for i := raft.Index(2701); i <= 3000; i++ {
 				mustSave(t, s, write(command(1, i, "")))
+				if got := markerOnDisk(t, fs).last; got.Index != i { // as after kill -9
+					t.Fatalf("entry %d is acknowledged, and the marker has %s", i, got)
+				}
 			}
 			after := s.Stats()
 			marker, log := after.MarkerSyncs-before.MarkerSyncs, after.Syncs-before.Syncs
-			if marker < test.marker[0] || marker > test.marker[1] || log < test.log[0] || log > test.log[1] {
+			if marker != syncs || log != 300 {
 				t.Fatalf("%d syncs of the marker and %d of the log", marker, log)
 			}
 			// Even a lazy marker is synced after a vote and after a truncation.
@@ -473,10 +366,11 @@ func TestMarkerSyncFrequency(t *testing.T) {
 			wantMarker(markerState{hard: voted, last: lost})
 			// Close syncs it in any case.
 			mustSave(t, s, raft.Write{HardState: voted, Marker: raft.EntryID{Term: 2, Index: 2960}, Entries: commands(2, 2902, 2960)})
+			mustSave(t, s, raft.Write{HardState: voted, Entries: commands(2, 2961, 2961)})
 			if err := s.Close(); err != nil {
 				t.Fatal(err)
 			}
-			wantMarker(markerState{hard: voted, last: raft.EntryID{Term: 2, Index: 2960}})
+			wantMarker(markerState{hard: voted, last: raft.EntryID{Term: 2, Index: 2961}})
 		})
 	}
 }
@@ -524,8 +418,7 @@ func TestLateMarkerDoesNotPassLog(t *testing.T) {
 	}))
 	s = openForTest(t, fs)
 	mustSave(t, s, write(commands(1, 1, 9)...))
-	large := strings.Repeat("x", slotSize) // synced in the log
-	if err := s.Save([]raft.Write{write(command(1, 10, large))}); err != nil {
+	if err := s.Save([]raft.Write{write(command(1, 10, ""))}); err != nil {
 		t.Fatal(err)
 	}
 	armed.Store(true)
@@ -562,11 +455,7 @@ func TestSavesFailAfterMarkerFailure(t *testing.T) {
 			var failure error
 			for i := raft.Index(1); i <= 6; i++ {
 				err := saveAndSyncMarker(s, write(command(1, i, "")))
-				failed := raft.Index(n)
-				if kind == errorfs.OpFileWriteAt {
-					failed = (failed + 1) / 2 // each slot has two copies
-				}
-				if failure == nil && err != nil && failed != i {
+				if failure == nil && err != nil && i != raft.Index(n) {
 					t.Fatalf("%v %d failed at the entry %d", kind, n, i)
 				}
 				if failure != nil && err != failure {
@@ -591,12 +480,12 @@ func TestInterruptedCreationIsRepeated(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := imageOf(t, fs)
-	for name, marker := range map[string][]byte{"complete": m[testMarker], "torn": m[testMarker][:slotSize/2], "empty": {}} {
+	for name, marker := range map[string][]byte{"complete": m[testMarker], "torn": m[testMarker][:slotLength/2], "empty": {}} {
 		s, _, err := openImage(t, diskImage{testMarker: marker}, false)
 		if err != nil || !s.Empty() {
 			t.Fatalf("%s: %v", name, err)
 		}
-		if state := s.marker.written; state != (markerState{identity: s.Identity()}) {
+		if state := s.marker.written.state; state != (markerState{identity: s.Identity()}) {
 			t.Errorf("%s: the marker has %+v", name, state)
 		}
 		if err := s.Close(); err != nil {
@@ -614,17 +503,19 @@ func TestOpenSyncsSlotOfKilledProcess(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	killed, err := openMarker(disk, testMarker, false)
+	newest := slotOnDisk(t, disk)
+	newest.number++
+	newest.state.last.Index = 7
+	file, err := disk.OpenReadWrite(testMarker, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		t.Fatal(err)
 	}
-	newest := killed.next(killed.written, copiedEntries{})
-	if err := errors.Join(killed.writeSlot(killed.file, newest), killed.abandon()); err != nil {
+	_, err = file.WriteAt(newest.encode(), newest.offset())
+	if err := errors.Join(err, file.Close()); err != nil {
 		t.Fatal(err)
 	}
 	openForTest(t, disk)
-	durable, err := openMarker(disk.CrashClone(vfs.CrashCloneCfg{}), testMarker, false)
-	if err != nil || durable.number != newest.number {
-		t.Errorf("the newest slot on disk is %d, %v; the store has read slot %d", durable.number, err, newest.number)
+	if got := markerAfterPowerFailure(t, disk); got != newest.state {
+		t.Errorf("the disk has %+v; the store has read %+v", got, newest.state)
 	}
 }

@@ -220,8 +220,16 @@ func TestUnknownFormatIsRejected(t *testing.T) {
 	})
 	_, err := Open(testDir, Options{NodeID: 1, FS: fs})
 	format, ok := errors.AsType[*FormatError](err)
-	if !ok || format.Stored != 7 || format.Known != formatVersion {
+	if !ok || format.Stored != 7 || format.Known != formatVersion || !strings.Contains(err.Error(), "newer version") {
 		t.Fatalf("Open of layout version 7: %v", err)
+	}
+}
+
+func TestNewerPebbleFormatIsNotCalledDamaged(t *testing.T) {
+	m := imageOf(t, storeWith(t, commands(1, 1, 3)...))
+	_, _, err := openImage(t, m.with(testDir+"/marker.format-version.000099.099", []byte{}), false)
+	if format, ok := errors.AsType[*FormatError](err); !ok || format.Stored != 99 || !strings.Contains(err.Error(), "newer version") {
+		t.Fatalf("Open: %v", err)
 	}
 }
 

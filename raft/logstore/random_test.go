@@ -127,7 +127,7 @@ func (r *randomRun) step() {
 	}
 }
 
-// save saves a few writes, while the tail marker and the log may be synced for earlier ones.
+// save saves a few writes, while the tail marker may be synced for earlier ones.
 func (r *randomRun) save() error {
 	var writes []raft.Write
 	for range 1 + r.h.rng.IntN(3) {
@@ -147,7 +147,7 @@ func (r *randomRun) save() error {
 	}
 	r.setPossible(slices.Concat(r.possible, after))
 	synced := make(chan error, 1)
-	go func() { synced <- errors.Join(r.s.SyncMarker(), r.s.syncOverdue()) }()
+	go func() { synced <- errors.Join(r.s.SyncMarker(), r.s.marker.flush()) }()
 	err := errors.Join(saveAndSyncMarker(r.s, writes...), <-synced)
 	r.setPossible(after)
 	return err

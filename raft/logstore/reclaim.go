@@ -22,23 +22,17 @@ func (s *Store) triggerReclaim() {
 	}
 }
 
-// background frees the space of removed entries, and syncs entries that are durable only in the
-// tail marker, until the store is closed or has failed.
-func (s *Store) background() {
-	defer close(s.stopped)
+// reclaimInBackground frees the space of removed entries until the store is closed or has failed.
+func (s *Store) reclaimInBackground() {
 	for {
-		var err error
 		select {
 		case <-s.stop:
 			return
 		case <-s.wake:
-			err = s.reclaim(reclaimBytes)
-		case <-s.syncDue.C:
-			err = s.syncOverdue()
-		}
-		if err != nil {
-			s.failure.raise(err)
-			return
+			if err := s.reclaim(reclaimBytes); err != nil {
+				s.failure.raise(err)
+				return
+			}
 		}
 	}
 }

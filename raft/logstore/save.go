@@ -10,9 +10,8 @@ import (
 )
 
 // Save applies all the writes to the stored log, in order, as one atomic operation with
-// one sync: of the log, or of the tail marker if that has a copy of the entries. If nothing
-// would change, it does nothing. After an error the state of the disk is unknown, so all later
-// calls return the same error.
+// one sync of the log. If nothing would change, it does nothing. After an error the state of
+// the disk is unknown, so all later calls return the same error.
 //
 // The writes count as durable only after a later call of [Store.SyncMarker] has
 // returned. The next Save may begin before that.
@@ -63,62 +62,36 @@ func (s *Store) write(id Identity, writes []raft.Write) error {
 		s.stageHardState(w.HardState, &after)
 	}
 	known, inLog := s.marker.state()
-	if inLog && !s.batch.Empty() && id == known.identity && after.hard == known.hard && !s.marker.lazy {
-		if copied := smallAppend(known.last, writes); len(copied.entries) > 0 {
-			return s.writeCopy(before, after, known, copied)
-		}
-	}
 	if n := len(writes); n > 0 {
 		last := writes[n-1].Marker
 		inLog = markerAfter(writes[n-1], inLog && last == known.last)
-		back := older(last, known.last)
-		if back || s.batch.Empty() && last != known.last {
-			// After a crash, the marker's copied entries would no longer fit the log.
-			if err := s.syncCopied(s.marker.copies()); err != nil {
+		if older(last, known.last) {
+			if err := s.failed(s.marker.moveBack(last)); err != nil {
 				return err
-			}
-		}
-		if back {
-			if err := s.marker.moveBack(last); err != nil {
-				return s.failed(err)
 			}
 		}
 		known.last = last
 	}
+	if inLog {
+		s.sequence.last = known.last
+	} else if kept < before.last || after.last != before.last {
+		s.sequence.last = raft.EntryID{}
+	}
 	known.identity, known.hard = id, after.hard
-	if err := s.commitLog(before, after, kept, pebble.Sync); err != nil {
+	if err := s.commitLog(before, after, kept); err != nil {
 		return err
 	}
 	s.marker.update(known, inLog)
 	return nil
 }
 
-// SyncMarker updates and syncs the tail marker for all calls of Save that have
-// returned. One call can cover several of them. A lazy marker is synced only now and
-// then; see [Options].
-func (s *Store) SyncMarker() error {
-	s.reading.RLock()
-	defer s.reading.RUnlock()
-	if s.closed {
-		return ErrClosed
-	}
-	if err := s.failure.err(); err != nil {
-		return err
-	}
-	return s.syncMarker()
-}
-
-func (s *Store) syncMarker() error {
-	if err := s.marker.sync(); err != nil {
-		return s.failed(err)
-	}
-	return nil
-}
-
-// failed records a failure of the disk. It returns the error that all later calls will
-// return.
+// failed records err, unless it is nil, as a failure of the disk. It returns the first failure of
+// the store, which all later calls return, too. That may be one of another goroutine, such as
+// a sync on which the caller relies.
 func (s *Store) failed(err error) error {
-	s.failure.record(err)
+	if err != nil {
+		s.failure.record(err)
+	}
 	return s.failure.err()
 }
 
@@ -131,9 +104,9 @@ func markerAfter(w raft.Write, before bool) bool {
 	return before && w.Reset == nil && w.TruncateFrom == 0
 }
 
-// commitLog commits the batch if it is not empty. kept is the last of the previously
+// commitLog durably commits the batch if it is not empty. kept is the last of the previously
 // stored entries that stays in the log.
-func (s *Store) commitLog(before, after stagedState, kept raft.Index, o *pebble.WriteOptions) error {
+func (s *Store) commitLog(before, after stagedState, kept raft.Index) error {
 	if s.batch.Empty() {
 		return nil
 	}
@@ -143,12 +116,8 @@ func (s *Store) commitLog(before, after stagedState, kept raft.Index, o *pebble.
 		s.reading.Lock()
 		defer s.reading.Unlock()
 	}
-	if err := s.commit(o); err != nil {
+	if err := s.commit(pebble.Sync); err != nil {
 		return err
-	}
-	if o.Sync {
-		s.marker.logSynced(s.marker.copies())
-		s.syncPlanned = false
 	}
 	s.hard = after.hard
 	s.last.Store(uint64(after.last))
@@ -264,6 +233,7 @@ func finish(op *pebble.DeferredBatchOp) {
 
 // commit commits the batch; with pebble.Sync, durably.
 func (s *Store) commit(o *pebble.WriteOptions) error {
+	s.stageSequence()
 	size, began := s.batch.Len(), time.Now()
 	if err := s.committed(s.batch.Commit(o), o, began); err != nil {
 		return err
@@ -281,10 +251,7 @@ func (s *Store) syncLog() error {
 // committed handles the result of a commit. Pebble does not return every failure from it, so
 // committed also checks s.failure.
 func (s *Store) committed(err error, o *pebble.WriteOptions, began time.Time) error {
-	if err != nil {
-		s.failure.record(err)
-	}
-	if err := s.failure.err(); err != nil {
+	if err := s.failed(err); err != nil {
 		return err
 	}
 	if o.Sync {

@@ -9,106 +9,86 @@ import (
 	"balsa/raft"
 )
 
-// The file of the tail marker has some slots, which are written in turn. A write that is
-// interrupted by a crash damages only the oldest slot. The newest readable slot is valid. Each
-// slot is stored twice, because damage to one block must not lose entries that only the marker
-// has on disk. A slot records the identity of the log, the term, the vote, and the last entry.
+// The file of the tail marker has three slots, which are used in turn. The readable one with the
+// highest number is valid. A crash can damage the slot that is being synced and the one that is
+// being written meanwhile; the third one is intact.
+//
+// A slot begins with these fields, integers little-endian:
+//
+//	magic      8
+//	version    4
+//	number     8   one higher than that of the slot before
+//	identity   40  node, instance and cluster
+//	hard state 16  term and vote
+//	last       16  term and index
+//	damaged    8   an index, or zero
+//	checksum   4   CRC-32C of all of the above
 const (
-	slots       = 32
-	slotSize    = 16 << 10 // of each of the two copies; only the blocks in use are written
-	markerBlock = 4 << 10
+	slots       = 3
+	slotSize    = 4 << 10 // so that no two slots share a block of the disk
 	slotMagic   = "balsamrk"
-	slotVersion = 2
-	slotLength  = len(slotMagic) + 4 + 8 + 40 + 16 + 16 + 8 + 8 + checksumSize
-	// copyHeader is the length of what precedes the copied entries: their length and checksum, and
-	// the ID of the entry before them.
-	copyHeader = 4 + checksumSize + 16
-	maxCopy    = slotSize - slotLength - copyHeader // the room for copied entries, in bytes
+	slotVersion = 3
+	slotHeader  = len(slotMagic) + 4
+	slotFields  = 8 + identitySize + hardStateSize + 16 + 8
+	slotLength  = slotHeader + slotFields + checksumSize
 )
 
-// slot is the content of a slot.
+// slot is the content of a slot. Its number is not zero.
 type slot struct {
-	// number is one higher than that of the slot before. The slot is stored at position number
-	// mod slots.
 	number uint64
 	state  markerState
-	// firstCopy is the number of the first slot with copied entries that the log may lack. If
-	// there is none, it is that of this slot.
-	firstCopy uint64
-	copied    copiedEntries
 }
 
-// encodeSlot encodes a slot to b, and returns the blocks in use.
-func encodeSlot(b []byte, x slot) []byte {
-	clear(b)
-	h := append(b[:0], slotMagic...)
-	h = binary.LittleEndian.AppendUint32(h, slotVersion)
-	h = binary.LittleEndian.AppendUint64(h, x.number)
-	h = append(h, encodeIdentity(x.state.identity)...)
-	h = append(h, encodeHardState(x.state.hard)...)
-	h = append(h, encodeEntryID(x.state.last)...)
-	h = binary.LittleEndian.AppendUint64(h, uint64(x.state.damaged))
-	h = binary.LittleEndian.AppendUint64(h, x.firstCopy)
-	binary.LittleEndian.AppendUint32(h, crc32.Checksum(h, castagnoli))
-	used := slotLength + encodeCopy(b[slotLength:], x.copied)
-	return b[:(used+markerBlock-1)/markerBlock*markerBlock]
+// offset returns the position of the slot in the file.
+func (x slot) offset() int64 { return int64(x.number%slots) * slotSize }
+
+func (x slot) encode() []byte {
+	b := append(make([]byte, 0, slotLength), slotMagic...)
+	b = binary.LittleEndian.AppendUint32(b, slotVersion)
+	b = binary.LittleEndian.AppendUint64(b, x.number)
+	b = append(b, encodeIdentity(x.state.identity)...)
+	b = append(b, encodeHardState(x.state.hard)...)
+	b = append(b, encodeEntryID(x.state.last)...)
+	b = binary.LittleEndian.AppendUint64(b, uint64(x.state.damaged))
+	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// decodeSlot decodes a slot of this version or of version 1, and reports whether it is valid.
-func decodeSlot(b []byte, version uint32) (x slot, ok bool) {
-	length := slotLength
-	if version == 1 {
-		length -= 8 // it has no firstCopy
-	}
-	payload := b[:length-checksumSize]
-	rest, ok := bytes.CutPrefix(payload, []byte(slotMagic))
-	if !ok || binary.LittleEndian.Uint32(rest) != version || crc32.Checksum(payload, castagnoli) != binary.LittleEndian.Uint32(b[len(payload):]) {
+// decodeSlot decodes the slot at the beginning of b, and reports whether it is valid.
+func decodeSlot(b []byte) (slot, bool) {
+	fields, ok := verifySlot(b, slotMagic, slotVersion, slotFields)
+	if !ok {
 		return slot{}, false
 	}
-	x.number, rest = binary.LittleEndian.Uint64(rest[4:]), rest[12:]
-	var errs [4]error
-	x.state.identity, errs[0] = decodeIdentity(rest[:40])
-	x.state.hard, errs[1] = decodeHardState(rest[40:56])
-	x.state.last, errs[2] = decodeEntryID(rest[56:72])
-	x.state.damaged = raft.Index(binary.LittleEndian.Uint64(rest[72:]))
-	if x.firstCopy = x.number; version > 1 {
-		x.firstCopy = binary.LittleEndian.Uint64(rest[80:])
-	}
-	x.copied, errs[3] = decodeCopy(b[length:])
-	return x, errors.Join(errs[:]...) == nil && x.number-x.firstCopy < slots
+	return decodeSlotFields(fields, hardStateSize)
 }
 
-// encodeCopy writes the copied entries, if there are any, to b, which contains zeros. It returns
-// the length.
-func encodeCopy(b []byte, copied copiedEntries) int {
-	if len(copied.entries) == 0 {
+// versionOfSlot returns the version of the slot at the beginning of b, or zero if there is none.
+func versionOfSlot(b []byte, magic string) uint32 {
+	if len(b) < slotHeader || !bytes.HasPrefix(b, []byte(magic)) {
 		return 0
 	}
-	content := append(b[4+checksumSize:4+checksumSize], encodeEntryID(copied.previous)...)
-	for i := range copied.entries {
-		content = append(content, copied.entries[i].Encoded()...)
-	}
-	binary.LittleEndian.PutUint32(b, uint32(len(content)))
-	binary.LittleEndian.PutUint32(b[4:], crc32.Checksum(content, castagnoli))
-	return 4 + checksumSize + len(content)
+	return binary.LittleEndian.Uint32(b[len(magic):])
 }
 
-// decodeCopy decodes the copied entries, if there are any. An error means that a crash has
-// interrupted the write of the slot.
-func decodeCopy(b []byte) (copied copiedEntries, err error) {
-	length, sum, b := binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:]), b[4+checksumSize:]
-	if length == 0 {
-		return copiedEntries{}, nil
+// verifySlot checks the magic, the version and the checksum of a slot, and returns the fields
+// between them.
+func verifySlot(b []byte, magic string, version uint32, length int) (fields []byte, ok bool) {
+	end := slotHeader + length
+	if len(b) < end+checksumSize || versionOfSlot(b, magic) != version ||
+		crc32.Checksum(b[:end], castagnoli) != binary.LittleEndian.Uint32(b[end:]) {
+		return nil, false
 	}
-	if int64(length) > int64(len(b)) || length < 16 || crc32.Checksum(b[:length], castagnoli) != sum {
-		return copiedEntries{}, raft.ErrCorrupt
-	}
-	b = bytes.Clone(b[:length]) // the entries share it
-	copied.previous, err = decodeEntryID(b[:16])
-	for b = b[16:]; len(b) > 0 && err == nil; {
-		var e raft.Entry
-		e, b, err = raft.DecodeEntry(b)
-		copied.entries = append(copied.entries, e)
-	}
-	return copied, err
+	return b[slotHeader:end], true
+}
+
+// decodeSlotFields decodes the fields of a slot whose hard state takes the given number of bytes.
+func decodeSlotFields(b []byte, hardSize int) (x slot, ok bool) {
+	var errs [3]error
+	x.number, b = binary.LittleEndian.Uint64(b), b[8:]
+	x.state.identity, errs[0] = decodeIdentity(b[:identitySize])
+	x.state.hard, errs[1] = decodeHardState(b[identitySize:][:hardStateSize])
+	b = b[identitySize+hardSize:]
+	x.state.last, errs[2] = decodeEntryID(b[:16])
+	x.state.damaged = raft.Index(binary.LittleEndian.Uint64(b[16:]))
+	return x, x.number != 0 && errors.Join(errs[:]...) == nil
 }

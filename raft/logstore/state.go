@@ -176,19 +176,24 @@ func checkConfigurations(start raft.Index, configurations []raft.IndexedConfigur
 // configurationAt reads the configuration at the iterator's position. If the
 // configuration is damaged, the result still has its index if the key is readable.
 func configurationAt(it *pebble.Iterator) (raft.IndexedConfiguration, error) {
-	var c raft.IndexedConfiguration
-	var err error
-	if c.Index, err = indexOf(it.Key()); err != nil {
-		return c, err
+	index, payload, err := indexedRecordAt(it)
+	c := raft.IndexedConfiguration{Index: index}
+	if err == nil {
+		c.Configuration, err = raft.DecodeConfiguration(payload)
+	}
+	return c, err
+}
+
+// indexedRecordAt returns the index and the verified payload of the record at the iterator's position.
+func indexedRecordAt(it *pebble.Iterator) (raft.Index, []byte, error) {
+	index, err := indexOf(it.Key())
+	if err != nil {
+		return 0, nil, err
 	}
 	value, err := it.ValueAndErr()
 	if err != nil {
-		return c, err
+		return index, nil, err
 	}
 	payload, err := verifyChecksum(it.Key(), value)
-	if err != nil {
-		return c, err
-	}
-	c.Configuration, err = raft.DecodeConfiguration(payload)
-	return c, err
+	return index, payload, err
 }

@@ -13,10 +13,9 @@ type counters struct {
 
 // Stats are counters since the store was opened.
 type Stats struct {
-	// Syncs is the number of syncs of the log. A Save needs one, unless the tail marker has a
-	// synced copy of its entries. The others are in the background.
+	// Syncs is the number of syncs of the log. A Save needs one.
 	Syncs uint64
-	// MarkerSyncs is the number of synced writes to the log's tail marker.
+	// MarkerSyncs is the number of syncs of the log's tail marker.
 	MarkerSyncs uint64
 	// Entries is the number of entries that were passed to Save.
 	Entries uint64

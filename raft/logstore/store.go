@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -32,9 +34,10 @@ type Options struct {
 	// message, to standard error if there is no Logger, and exits the process with
 	// status 1.
 	Fatal func(message string)
-	// LazyMarker lets the tail marker lag behind the log by up to a thousand entries,
-	// instead of syncing it after every Save. A loss of fewer entries than that is
-	// then detected only if the leader that received their acknowledgement still leads.
+	// LazyMarker saves one of the two syncs of a write that only appends entries: SyncMarker
+	// writes the tail marker, and the store syncs it about 50 ms later. The entries themselves are
+	// always synced. Their loss goes unnoticed only if the power fails within that time, and the
+	// same part of the log is damaged, too.
 	LazyMarker bool
 	// OnSync is called after each synced write to the log or its tail marker, with the time
 	// that it took. Writes of both files wait for it, so it must be fast. It is called for both
@@ -73,9 +76,8 @@ type Store struct {
 	writing sync.Mutex
 	batch   *pebble.Batch // reused
 	hard    raft.HardState
-	// syncDue makes the background goroutine sync the log, if syncPlanned is still set then.
-	syncDue     *time.Timer
-	syncPlanned bool
+	// sequence is the record of the last batch.
+	sequence sequence
 
 	// reading is held shared by readers. Close, truncations and resets hold it
 	// exclusively, because they must not run during a read. A compaction may: see
@@ -93,8 +95,9 @@ type Store struct {
 	flushed atomic.Uint64
 	// wake triggers a check for space that can be freed.
 	wake chan struct{}
-	// stop ends the background goroutine, which then closes stopped.
-	stop, stopped chan struct{}
+	// stop ends the background goroutines.
+	stop       chan struct{}
+	background sync.WaitGroup
 }
 
 var _ node.LogStore = (*Store)(nil)
@@ -124,11 +127,10 @@ func Open(dir string, opts Options) (*Store, error) {
 
 	s := &Store{
 		dir: dir, log: log, failure: newFailure(dir), onSync: opts.OnSync,
-		syncDue: time.NewTimer(maxCopyOnly),
-		wake:    make(chan struct{}, 1), stop: make(chan struct{}), stopped: make(chan struct{}),
+		wake: make(chan struct{}, 1), stop: make(chan struct{}),
 	}
 	files, closer := watchDisk(opts.FS, log, s.failure)
-	s.files, s.fs = files, closer
+	s.files, s.fs, s.marker = files, closer, newMarker(files, dir, opts)
 	err := s.failure.guard(func() error {
 		var err error
 		if s.lock, err = lockDirectory(dir, files); err != nil {
@@ -147,7 +149,8 @@ func Open(dir string, opts Options) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot open the log store: %w", err)
 	}
-	go s.background()
+	s.background.Go(s.reclaimInBackground)
+	s.background.Go(s.syncLazyMarker)
 	s.triggerReclaim()
 	return s, nil
 }
@@ -207,10 +210,7 @@ func (s *Store) open(o *pebble.Options, opts Options) error {
 	}
 	s.batch = s.db.NewBatch(pebble.WithMaxRetainedSizeBytes(maxBatch))
 	if err := s.load(opts); err != nil {
-		if s.marker != nil {
-			err = errors.Join(err, s.marker.abandon())
-		}
-		return errors.Join(err, s.batch.Close(), s.db.Close())
+		return errors.Join(err, s.marker.close(), s.batch.Close(), s.db.Close())
 	}
 	return nil
 }
@@ -235,6 +235,11 @@ func (s *Store) openError(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return s.readError(0, fmt.Errorf("%w: a file is missing: %w", raft.ErrCorrupt, err))
 	}
+	// Pebble has no error value for this.
+	if _, version, newer := strings.Cut(err.Error(), "written in unknown format major version "); newer {
+		stored, _ := strconv.ParseUint(version, 10, 32)
+		return &FormatError{Dir: s.dir, Stored: uint32(stored), Known: uint32(pebble.FormatNewest)}
+	}
 	if !pebble.IsCorruptionError(err) {
 		return fmt.Errorf("%q: %w", s.dir, err)
 	}
@@ -256,7 +261,10 @@ func (s *Store) load(o Options) error {
 	if !found {
 		return s.create(o)
 	}
-	if format != formatVersion {
+	decodeHard := decodeHardState
+	if format == previousFormatVersion {
+		decodeHard = decodePreviousHardState
+	} else if format != formatVersion {
 		return &FormatError{Dir: s.dir, Stored: format, Known: formatVersion}
 	}
 	id, err := mustReadRecord(s, identityKey, decodeIdentity)
@@ -267,7 +275,7 @@ func (s *Store) load(o Options) error {
 		return &WrongNodeError{Dir: s.dir, Stored: id.NodeID, Given: o.NodeID}
 	}
 	s.identity.Store(&id)
-	if s.hard, err = mustReadRecord(s, hardStateKey, decodeHardState); err != nil {
+	if s.hard, err = mustReadRecord(s, hardStateKey, decodeHard); err != nil {
 		return err
 	}
 	start, err := mustReadRecord(s, startKey, decodeEntryID)
@@ -275,13 +283,7 @@ func (s *Store) load(o Options) error {
 		return err
 	}
 	s.start.Store(&start)
-	if err := s.loadMarker(o); err != nil {
-		return err
-	}
-	if err := s.findEnd(); err != nil {
-		return err
-	}
-	return s.reconcileMarker(o)
+	return s.verify(format, o)
 }
 
 // create initializes an empty store with a new instance ID. A database without a format
@@ -305,7 +307,7 @@ func (s *Store) create(o Options) error {
 	}
 
 	id := Identity{NodeID: o.NodeID, InstanceID: newInstanceID()}
-	if err := s.createMarker(id, o); err != nil {
+	if err := s.createMarker(id); err != nil {
 		return err
 	}
 	s.stageRecord(formatKey, encodeFormat(formatVersion))
@@ -327,44 +329,44 @@ func (s *Store) create(o Options) error {
 	return nil
 }
 
-// findEnd finds the last entry and checks that the first one directly follows the start
-// of the log. Entries at or before the start were compacted and are ignored.
+// findEnd finds the last entry. Entries at or before the start were compacted and are ignored.
 func (s *Store) findEnd() error {
-	start := s.start.Load().Index
+	last := s.start.Load().Index
 	it, err := s.db.NewIter(&pebble.IterOptions{
-		LowerBound: indexKey(entryPrefix, start+1), UpperBound: prefixEnd(entryPrefix),
+		LowerBound: indexKey(entryPrefix, last+1), UpperBound: prefixEnd(entryPrefix),
 	})
 	if err != nil {
 		return s.readError(0, err)
 	}
-	defer it.Close()
-
-	s.last.Store(uint64(start))
-	if it.First() {
-		first, err := indexOf(it.Key())
-		if err == nil && first != start+1 {
-			err = fmt.Errorf("%w: the log begins with entry %d", raft.ErrCorrupt, first)
-		}
-		if err != nil {
-			return s.readError(start+1, err)
-		}
-	}
 	if it.Last() {
-		last, err := indexOf(it.Key())
-		if err != nil {
-			return s.readError(0, err)
-		}
-		s.last.Store(uint64(last))
+		last, err = indexOf(it.Key())
 	}
-	if err := it.Error(); err != nil {
+	if err := errors.Join(err, it.Close()); err != nil {
 		return s.readError(0, err)
 	}
+	s.last.Store(uint64(last))
 	// Pebble flushes the content of the write-ahead log when it opens.
-	s.flushed.Store(s.last.Load())
-	if s.damagedFrom != 0 {
-		s.last.Store(min(s.last.Load(), uint64(s.damagedFrom)-1))
-	}
+	s.flushed.Store(uint64(last))
 	return nil
+}
+
+// checkFirstEntry checks that the first entry directly follows the start of the log.
+func (s *Store) checkFirstEntry() error {
+	want := s.start.Load().Index + 1
+	if want > raft.Index(s.last.Load()) {
+		return nil
+	}
+	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: indexKey(entryPrefix, want), UpperBound: prefixEnd(entryPrefix)})
+	if err != nil {
+		return s.readError(0, err)
+	}
+	if it.First() {
+		var first raft.Index
+		if first, err = indexOf(it.Key()); err == nil && first != want {
+			err = fmt.Errorf("%w: the log begins with entry %d", raft.ErrCorrupt, first)
+		}
+	}
+	return s.readError(want, errors.Join(err, it.Close()))
 }
 
 // readRecord reads the record with the given key and reports whether it exists.
@@ -405,8 +407,8 @@ func (s *Store) Close() error {
 	}
 	close(s.stop)
 	return s.failure.guard(func() error {
-		<-s.stopped
-		return errors.Join(s.marker.close(), s.batch.Close(), s.db.Close(), s.lock.Close(), s.fs.Close())
+		s.background.Wait()
+		return errors.Join(s.marker.flush(), s.marker.close(), s.batch.Close(), s.db.Close(), s.lock.Close(), s.fs.Close())
 	})
 }
 

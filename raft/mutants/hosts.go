@@ -29,8 +29,8 @@ var hostMutants = []Mutant{
 	{
 		Name: "write-without-sync", Rule: "log.persist", Source: "M25",
 		File:     "raft/logstore/save.go",
-		Old:      `s.commitLog(before, after, kept, pebble.Sync)`,
-		New:      `s.commitLog(before, after, kept, pebble.NoSync)`,
+		Old:      `s.commit(pebble.Sync)`,
+		New:      `s.commit(pebble.NoSync)`,
 		Why:      "The log store does not sync its writes, so a power failure erases entries that were reported as durable.",
 		KilledBy: tested("raft/logstore", "TestSavedStateSurvivesPowerFailure", "FAIL"),
 	},
@@ -43,75 +43,44 @@ var hostMutants = []Mutant{
 		KilledBy: tested("raft/logstore", "TestSavedStateSurvivesPowerFailure", "FAIL"),
 	},
 	{
-		Name: "marker-ahead-without-copy", Rule: "recover.complete",
-		File: "raft/logstore/copied.go",
-		Old:  `s.marker.writeCopied(known, copied)`,
-		New:  `s.marker.writeCopied(known, copiedEntries{})`,
-		Why: "The tail marker is synced before the log, but without a copy of the new entries. " +
-			"After a crash in between, the server regards them as lost and does not start elections.",
-		KilledBy: tested("raft/logstore", "TestLastEntriesAreRestoredFromMarker", "store holds .* to 3,"),
-	},
-	{
-		Name: "copied-entries-not-restored", Rule: "recover.complete",
-		File: "raft/logstore/loss.go",
-		Old: `		if err := s.appendCopied(missing); err != nil {
-			return err
-		}
-		last = missing`,
-		New: `		last = missing`,
-		Why: "After a crash, the log store does not append the entries that only the tail marker has, " +
-			"so the server regards them as durable without having them.",
-		KilledBy: tested("raft/logstore", "TestLastEntriesAreRestoredFromMarker", "store holds .* to 3,"),
-	},
-	{
-		Name: "entries-restored-after-gap", Rule: "append.consistency",
-		File: "raft/logstore/copied.go",
-		Old: `	if i < 0 {
-		return nil
-	}
-	return c.entries`,
-		New:      `	return c.entries`,
-		Why:      "The log store appends the entries in the tail marker even if the log lacks the entry before them.",
-		KilledBy: tested("raft/logstore", "TestLastEntriesAreRestoredFromMarker", "entry 7 written after entry 3"),
-	},
-	{
-		Name: "copy-dropped-before-log-is-synced", Rule: "log.persist",
-		File: "raft/logstore/copied.go",
-		Old: `	if last == 0 {
-		return nil
-	}
-	if err := s.syncLog(); err != nil {
-		return err
-	}`,
-		New: `	if last == 0 {
-		return nil
-	}`,
-		Why:      "The tail marker loses its copy of entries that the log has not synced, so a crash at that moment erases entries that were reported as durable.",
-		KilledBy: tested("raft/logstore", "TestPowerFailureAtEveryWrite", "which is not the state after any of the steps"),
-	},
-	{
-		Name: "copied-entries-never-synced", Rule: "log.persist",
-		File:     "raft/logstore/reclaim.go",
-		Old:      `err = s.syncOverdue()`,
-		New:      ``,
-		Why:      "Without further writes, the last entries stay durable only in the tail marker. They are lost if the disk returns an outdated version of it.",
-		KilledBy: tested("raft/logstore", "TestLogIsSyncedSoonAfterMarker", "store holds .* to 8,"),
-	},
-	{
-		Name: "truncated-entries-restored", Rule: "append.truncate",
+		Name: "marker-moves-back-after-log", Rule: "recover.complete",
 		File:     "raft/logstore/save.go",
-		Old:      `if back || s.batch.Empty() && last != known.last {`,
+		Old:      `if older(last, known.last) {`,
 		New:      `if false {`,
-		Why:      "The tail marker keeps its copy of entries that are removed from the log, so they come back when the server restarts.",
-		KilledBy: tested("raft/logstore", "TestTruncatedEntriesAreNotRestored", "store holds .* to 3,"),
+		Why:      "The log is truncated before the tail marker moves back. After a crash in between, the server regards the removed entries as lost and does not start elections.",
+		KilledBy: tested("raft/logstore", "TestLateMarkerDoesNotPassLog", "the marker is ahead of the truncated log"),
 	},
 	{
-		Name: "torn-copy-accepted", Rule: "log.persist",
-		File:     "raft/logstore/slot.go",
-		Old:      `length < 16 || crc32.Checksum(b[:length], castagnoli) != sum {`,
-		New:      `length < 16 || sum == 0 {`,
-		Why:      "The checksum of the copied entries is not verified, so a crash during the write of the tail marker can mix old and new entries.",
-		KilledBy: tested("raft/logstore", "TestTornCopyIsUnreadable", "a torn slot is valid"),
+		Name: "lazy-marker-delays-vote", Rule: "vote.persist",
+		File:     "raft/logstore/marker.go",
+		Old:      `m.lazy && onlyGrown {`,
+		New:      `m.lazy && (onlyGrown || true) {`,
+		Why:      "A lazy tail marker is not synced before a vote is sent, so damage to the log after a power failure can erase the vote.",
+		KilledBy: tested("raft/logstore", "TestMarkerSyncFrequency", "the marker has"),
+	},
+	{
+		Name: "lazy-marker-never-synced", Rule: "recover.notice",
+		File:     "raft/logstore/marker.go",
+		Old:      `m.syncDue.Reset(lazyDelay)`,
+		New:      ``,
+		Why:      "A lazy tail marker is not synced in the background, so after a power failure it reveals no loss, however old the entries are.",
+		KilledBy: tested("raft/logstore", "TestLazyMarkerIsSyncedInTime", "the synced marker has entry"),
+	},
+	{
+		Name: "lost-batches-ignored", Rule: "recover.notice",
+		File:     "raft/logstore/sequence.go",
+		Old:      `len(records) == 1 {`,
+		New:      `len(records) > 0 {`,
+		Why:      "The log store does not notice that Pebble has lost writes from the middle of the log, so truncated entries come back.",
+		KilledBy: tested("raft/logstore", "TestLostBatchesAreDetected", "FAIL"),
+	},
+	{
+		Name: "upgrade-drops-entries", Rule: "log.persist",
+		File:     "raft/logstore/upgrade.go",
+		Old:      `missingAfter(last, stored.copied)`,
+		New:      `missingAfter(last, nil)`,
+		Why:      "The upgrade of a data directory ignores the entries that an earlier release has synced only in its tail marker.",
+		KilledBy: tested("raft/logstore", "TestReleasedStoreOpensForRecovery", "store holds"),
 	},
 	{
 		Name: "answered-before-applied", Rule: "client.applied",

@@ -21,7 +21,8 @@ type LogStore interface {
 	Save(writes []raft.Write) error
 	// SyncMarker updates and syncs the tail marker for all calls of Save that have
 	// returned. Only then do those writes count as durable. The next Save may run at
-	// the same time. An error stops the node, like one of Save.
+	// the same time. A store may sync later if the log has only grown: see [raft.Write].
+	// An error stops the node, like one of Save.
 	SyncMarker() error
 	// Entries returns stored entries, beginning with index first and not beyond last:
 	// at least one, and more as long as they fit into maxBytes of encoded size. It

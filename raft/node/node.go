@@ -23,9 +23,8 @@
 // queue.
 //
 // A message that must wait for the disk waits until the log and its tail marker (see
-// raft/recovering.go) are durable. For small batches, the log store needs only one fsync: that
-// of the marker, which has a copy of the entries. For larger ones, the marker writer syncs the
-// marker after the log, while the log writer already saves the next batch.
+// raft/recovering.go) are durable. The marker writer syncs the marker after the log, while the
+// log writer already saves the next batch.
 //
 // Reading order:
 //
