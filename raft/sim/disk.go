@@ -18,6 +18,7 @@ type disk struct {
 	log       check.Log
 	// marker is the content of the tail marker.
 	marker raft.EntryID
+	lazy   lazyMarker
 	// damaged is the index of a corrupted entry, or zero.
 	damaged raft.Index
 	// lastWrite is the newest durable write.
@@ -182,7 +183,8 @@ func (n *node) finishWrite() *pendingWrite {
 		return done
 	}
 	n.w.oracle.checkWrite(n, done.write)
-	d.hardState, d.marker, d.lastWrite = done.write.HardState, done.write.Marker, done.write.ID
+	n.writeMarker(done.write)
+	d.hardState, d.lastWrite = done.write.HardState, done.write.ID
 	if err := d.log.Write(done.write, n.w.oracle.resetTo(done.write)); err != nil {
 		n.refuse("Storage", "requests the write %s, which %v", done.write, err)
 	}

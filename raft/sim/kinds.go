@@ -144,6 +144,9 @@ var faultKinds = []faultKind{
 		e := core.ElectionTicks
 		f.ThrottleEvery, f.ThrottleTicks, f.Bandwidth = pick(r, 5*e, 20*e), pick(r, 3*e, 10*e), pick(r, 50, 200, 1000)
 	}},
+	{lazyMarkerKind, "tail markers are synced late, as with --log-loss-detection lazy, and power failures undo their last writes", 2, false, func(_ random, f *Faults, _ raft.Config) {
+		f.lazyMarker = true
+	}},
 }
 
 // KindNames returns the names of all kinds of faults.

@@ -36,7 +36,7 @@ func (n *node) loseData(how string, left func(log check.Log) check.Log) {
 	if !older(after.LastID(), n.disk.marker) {
 		return
 	}
-	if !n.w.oracle.canLose(n, after) {
+	if !n.mayLoseUnmarked() || !n.w.oracle.canLose(n, after) {
 		return
 	}
 	n.w.stats.LogLoss.Losses++
@@ -48,8 +48,11 @@ func (n *node) loseData(how string, left func(log check.Log) check.Log) {
 	// Some unfinished writes may have survived and extended the log.
 	before, after = n.durableState().log.Clone(), left(n.disk.log.Clone())
 	n.disk.damaged = 0
-	if !older(after.LastID(), n.disk.marker) {
+	if !older(after.LastID(), n.disk.marker) || !n.mayLoseUnmarked() {
 		return
+	}
+	if n.disk.lazy.behind {
+		n.w.oracle.rememberTrusted(n)
 	}
 	n.w.note(n, "has lost the entries after %s from its log, which ended with %s", after.LastID(), before.LastID())
 	n.w.oracle.recordLostLog(n, before)
@@ -137,12 +140,18 @@ func (n *node) restoreAll(unsafe bool) {
 		n.w.note(n, "its directory is replaced by an old copy")
 	}
 	n.w.stats.LogLoss.RestoredAll++
-	if once, known := n.w.oracle.trustedLogs[n.instance]; !known || older(once.LastID(), n.disk.log.LastID()) {
-		n.w.oracle.trustedLogs[n.instance] = n.disk.log.Clone()
-	}
+	n.w.oracle.rememberTrusted(n)
 	n.disk.hardState, n.disk.log, n.disk.marker, n.disk.damaged = b.hardState, b.log.Clone(), b.marker, 0
 	n.machine.flushed = b.state.clone()
 	n.machine.crash()
+}
+
+// rememberTrusted records the log of a disk that is about to lose entries without a trace. A
+// leader may still assume that the disk has them.
+func (o *oracle) rememberTrusted(n *node) {
+	if once, known := o.trustedLogs[n.instance]; !known || older(once.LastID(), n.disk.log.LastID()) {
+		o.trustedLogs[n.instance] = n.disk.log.Clone()
+	}
 }
 
 // isRedundant reports whether the node's whole log is committed and held by enough other

@@ -117,6 +117,7 @@ func (n *node) start() {
 	if older(n.disk.marker, n.disk.log.LastID()) {
 		n.disk.marker = n.disk.log.LastID()
 	}
+	n.disk.lazy = lazyMarker{}
 	n.incarnation++
 	n.up, n.stopped, n.waking, n.pausedUntil = true, "", false, 0
 	n.disk.lastWrite = 0
@@ -169,6 +170,7 @@ func (n *node) crash(cause string) {
 	if older(marker, n.disk.marker) && n.flag(choiceMarkerLate, n.random.coin) {
 		n.disk.marker = marker
 	}
+	n.loseUnsyncedMarker()
 	n.crashedInstalling()
 	n.disk.unfinished, n.disk.busyUntil = nil, 0
 	n.machine.crash()

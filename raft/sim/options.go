@@ -142,6 +142,8 @@ type Faults struct {
 	// UnsafeRestore restores old copies of whole disks even if the cluster needs the data
 	// that they lack. No protocol survives that.
 	UnsafeRestore bool
+	// lazyMarker makes the tail markers lazy, and every second crash a power failure.
+	lazyMarker bool
 
 	// ChangeEvery is how often an operator requests a membership change. WrongStatus is the
 	// probability that the operator acts on wrong information.
@@ -190,7 +192,7 @@ func (o Options) withDefaults() (Options, error) {
 	// Draw everything first, so that setting one option does not change the others.
 	nodes, core, workload := pick(r, 1, 2, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 5, 5, 5, 7), randomCore(r), randomWorkload(r)
 	others := 1 + r.IntN(5)
-	faults := randomFaults(r, core, o.Kinds)
+	faults := randomFaults(r, o.Seed, core, o.Kinds)
 	if o.Nodes == 0 {
 		o.Nodes = nodes
 	}

@@ -32,9 +32,12 @@ func randomWorkload(r random) Workload {
 
 // randomFaults draws which kinds of faults a run has, and how severe they are. kinds
 // forces some of them on or off. On average, a run has half of the kinds (swarm testing).
-func randomFaults(r random, core raft.Config, kinds map[string]bool) Faults {
+func randomFaults(r random, seed uint64, core raft.Config, kinds map[string]bool) Faults {
 	f := Faults{MaxDelay: Tick / 4, DownTicks: pick(r, core.ElectionTicks/3, core.ElectionTicks, 4*core.ElectionTicks)}
 	for _, kind := range faultKinds {
+		if kind.name == lazyMarkerKind {
+			r = newRandom(seed, kind.name) // so that the runs of released seeds stay the same
+		}
 		// Draw every kind, so that switching one of them off does not change the others.
 		with, on := f, r.IntN(kind.oneIn) == 0
 		kind.draw(r, &with, core)
