@@ -3,7 +3,7 @@ package kv
 import (
 	"errors"
 	"fmt"
-	"io/fs"
+	"strings"
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -54,6 +54,11 @@ func (s *State) checkApplied(po *pebble.Options, logStart raft.Index) error {
 	if err != nil {
 		return err
 	}
+	// The records of a newer version may look damaged.
+	_, err = readIdentity(db)
+	if err = errors.Join(err, s.checkVersion(db)); errors.Is(err, errOldProgram) {
+		return errors.Join(err, db.Close())
+	}
 	applied, err := readEntryID(db, appliedKey)
 	if err == nil && applied.Index < logStart || errors.Is(err, pebble.ErrNotFound) {
 		err = fmt.Errorf("%w (it ends with entry %d, but has once applied entry %d: its MANIFEST is damaged, or it is an older copy)",
@@ -90,8 +95,8 @@ func (s *State) openError(err error) error {
 	if errno, ok := errors.AsType[syscall.Errno](err); err == nil || ok && errno != syscall.ENOENT {
 		return err
 	}
-	if _, unknown := pebble.Peek(s.dir, s.receiver.fs); unknown != nil && !errors.Is(unknown, fs.ErrNotExist) {
-		return err
+	if strings.Contains(err.Error(), "unknown format major version") { // Pebble has no error value for this
+		return fmt.Errorf("a newer version has written it (%w): %w", err, errOldProgram)
 	}
 	return fmt.Errorf("%w (%s)", ErrCorrupt, firstLine(err))
 }

@@ -58,7 +58,7 @@ func (s *State) Install(from node.SnapshotSink) error {
 	}
 	k.r.sink = nil
 	k.r.remove()
-	return s.checkVersion()
+	return s.checkVersion(s.db)
 }
 
 // replaceTables replaces everything in the store with the given tables.

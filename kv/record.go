@@ -328,6 +328,9 @@ func decodeIdentity(record []byte) (Identity, error) {
 	if err != nil {
 		return id, err
 	}
+	if len(payload) > 0 && payload[0] > identityVersion {
+		return id, fmt.Errorf("%w: a newer version has written it, with layout version %d: %w", ErrWrongIdentity, payload[0], errOldProgram)
+	}
 	if len(payload) == 0 || payload[0] != identityVersion {
 		return id, fmt.Errorf("%w: it was written by another version of this program", ErrWrongIdentity)
 	}

@@ -240,7 +240,7 @@ func (s *State) load() error {
 		return fmt.Errorf("%w: it holds the state of %s, and this is %s; check --data-dir and --id",
 			ErrWrongIdentity, found, s.identity)
 	}
-	if err := s.checkVersion(); err != nil {
+	if err := s.checkVersion(s.db); err != nil {
 		return err
 	}
 	s.applied, err = readEntryID(s.db, appliedKey)

@@ -85,8 +85,8 @@ func (s *State) Version() (StateVersion, error) {
 
 // checkVersion returns an error if the state has a version that this node does not know: its
 // records may have a meaning that this program would ignore.
-func (s *State) checkVersion() error {
-	version, err := readVersion(s.db)
+func (s *State) checkVersion(from pebble.Reader) error {
+	version, err := readVersion(from)
 	if err == nil && version > s.newest {
 		return fmt.Errorf("the state has version %d: %w", version, errOldProgram)
 	}
