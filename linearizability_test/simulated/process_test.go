@@ -68,7 +68,8 @@ func (w *world) startProcess(id raft.NodeID, d *disk) (*process, error) {
 	logger := slog.New(&handler{p: p})
 	var err error
 	p.log, err = logstore.Open("data/log", logstore.Options{
-		NodeID: id, Logger: logger, FS: d.fs, Fatal: func(message string) { p.fatal(message) },
+		NodeID: id, Logger: logger, FS: d.fs, LazyMarker: id%2 == 0, // both modes in each cluster
+		Fatal: func(message string) { p.fatal(message) },
 	})
 	if err != nil {
 		return p, err
