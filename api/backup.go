@@ -14,6 +14,17 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humachi"
 )
 
+type backupInput struct {
+	Consistency string `query:"consistency" enum:"linearizable,stale" default:"linearizable" doc:"linearizable: contains every acknowledged write. stale: the local state, which needs no leader and may lack the latest writes."`
+}
+
+// staleBackups is implemented by [*kv.Store]. Other implementations of [Store] need not have it.
+type staleBackups interface {
+	StaleBackup(program string) (*kv.Backup, error)
+}
+
+var _ staleBackups = (*kv.Store)(nil)
+
 type backupOutput struct {
 	ContentType        string `header:"Content-Type" hidden:"true"`
 	ContentDisposition string `header:"Content-Disposition" doc:"A name for the file, with the revision."`
@@ -30,7 +41,7 @@ func (h *handler) registerBackup(api huma.API) {
 		Path:        "/api/backup",
 		Tags:        []string{tagCluster},
 		Summary:     "Download a backup",
-		Description: "The whole state at one revision, as a file for `balsa inspect` and `balsa restore`. It contains every acknowledged write. " +
+		Description: "The whole state at one revision, as a file for `balsa inspect` and `balsa restore`. Unless it is stale, it contains every acknowledged write. " +
 			"Any node can send it, and one that does not lead is best. If the connection breaks, the file is incomplete: `balsa backup` checks that.",
 		Responses: problemResponses(api, wire.InvalidRequest, wire.Busy, wire.NoQuorum, wire.NotAMember, wire.NotReady, wire.Stopping),
 	}
@@ -40,8 +51,14 @@ func (h *handler) registerBackup(api huma.API) {
 	huma.Register(api, backup, withStore(h, h.backup))
 }
 
-func (h *handler) backup(ctx context.Context, store Store, _ *struct{}) (*backupOutput, error) {
-	b, err := store.Backup(ctx, h.config.Version)
+func (h *handler) backup(ctx context.Context, store Store, in *backupInput) (*backupOutput, error) {
+	var b *kv.Backup
+	var err error
+	if local, ok := store.(staleBackups); ok && in.Consistency == stale {
+		b, err = local.StaleBackup(h.config.Version)
+	} else {
+		b, err = store.Backup(ctx, h.config.Version)
+	}
 	if err != nil {
 		return nil, h.readFailed(err)
 	}

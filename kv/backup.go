@@ -31,12 +31,23 @@ type Backup struct {
 // It fails with [raft.ErrBusy] if there is another one, with [node.ErrNoQuorum] if no
 // leader confirms the read before ctx ends, and with [ErrFailed] or [node.ErrStopped].
 func (s *Store) Backup(ctx context.Context, program string) (*Backup, error) {
+	return s.backup(program, func() error { return s.readIndex(ctx) })
+}
+
+// StaleBackup is like [Store.Backup], but needs no leader. It contains the local state, which
+// may lack the latest writes. It fails with [ErrIncomplete] if this node has no state yet.
+func (s *Store) StaleBackup(program string) (*Backup, error) {
+	return s.backup(program, s.state.checkComplete)
+}
+
+// backup takes a backup if ready succeeds.
+func (s *Store) backup(program string, ready func() error) (*Backup, error) {
 	select {
 	case s.backups <- struct{}{}:
 	default:
 		return nil, errBackupRunning
 	}
-	b, err := s.takeBackup(ctx, program)
+	b, err := s.takeBackup(program, ready)
 	if err != nil {
 		<-s.backups
 		return nil, err
@@ -44,11 +55,12 @@ func (s *Store) Backup(ctx context.Context, program string) (*Backup, error) {
 	return b, nil
 }
 
-func (s *Store) takeBackup(ctx context.Context, program string) (*Backup, error) {
-	if err := s.readIndex(ctx); err != nil {
+func (s *Store) takeBackup(program string, ready func() error) (*Backup, error) {
+	if err := ready(); err != nil {
 		return nil, err
 	}
-	source, err := s.state.Snapshot()
+	// Do not flush: a backup is needed most when the disk accepts no more writes.
+	source, err := s.state.openSource(func() (*source, error) { return s.state.newSource(0) })
 	if err != nil {
 		return nil, err
 	}

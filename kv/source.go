@@ -16,12 +16,15 @@ import (
 // entry. It flushes the store but copies nothing: the view keeps the files that it
 // consists of, and their disk space, until it is closed. It fails if no entry has been
 // applied yet.
-func (s *State) Snapshot() (node.SnapshotSource, error) {
+func (s *State) Snapshot() (node.SnapshotSource, error) { return s.openSource(s.takeSnapshot) }
+
+// openSource takes a snapshot with the given function, and records that it is open.
+func (s *State) openSource(take func() (*source, error)) (node.SnapshotSource, error) {
 	if err := s.beginUse(); err != nil {
 		return nil, err
 	}
 	defer s.inUse.RUnlock()
-	src, err := s.takeSnapshot()
+	src, err := take()
 	if err != nil {
 		return nil, fmt.Errorf("kv: cannot take a snapshot: %w", err)
 	}
@@ -44,6 +47,12 @@ func (s *State) takeSnapshot() (*source, error) {
 	if err != nil {
 		return nil, readError(err)
 	}
+	return s.newSource(size)
+}
+
+// newSource takes a snapshot without writing to the disk. It keeps the data in memory until the
+// next flush.
+func (s *State) newSource(size uint64) (*source, error) {
 	view := s.db.NewEventuallyFileOnlySnapshot([]pebble.KeyRange{replicatedKeys})
 	snapshot, err := readAppliedState(view)
 	if errors.Is(err, pebble.ErrNotFound) {

@@ -26,9 +26,19 @@ const stallTimeout = 30 * time.Second
 // It prefers a node that does not lead, because sending a backup takes CPU time and
 // bandwidth. Config.Timeout does not limit the download.
 func (c *Client) Backup(ctx context.Context, receive func(io.Reader) error) error {
+	return c.backup(ctx, "/api/backup", receive)
+}
+
+// StaleBackup is like [Client.Backup], but works without a leader. It downloads the local state of
+// one node, which may lack the latest writes.
+func (c *Client) StaleBackup(ctx context.Context, receive func(io.Reader) error) error {
+	return c.backup(ctx, "/api/backup?consistency=stale", receive)
+}
+
+func (c *Client) backup(ctx context.Context, path string, receive func(io.Reader) error) error {
 	var last error
 	for _, at := range c.followersFirst(ctx) {
-		err := c.backupFrom(ctx, c.nodes[at].base, receive)
+		err := c.backupFrom(ctx, c.nodes[at].base, path, receive)
 		if e, failed := errors.AsType[*Error](err); !failed || !e.retryable || ctx.Err() != nil {
 			return err
 		}
@@ -58,12 +68,12 @@ func (c *Client) followersFirst(ctx context.Context) []int {
 }
 
 // backupFrom downloads a backup from one node. An error of the node is an [*Error].
-func (c *Client) backupFrom(ctx context.Context, base string, receive func(io.Reader) error) error {
+func (c *Client) backupFrom(ctx context.Context, base, path string, receive func(io.Reader) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stalled := time.AfterFunc(stallTimeout, func() { cancel(fmt.Errorf("the node has sent nothing for %v", stallTimeout)) })
 	defer stalled.Stop()
-	r := request{method: http.MethodGet, path: "/api/backup"}
+	r := request{method: http.MethodGet, path: path}
 	response, err := c.openStream(ctx, r, base)
 	if err != nil {
 		return err
