@@ -13,8 +13,8 @@ import (
 
 // lastSkipped returns the last revision that a new cluster skips, if the state of the old one ends with
 // the given revision: the current time, in microseconds since 1970. A cluster never writes a million keys
-// per second for long, so these revisions are higher than all that any cluster has assigned before. This
-// is important for the tokens of locks, with which other systems refuse a late write.
+// per second for long, so these revisions are higher than all that any cluster has assigned before, if no
+// clock was wrong. This is important for the tokens of locks, with which other systems refuse a late write.
 //
 // To skip a fixed number of revisions would be simpler. But a second cluster that is restored from the
 // same backup would then begin with the same revisions as the first one. Clients of the first one could
@@ -51,19 +51,25 @@ func lastSkipped(old raft.Index, now time.Time) raft.Index {
 // BeginCluster is interrupted later, [OpenState] completes it.
 //
 // now is the current time. If it is earlier than when another cluster began with the same backup, the
-// revisions can be lower than those of the other one.
+// revisions can be lower than those of the other one; see [State.BeginClusterAbove].
 func (s *State) BeginCluster(cluster [16]byte, now time.Time) error {
+	return s.BeginClusterAbove(cluster, now, 0)
+}
+
+// BeginClusterAbove is like [State.BeginCluster]. In addition, all new revisions are higher than the given
+// one, whatever the time is. Revisions cannot be lowered later, so the caller must reject absurd ones.
+func (s *State) BeginClusterAbove(cluster [16]byte, now time.Time, revision raft.Index) error {
 	if err := s.beginUse(); err != nil {
 		return err
 	}
 	defer s.inUse.RUnlock()
-	if err := s.beginCluster(Identity{Cluster: cluster, Node: s.identity.Node}, now); err != nil {
+	if err := s.beginCluster(Identity{Cluster: cluster, Node: s.identity.Node}, now, revision); err != nil {
 		return fmt.Errorf("kv: cannot begin a new cluster with the state store in %s: %w", s.dir, err)
 	}
 	return nil
 }
 
-func (s *State) beginCluster(identity Identity, now time.Time) error {
+func (s *State) beginCluster(identity Identity, now time.Time, above raft.Index) error {
 	old, err := s.Applied()
 	if err != nil {
 		return err
@@ -75,7 +81,7 @@ func (s *State) beginCluster(identity Identity, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	next := raft.EntryID{Term: old.Term, Index: lastSkipped(old.Index, now)}
+	next := raft.EntryID{Term: old.Term, Index: max(lastSkipped(old.Index, now), above)}
 	gaps = append(gaps, lostRevisions{after: old.Index, last: next.Index})
 
 	// Delete received tables first: they contain the old identity.
@@ -91,6 +97,21 @@ func (s *State) beginCluster(identity Identity, now time.Time) error {
 		return err
 	}
 	return s.endOldSessions()
+}
+
+// StoredCluster returns the ID of the cluster that the state store in dir belongs to. It is for a
+// node that has lost its log, which normally provides the ID. It ignores opts.Identity.
+func StoredCluster(dir string, opts Options) ([16]byte, error) {
+	s, err := openStore(dir, opts)
+	if err != nil {
+		return [16]byte{}, err
+	}
+	defer s.changes.Close()
+	identity, err := readIdentity(s.db)
+	if err := errors.Join(err, s.closePebble()); err != nil {
+		return [16]byte{}, fmt.Errorf("kv: cannot read the identity of the state store in %s: %w", dir, err)
+	}
+	return identity.Cluster, nil
 }
 
 // commitAsInstalled commits a batch. The state then ends with the given entry, as if it was

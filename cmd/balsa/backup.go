@@ -14,12 +14,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"balsa/cmd/balsa/internal/server"
+	"balsa/cmd/internal/shell"
 	"balsa/kv"
 	"balsa/kv/backup"
 )
 
 func newBackup() *cobra.Command {
 	var k keyCommand
+	var stale bool
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Save all keys in a file",
@@ -27,7 +29,10 @@ func newBackup() *cobra.Command {
 cluster continues to work meanwhile. The command prefers a node that does not lead.
 
 The data goes to FILE.part first. It gets its name only after it was verified, so a file
-with the right name is complete.`,
+with the right name is complete.
+
+With --stale, the command saves the local state of one node, which may lack the latest writes.
+Use it if the cluster has no leader.`,
 		Example: `  balsa backup monday.backup
   balsa restore monday.backup --id 1 --data-dir restored`,
 		Args: exactly("a file"),
@@ -38,8 +43,12 @@ with the right name is complete.`,
 			}
 			defer c.Close()
 			var contents kv.BackupContents
+			download := c.Backup
+			if stale {
+				download = c.StaleBackup
+			}
 			err = createFile(args[0], func(file *os.File) error {
-				return c.Backup(cmd.Context(), func(data io.Reader) error {
+				return download(cmd.Context(), func(data io.Reader) error {
 					contents, err = saveBackup(file, data)
 					return err
 				})
@@ -54,6 +63,7 @@ with the right name is complete.`,
 			return err
 		},
 	}
+	addStaleFlag(cmd.Flags(), &stale)
 	k.addFlags(cmd)
 	return cmd
 }
@@ -203,8 +213,9 @@ func newRestore() *cobra.Command {
 a backup. Start the node with balsa serve, then others with empty data directories and the
 gossip address of the first one as --seed-gossip-addrs.
 
-The keys keep their revisions. Sessions end. The next revision is higher than any that the
-old cluster can have assigned after the backup.`,
+The keys keep their revisions. Sessions end.
+
+` + revisionsHelp,
 		Example: `  balsa restore monday.backup --id 1 --data-dir restored
   balsa serve --id 1 --data-dir restored --rpc-addr 127.0.0.1:21001 --api-addr 127.0.0.1:3001`,
 		Args: exactly("a file"),
@@ -223,7 +234,7 @@ old cluster can have assigned after the backup.`,
 				return fmt.Errorf("restoring %s: %w", args[0], err)
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "RESTORED: node %d now forms the new cluster %s,\nwith all keys as of revision %d. "+
-				"Start it with: balsa serve --id %d --data-dir %s --rpc-addr ADDRESS\n", cfg.ID, cluster, contents.Revision, cfg.ID, cfg.DataDir)
+				"Start it with: balsa serve --id %d --data-dir %s --rpc-addr ADDRESS\n", cfg.ID, cluster, contents.Revision, cfg.ID, shell.Command(cfg.DataDir))
 			return err
 		},
 	}

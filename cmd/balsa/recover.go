@@ -17,19 +17,26 @@ import (
 // recoverFlag is long on purpose: a user has to read it before typing it.
 const recoverFlag = "i-know-data-may-be-lost"
 
-var errNotConfirmed = errors.New("nothing was changed: to recover from this node, repeat the command with --" + recoverFlag)
+var errNotConfirmed = errors.New("nothing was changed: to recover from this node, keep a copy of its data directory, " +
+	"and repeat the command with --" + recoverFlag)
+
+const revisionsHelp = `New revisions, and so the tokens of locks, continue from the current time in microseconds. They
+are higher than all earlier ones only if no clock was wrong. To be certain, set --min-revision
+to the highest revision that a client may have seen.`
 
 // offlineNode contains the flags that select the data directory of a node that is not running.
 type offlineNode struct {
-	id  uint64
-	dir string
-	log logSettings
+	id          uint64
+	dir         string
+	minRevision uint64
+	log         logSettings
 }
 
 func (n *offlineNode) addFlags(flags *pflag.FlagSet) {
 	flags.SortFlags = false
 	flags.Uint64Var(&n.id, "id", 0, "`number` of the node (required)")
 	flags.StringVar(&n.dir, "data-dir", "", "data `directory` of the node (default balsa-data/n1 for node 1)")
+	flags.Uint64Var(&n.minRevision, "min-revision", 0, "make all new revisions and lock tokens higher than this `revision`")
 	n.log.addFlags(flags)
 }
 
@@ -37,11 +44,16 @@ func (n *offlineNode) config(cmd *cobra.Command) (server.OfflineConfig, error) {
 	if n.id == 0 {
 		return server.OfflineConfig{}, usageErrorf(cmd, "--id is required: the ID of the node that the data directory belongs to")
 	}
+	if n.minRevision > server.MaxMinRevision {
+		return server.OfflineConfig{}, usageErrorf(cmd, "--min-revision %d is too high, and could never be lowered: use at most %d, "+
+			"so that revisions stay exact in JavaScript", n.minRevision, uint64(server.MaxMinRevision))
+	}
 	createPrivateFiles()
 	return server.OfflineConfig{
-		ID:      raft.NodeID(n.id),
-		DataDir: cmp.Or(n.dir, filepath.Join("balsa-data", fmt.Sprintf("n%d", n.id))),
-		Logger:  n.log.logger(cmd.ErrOrStderr()),
+		ID:          raft.NodeID(n.id),
+		DataDir:     cmp.Or(n.dir, filepath.Join("balsa-data", fmt.Sprintf("n%d", n.id))),
+		MinRevision: raft.Index(n.minRevision),
+		Logger:      n.log.logger(cmd.ErrOrStderr()),
 		Fatal: func(message string) {
 			fmt.Fprintln(cmd.ErrOrStderr(), "balsa: "+oneLine(message))
 			os.Exit(exitError)
@@ -68,7 +80,12 @@ entry has the highest term and, among equal terms, the highest index.
 
 Keep all other nodes stopped, even those that seem lost: if a majority of them starts again
 with its old data, the old cluster accepts writes beside the new one. When the recovered node
-works, delete their data, and start them with its gossip address as --seed-gossip-addrs.`,
+works, start them with empty data directories and its gossip address as --seed-gossip-addrs.
+
+If the log of the node is lost, the command continues from its state, which may lack the
+last minute of writes before a crash.
+
+` + revisionsHelp,
 		Example: `  balsa recover --id 3 --data-dir balsa-data/n3
   balsa recover --id 3 --data-dir balsa-data/n3 --` + recoverFlag,
 		Args: noArguments,
@@ -89,13 +106,17 @@ works, delete their data, and start them with its gossip address as --seed-gossi
 					"               another node may still have these entries\n",
 					r.Lost.Index, r.Lost.Term)
 			}
+			if r.WithoutLog {
+				fmt.Fprint(out, "LOST           the log is gone, so this is the last entry in the state;\n"+
+					"               another node or a backup may have later ones\n")
+			}
 			if !confirmed {
 				return errNotConfirmed
 			}
 			fmt.Fprintf(out, "\nRECOVERED: node %d now forms the new cluster %s.\n"+
 				"Writes after entry %d are lost. Start this node, and check its data.\n"+
 				"KEEP ALL OTHER NODES STOPPED: with their old data, a majority of them would continue\n"+
-				"the old cluster beside this one. Delete their data, and then start them with the\n"+
+				"the old cluster beside this one. Start them with empty data directories and the\n"+
 				"gossip address of this node as --seed-gossip-addrs.\n", cfg.ID, r.NewCluster, r.Last.Index)
 			return nil
 		},

@@ -8,6 +8,8 @@
 //
 // The reserve is no larger than necessary, so it must not be used for more data:
 // [Disk.Check] reports how much room there is, and raft/room.go what the cluster does then.
+//
+// A Disk also keeps a node from acknowledging writes to deleted files: see guard.go.
 package disk
 
 import (
@@ -38,8 +40,9 @@ const (
 // directory.
 type Disk struct {
 	vfs.FS
-	dir string
-	log *slog.Logger
+	dir   string
+	log   *slog.Logger
+	guard guard
 
 	mu sync.Mutex
 	// held is the number of files in the reserve.
@@ -58,6 +61,7 @@ func New(dataDir string, log *slog.Logger) *Disk {
 
 func newDisk(files vfs.FS, dataDir string, log *slog.Logger) *Disk {
 	d := &Disk{FS: files, dir: dataDir, log: log}
+	d.guard.dirs = map[string]*guardedDir{filepath.Clean(dataDir): newGuardedDir()}
 	for d.exists(d.part(d.held)) {
 		d.held++
 	}

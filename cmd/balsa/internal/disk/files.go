@@ -6,19 +6,30 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// The operations that need disk space. A failed sync is not repeated: the operating system may
+// The operations that need disk space, or change the files that the guard lists. A failed sync is not repeated: the operating system may
 // have dropped the data, so that the next one would succeed without it.
 
 // Unwrap implements [vfs.FS].
 func (d *Disk) Unwrap() vfs.FS { return d.FS }
 
+// change runs an operation that creates, replaces or removes the files with the given names.
+func (d *Disk) change(operation func() error, names ...string) error {
+	return d.guard.byPath(func() error {
+		for _, name := range names {
+			d.remove(name)
+			defer d.add(name)
+		}
+		return d.retry(operation)
+	})
+}
+
 // open calls a function that opens a file for writing.
-func (d *Disk) open(do func() (vfs.File, error)) (vfs.File, error) {
+func (d *Disk) open(do func() (vfs.File, error), names ...string) (vfs.File, error) {
 	var f vfs.File
-	err := d.retry(func() (err error) {
+	err := d.change(func() (err error) {
 		f, err = do()
 		return err
-	})
+	}, names...)
 	if err != nil {
 		return nil, err
 	}
@@ -27,38 +38,70 @@ func (d *Disk) open(do func() (vfs.File, error)) (vfs.File, error) {
 
 // Create implements [vfs.FS].
 func (d *Disk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	return d.open(func() (vfs.File, error) { return d.FS.Create(name, category) })
+	return d.open(func() (vfs.File, error) { return d.FS.Create(name, category) }, name)
 }
 
 // ReuseForWrite implements [vfs.FS].
 func (d *Disk) ReuseForWrite(old, name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	return d.open(func() (vfs.File, error) { return d.FS.ReuseForWrite(old, name, category) })
+	return d.open(func() (vfs.File, error) { return d.FS.ReuseForWrite(old, name, category) }, old, name)
 }
 
 // OpenReadWrite implements [vfs.FS].
 func (d *Disk) OpenReadWrite(name string, category vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
-	return d.open(func() (vfs.File, error) { return d.FS.OpenReadWrite(name, category, opts...) })
+	return d.open(func() (vfs.File, error) { return d.FS.OpenReadWrite(name, category, opts...) }, name)
 }
 
 // Link implements [vfs.FS].
 func (d *Disk) Link(old, name string) error {
-	return d.retry(func() error { return d.FS.Link(old, name) })
+	return d.change(func() error { return d.FS.Link(old, name) }, name)
 }
 
 // Rename implements [vfs.FS].
 func (d *Disk) Rename(old, name string) error {
-	return d.retry(func() error { return d.FS.Rename(old, name) })
+	return d.change(func() error { return d.FS.Rename(old, name) }, old, name)
 }
 
 // MkdirAll implements [vfs.FS].
 func (d *Disk) MkdirAll(dir string, mode os.FileMode) error {
-	return d.retry(func() error { return d.FS.MkdirAll(dir, mode) })
+	return d.change(func() error { return d.FS.MkdirAll(dir, mode) })
+}
+
+// Remove implements [vfs.FS].
+func (d *Disk) Remove(name string) error {
+	return d.change(func() error { return d.FS.Remove(name) }, name)
+}
+
+// RemoveAll implements [vfs.FS].
+func (d *Disk) RemoveAll(name string) error {
+	return d.change(func() error { return d.FS.RemoveAll(name) }, name)
+}
+
+// OpenDir implements [vfs.FS].
+func (d *Disk) OpenDir(name string) (dir vfs.File, err error) {
+	err = d.guard.byPath(func() error {
+		dir, err = d.FS.OpenDir(name)
+		return err
+	})
+	return dir, err
 }
 
 // file is a file of a Disk.
 type file struct {
 	vfs.File
 	disk *Disk
+}
+
+// Sync implements [vfs.File].
+func (f file) Sync() error { return f.synced(f.File.Sync()) }
+
+// SyncData implements [vfs.File].
+func (f file) SyncData() error { return f.synced(f.File.SyncData()) }
+
+// synced waits until a restart would find the synced data. It checks after the sync, because the
+// files can be deleted during it.
+func (f file) synced(err error) error {
+	f.disk.guard.wait(false)
+	return err
 }
 
 // Write implements [vfs.File]. A full disk can end a write in the middle.

@@ -36,6 +36,8 @@ type Report struct {
 
 	// DiskWriteMS is the age of the oldest write to the log that is not complete.
 	DiskWriteMS int64 `json:"disk_write_ms,omitempty"`
+	// MissingFile is a file of the data directory that was deleted, moved or replaced.
+	MissingFile string `json:"missing_file,omitempty"`
 	// LeaderContactMS is the time since the last message from the leader. It is 0 on the leader
 	// itself, and without a leader.
 	LeaderContactMS int64 `json:"leader_contact_ms,omitempty"`

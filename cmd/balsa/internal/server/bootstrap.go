@@ -8,6 +8,7 @@ import (
 	"os"
 	"time"
 
+	"balsa/cmd/internal/shell"
 	"balsa/gossip"
 	"balsa/gossip/bootstrap"
 	"balsa/raft"
@@ -55,10 +56,10 @@ func (s *server) checkLogExists() error {
 	if err != nil {
 		return err
 	}
-	return fmt.Errorf("--data-dir %s: %q holds the state of a cluster member, but its log in %q is empty or gone: "+
-		"restore the log; if it is lost, run balsa remove %d and start the node with an empty --data-dir; "+
-		"if balsa restore was interrupted, repeat it with an empty --data-dir",
-		s.cfg.DataDir, s.stateDir(), s.logDir(), s.cfg.ID)
+	return fmt.Errorf("--data-dir %s: %q holds the state of a cluster member, but its log in %q is empty or gone. "+
+		"If the log and its marker were moved, put them in place of the empty ones. "+
+		"Or, if balsa restore was interrupted, repeat it with an empty --data-dir. %s. Otherwise run `%s`, which shows what can be saved",
+		s.cfg.DataDir, s.stateDir(), s.logDir(), s.replaceRemedy(), shell.Command("balsa", "recover", "--id", fmt.Sprint(uint64(s.cfg.ID)), "--data-dir", s.cfg.DataDir))
 }
 
 // join marks this server as part of the cluster that its log belongs to, and loads the last

@@ -3,6 +3,10 @@ package server
 import (
 	"context"
 	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
 
 	"balsa/gossip"
 )
@@ -15,9 +19,9 @@ func (s *server) stopIfCopied(ctx context.Context) {
 	defer stop()
 	for {
 		for _, c := range s.gossip.Conflicts() {
-			// The conflict has the address of the process that was started later.
+			// The conflict has the address of the process that joined later.
 			if c.Kind == gossip.ConflictInstance && c.Addr == s.gossip.Self().GossipAddr {
-				s.fail(errors.New("this node must not run: " + c.Message))
+				s.fail(errors.Join(errors.New("this node must not run: "+c.Message), os.WriteFile(s.copyFile(), []byte(c.Message), 0o600)))
 				return
 			}
 		}
@@ -27,4 +31,21 @@ func (s *server) stopIfCopied(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// copyFile marks a data directory that was found to be a copy. A supervisor starts such a node again
+// and again. Without the file, it would take the place of the original when that restarts.
+func (s *server) copyFile() string { return filepath.Join(s.cfg.DataDir, "is-copy") }
+
+// checkNotCopy returns an error if stopIfCopied has ended an earlier run with this log.
+func (s *server) checkNotCopy() error {
+	conflict, err := os.ReadFile(s.copyFile())
+	if err != nil {
+		return nil
+	}
+	if !strings.Contains(string(conflict), gossip.UUID(s.logStore.Identity().InstanceID).String()) {
+		return nil // the file is incomplete, or the log was replaced since
+	}
+	return fmt.Errorf("this node must not run, because of an earlier conflict: %s. Only if the first one is permanently stopped, "+
+		"and this directory has the more recent data, delete %q and start the node again", conflict, s.copyFile())
 }

@@ -24,12 +24,15 @@ const (
 	// minStateFiles is the lowest number of open table files that Pebble supports, and
 	// maxStateFiles its default.
 	minStateFiles, maxStateFiles = 80, 1000
+	// maxKeptTables limits the tables that are held open in case they are deleted.
+	maxKeptTables = 20_000
 )
 
 // descriptors are the limits of the parts that adapt to that of the system.
 type descriptors struct {
 	stateFiles     int
 	maxConnections int // from clients
+	keptTables     int // they get the rest
 }
 
 // divideDescriptors divides the file descriptors of this process. It fails if there are too few,
@@ -43,6 +46,7 @@ func divideDescriptors(available, maxConnections int, log *slog.Logger) (descrip
 	}
 	d := descriptors{stateFiles: min(max((available-fixed)/2, minStateFiles), maxStateFiles)}
 	d.maxConnections = min(available-fixed-d.stateFiles, maxConnections)
+	d.keptTables = min(available-fixed-d.stateFiles-d.maxConnections, maxKeptTables)
 	if d.maxConnections < maxConnections {
 		log.Warn("clients can open fewer connections than --max-connections allows, because the system limits the open files; "+
 			"raise the limit with ulimit -n, or with LimitNOFILE in a systemd unit",

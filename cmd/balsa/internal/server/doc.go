@@ -52,8 +52,8 @@
 //	metrics.go     Prometheus metrics
 //	health.go      the port for health checks and profiles
 //	usage.go       disk space and number of keys, for the metrics
-//	deleted_dir.go reports that the data directory was deleted
-//	recover.go     balsa recover
+//	deleted_dir.go a node whose files are deleted while it runs
+//	recover.go     balsa recover; restore.go is balsa restore, and revisions.go checks the clock for both
 //	permissions.go the permissions of existing data
 //	background.go  goroutines of the server
 package server

@@ -58,6 +58,7 @@ func (s *server) report(ctx context.Context) (overview.Report, error) {
 	if dir, err := filepath.Abs(r.DataDir); err == nil {
 		r.DataDir = dir
 	}
+	r.MissingFile, _ = s.missingFile.Load().(string)
 	s.history.addTo(&r)
 	for _, c := range s.gossip.Conflicts() {
 		if c.Kind == gossip.ConflictCluster {

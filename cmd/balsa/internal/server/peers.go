@@ -191,7 +191,7 @@ func wrongInstance(id raft.NodeID) string {
 
 func removedMessage(id raft.NodeID) string {
 	return fmt.Sprintf("node %d was removed from this cluster and cannot rejoin with its current data directory: "+
-		"to add it again, start it with an empty --data-dir", id)
+		"to add it again, start it with an empty --data-dir and the gossip address of a member as --seed-gossip-addrs", id)
 }
 
 // refused is called when a peer rejects a connection. If the reason is that this server was

@@ -154,6 +154,9 @@ func (s *server) store() (api.Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	if problem := s.describeMissingFile(); problem != "" {
+		return newReadOnlyStore(m.store, problem), nil
+	}
 	return m.store, nil
 }
 

@@ -9,9 +9,12 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"balsa/cmd/balsa/internal/disk"
+	"balsa/cmd/internal/shell"
 	"balsa/gossip"
 	"balsa/kv"
 	"balsa/raft"
@@ -23,6 +26,9 @@ type OfflineConfig struct {
 	ID      raft.NodeID
 	DataDir string
 	Logger  *slog.Logger
+	// MinRevision is lower than all revisions that the new cluster assigns. It must not exceed
+	// [MaxMinRevision].
+	MinRevision raft.Index
 	// Fatal is called when the disk has failed; see [Config].
 	Fatal func(message string)
 }
@@ -44,6 +50,8 @@ type Recovery struct {
 	// Lost is the entry that the log once ended with, if the disk has lost the end of the
 	// log; otherwise it is zero. Another node may still have this entry.
 	Lost raft.EntryID
+	// WithoutLog reports whether the whole log is lost. Last then describes the state.
+	WithoutLog bool
 	// Term is the node's current term.
 	Term raft.Term
 	// Voters are the voters of the last configuration in the log.
@@ -53,23 +61,74 @@ type Recovery struct {
 // Recover turns the data directory of a node whose cluster has permanently lost its majority
 // into a new single-node cluster. Unless confirmed is set, it changes nothing and only returns
 // what it found. The node must not be running. If Recover is interrupted, call it again.
-func Recover(cfg OfflineConfig, confirmed bool) (Recovery, error) {
+func Recover(cfg OfflineConfig, confirmed bool) (_ Recovery, err error) {
 	s := cfg.server()
-	if _, err := os.Stat(s.logDir()); errors.Is(err, fs.ErrNotExist) {
+	written := s.lastWritten()
+	if written.IsZero() {
 		return Recovery{}, fmt.Errorf("--data-dir %s: there is no log in %q: set --data-dir to the data directory of the node", cfg.DataDir, s.logDir())
 	}
+	absent := slices.DeleteFunc([]string{s.logDir(), s.markerFile()}, func(path string) bool {
+		_, err := os.Lstat(path)
+		return !errors.Is(err, fs.ErrNotExist)
+	})
+	defer func() {
+		// Opening a log that is gone creates an empty one.
+		if slices.Contains(absent, s.logDir()) && (err != nil || !confirmed) && !errors.Is(err, logstore.ErrInUse) {
+			for _, path := range absent {
+				err = errors.Join(err, os.RemoveAll(path))
+			}
+		}
+	}()
 	giveBack := s.keepOwner()
 	store, err := logstore.Open(s.logDir(), logstore.Options{
 		NodeID: cfg.ID, ForRecovery: true, Logger: cfg.Logger, Fatal: cfg.Fatal,
 	})
 	if err != nil {
-		return Recovery{}, errors.Join(err, giveBack())
+		return Recovery{}, errors.Join(s.explainUnusableLog(err), giveBack())
 	}
-	r, err := recoverFrom(s, store, confirmed)
-	return r, errors.Join(err, store.Close(), giveBack())
+	r, err := describeRecovery(s, store)
+	if err == nil {
+		now := cfg.revisionTime(time.Now(), "the data directory", written, r.Last.Index)
+		if confirmed {
+			err = recoverFrom(s, store, r, now, cfg.MinRevision)
+		}
+	}
+	return r, errors.Join(s.explainUnusableLog(err), store.Close(), giveBack())
 }
 
-func recoverFrom(s *server, store *logstore.Store, confirmed bool) (Recovery, error) {
+// lastWritten returns when the data of the node was last changed, or zero if there is none.
+func (s *server) lastWritten() (last time.Time) {
+	for _, path := range s.nodeFiles() {
+		if info, err := os.Stat(path); err == nil && info.ModTime().After(last) {
+			last = info.ModTime()
+		}
+	}
+	return last
+}
+
+// explainUnusableLog replaces the remedy of an error that is caused by the log or its marker,
+// because that remedy is to run balsa recover.
+func (s *server) explainUnusableLog(err error) error {
+	suffix := time.Now().UTC().Format(asideSuffix)
+	setAside := func(path string) string { return "`" + shell.Command("mv", path, path+suffix) + "`" }
+	if e, ok := errors.AsType[*logstore.MarkerError](err); ok {
+		return fmt.Errorf("the tail marker %q %s. To continue without it, run %s, and repeat this command", e.File, e.Problem, setAside(e.File))
+	}
+	if e, ok := errors.AsType[*logstore.CorruptError](err); ok {
+		err = e.Err
+	} else if !errors.Is(err, raft.ErrStateBeyondLog) {
+		return err
+	}
+	cause, _, _ := strings.Cut(err.Error(), "\n")
+	commands := setAside(s.logDir())
+	if _, err := os.Stat(s.markerFile()); err == nil {
+		commands += " and " + setAside(s.markerFile())
+	}
+	return fmt.Errorf("the log in %q cannot be used: %s. Recover from another node, if there is one. "+
+		"To continue from the state of this node, which may lack the latest writes, run %s, and repeat this command", s.logDir(), cause, commands)
+}
+
+func describeRecovery(s *server, store *logstore.Store) (Recovery, error) {
 	hs, log, err := store.State()
 	if err != nil {
 		return Recovery{}, err
@@ -79,43 +138,62 @@ func recoverFrom(s *server, store *logstore.Store, confirmed bool) (Recovery, er
 		Cluster: identity.ClusterID, NewCluster: recoveredClusterID(identity, log),
 		Last: lastEntryOf(log), Term: hs.CurrentTerm,
 	}
+	if store.Empty() {
+		return describeStoredState(s, store, r)
+	}
 	if log.Marker != r.Last {
 		r.Lost = log.Marker // Open has brought an older marker up to date, so this one is ahead of the log
 	}
 	if n := len(log.Configurations); n > 0 {
 		r.Voters = log.Configurations[n-1].Configuration.Voters()
 	}
-	if !confirmed {
-		return r, nil
+	return r, nil
+}
+
+// describeStoredState completes the description for a node that has lost its whole log.
+func describeStoredState(s *server, store *logstore.Store, r Recovery) (_ Recovery, err error) {
+	if s.checkLogExists() == nil { // there is no state either
+		return r, logstore.ErrNothingToRecover
 	}
-	state, err := prepareState(s, store, r.NewCluster)
+	if r.Cluster, err = kv.StoredCluster(s.stateDir(), kv.Options{Logger: s.log}); err != nil {
+		return r, s.explainDamage(err, &raft.Status{})
+	}
+	state, err := s.openState(store, r.Cluster)
 	if err != nil {
 		return r, err
 	}
-	return r, errors.Join(beginCluster(store, state, r.NewCluster), state.Close())
+	held, _, err := state.AppliedState()
+	if err == nil && held.Last.Index == 0 {
+		err = errors.New("the log is gone, and the state contains nothing: use another node, or create a new cluster from a backup with balsa restore")
+	}
+	r.WithoutLog, r.Last, r.Term, r.Voters = true, held.Last, held.Last.Term, held.Configuration.Configuration.Voters()
+	return r, errors.Join(err, state.Close())
 }
 
-// prepareState returns the state with all entries of the log applied, as the first state of
-// the new cluster. If an earlier call of Recover was interrupted after this step, the state
-// belongs to the new cluster already: the ID is the same, because the log is unchanged.
-func prepareState(s *server, store *logstore.Store, cluster gossip.UUID) (*kv.State, error) {
-	state, err := s.openState(store, store.Identity().ClusterID)
+// recoverFrom applies all entries of the log, and makes the result the first state of the new
+// cluster. If an earlier call of Recover was interrupted after that step, the state belongs to the
+// new cluster already: the ID is the same, because the log is unchanged.
+func recoverFrom(s *server, store *logstore.Store, r Recovery, now time.Time, above raft.Index) error {
+	state, err := s.openState(store, r.Cluster)
+	begun := false
 	if errors.Is(err, kv.ErrWrongIdentity) {
-		if state, err := s.openState(store, cluster); !errors.Is(err, kv.ErrWrongIdentity) {
-			return state, err
+		if again, againErr := s.openState(store, r.NewCluster); !errors.Is(againErr, kv.ErrWrongIdentity) {
+			state, err, begun = again, againErr, true
 		}
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
-	err = applyRemaining(s.cfg.ID, store, state)
+	if !begun && !r.WithoutLog {
+		err = applyRemaining(s.cfg.ID, store, state)
+	}
+	if applied, _ := state.Applied(); err == nil && (!begun || applied.Index < above) {
+		err = state.BeginClusterAbove(r.NewCluster, now, above)
+	}
 	if err == nil {
-		err = state.BeginCluster(cluster, time.Now())
+		err = beginCluster(store, state, r.NewCluster)
 	}
-	if err != nil {
-		return nil, errors.Join(err, state.Close())
-	}
-	return state, nil
+	return errors.Join(err, state.Close())
 }
 
 // beginCluster makes this node the only member of a new cluster, whose log begins after the

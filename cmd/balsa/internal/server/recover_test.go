@@ -102,7 +102,10 @@ func TestInterruptedRecoverIsCompleted(t *testing.T) {
 				t.Fatal(err)
 			}
 		case 2: // the state belongs to the new cluster
-			state, err := prepareState(s, store, before.NewCluster)
+			state, err := s.openState(store, before.Cluster)
+			if err == nil {
+				err = errors.Join(applyRemaining(1, store, state), state.BeginCluster(before.NewCluster, time.Now()))
+			}
 			if err == nil {
 				want, err = state.Applied()
 				err = errors.Join(err, state.Close())
@@ -132,6 +135,31 @@ func TestInterruptedRecoverIsCompleted(t *testing.T) {
 		if err := store.Close(); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// The first call was interrupted after the state had become that of the new cluster.
+func TestRepeatedRecoverHonorsMinRevision(t *testing.T) {
+	cfg := memberDir(t)
+	s := cfg.server()
+	before, err := Recover(cfg, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	store := openLogStore(t, s)
+	state, err := s.openState(store, before.Cluster)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(state.BeginCluster(before.NewCluster, time.Now()), state.Close(), store.Close()); err != nil {
+		t.Fatal(err)
+	}
+	cfg.MinRevision = MaxMinRevision
+	if _, err := Recover(cfg, true); err != nil {
+		t.Fatal(err)
+	}
+	if last := appliedTo(t, s, before.NewCluster); last.Index != MaxMinRevision {
+		t.Errorf("the state ends with entry %s", last)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"balsa/gossip"
 	"balsa/kv"
+	"balsa/raft"
 	"balsa/raft/logstore"
 )
 
@@ -29,8 +30,9 @@ func Restore(cfg OfflineConfig, file io.ReadSeeker) (kv.BackupContents, gossip.U
 	if err != nil {
 		return contents, gossip.UUID{}, err
 	}
+	now := cfg.revisionTime(time.Now(), "the backup", contents.Time, raft.Index(contents.Revision))
 	giveBack := s.keepOwner()
-	cluster, err := s.restore(file, contents)
+	cluster, err := s.restore(file, contents, now, cfg.MinRevision)
 	if err != nil {
 		for _, path := range s.nodeFiles() {
 			err = errors.Join(err, os.RemoveAll(path))
@@ -42,7 +44,7 @@ func Restore(cfg OfflineConfig, file io.ReadSeeker) (kv.BackupContents, gossip.U
 
 // nodeFiles returns the paths in the data directory that contain the data of a node.
 func (s *server) nodeFiles() []string {
-	return []string{s.stateDir(), s.logDir(), s.logDir() + ".marker"}
+	return []string{s.stateDir(), s.logDir(), s.markerFile()}
 }
 
 // checkUnused returns an error if the data directory contains the data of a node.
@@ -56,7 +58,7 @@ func (s *server) checkUnused() error {
 }
 
 // restore writes the state first, and then the log in one atomic operation.
-func (s *server) restore(file io.Reader, contents kv.BackupContents) (cluster gossip.UUID, err error) {
+func (s *server) restore(file io.Reader, contents kv.BackupContents, now time.Time, above raft.Index) (cluster gossip.UUID, err error) {
 	store, err := logstore.Open(s.logDir(), logstore.Options{NodeID: s.cfg.ID, Logger: s.log, Fatal: s.cfg.Fatal})
 	if err != nil {
 		return cluster, err
@@ -73,7 +75,7 @@ func (s *server) restore(file io.Reader, contents kv.BackupContents) (cluster go
 	}
 	err = state.Restore(file, contents)
 	if err == nil {
-		err = state.BeginCluster(cluster, time.Now())
+		err = state.BeginClusterAbove(cluster, now, above)
 	}
 	if err == nil {
 		err = beginCluster(store, state, cluster)

@@ -46,6 +46,8 @@ type server struct {
 	member atomic.Pointer[member]
 	// full is the reason why this node has no room for more data, or "": see watchRoom.
 	full atomic.Value
+	// missingFile is a file of the data directory that was deleted, or "": see deleted_dir.go.
+	missingFile atomic.Value
 	// lastStatus is a recent status of the Raft node; see statusInterval.
 	lastStatus atomic.Pointer[raft.Status]
 	// heardLeader is true once this server has known a leader; see heardFromLeader.
@@ -129,9 +131,14 @@ func (s *server) start(ctx context.Context) error {
 	}
 	s.metrics = newMetrics(s)
 	s.disk = disk.New(s.cfg.DataDir, s.log)
+	s.disk.KeepOpen(s.descriptors.keptTables)
 	if err = s.openLog(); err != nil {
 		return err
 	}
+	if err = s.checkNotCopy(); err != nil {
+		return err
+	}
+	s.disk.Guard()
 	identity := s.logStore.Identity()
 	if s.gossip, err = s.startGossip(ctx, identity); err != nil {
 		return err
@@ -278,6 +285,9 @@ func (s *server) stop(clean bool) {
 		s.endServing()
 		s.serving.Wait()
 	}
+	if s.disk != nil {
+		s.exitIfFilesAreMissing()
+	}
 	if coordinator := s.coordinator.Load(); coordinator != nil {
 		coordinator.Close()
 	}
@@ -316,5 +326,6 @@ func (s *server) logWarning(err error) {
 	}
 }
 
-func (s *server) stateDir() string { return filepath.Join(s.cfg.DataDir, "state") }
-func (s *server) logDir() string   { return filepath.Join(s.cfg.DataDir, "log") }
+func (s *server) stateDir() string   { return filepath.Join(s.cfg.DataDir, "state") }
+func (s *server) markerFile() string { return s.logDir() + ".marker" }
+func (s *server) logDir() string     { return filepath.Join(s.cfg.DataDir, "log") }

@@ -3,8 +3,9 @@ package server
 import (
 	"errors"
 	"fmt"
-	"slices"
+	"time"
 
+	"balsa/cmd/internal/shell"
 	"balsa/kv"
 	"balsa/raft"
 	"balsa/raft/logstore"
@@ -44,16 +45,28 @@ func (s *server) openState(store *logstore.Store, cluster [16]byte) (*kv.State, 
 // explainDamage adds a remedy to an error of the state store if its data is damaged. The
 // status describes the log.
 func (s *server) explainDamage(err error, log *raft.Status) error {
-	isOther := func(id raft.NodeID) bool { return id != s.cfg.ID }
 	switch {
 	case !errors.Is(err, kv.ErrCorrupt):
 		return err
 	case log.FirstIndex == 1:
-		return fmt.Errorf("%w. The log still has every write: delete %q, and start the node again", err, s.stateDir())
-	case slices.ContainsFunc(log.Configuration.Voters(), isOther):
-		return fmt.Errorf("%w. Run balsa remove %d on another node, delete %q, and start this node again: it then receives the state from the others",
-			err, s.cfg.ID, s.cfg.DataDir)
+		aside := s.stateDir() + time.Now().UTC().Format(asideSuffix)
+		return fmt.Errorf("%w. The log still has every write: run `%s`, and start the node again", err, shell.Command("mv", s.stateDir(), aside))
+	case s.hasOtherVoters(log.Configuration):
+		return fmt.Errorf("%w. %s. Otherwise run balsa status on another node, and follow its advice", err, s.replaceRemedy())
+	case len(log.Configuration.Learners()) > 0:
+		return fmt.Errorf("%w. No other voter has this state: run balsa status on a learner, and follow its advice", err)
 	}
-	return fmt.Errorf("%w. No other node has this state: restore %q from a copy, or create a new cluster from a backup with balsa restore",
-		err, s.cfg.DataDir)
+	return fmt.Errorf("%w. No other node has this state: keep %q, and start the node with a copy of it from before the damage, "+
+		"or create a new cluster from a backup with balsa restore", err, s.cfg.DataDir)
+}
+
+// asideSuffix is a layout of the time. It is appended to the name of a damaged file that the operator
+// sets aside, so that no earlier one is replaced.
+const asideSuffix = ".20060102-150405.000"
+
+// replaceRemedy tells how this node gets its data from the others. It deletes nothing: the removal
+// succeeds only if they work without this node.
+func (s *server) replaceRemedy() string {
+	return fmt.Sprintf("If a majority of the voters runs without this node, run `balsa remove %d` there, "+
+		"and then start this node with an empty --data-dir and the gossip address of a member as --seed-gossip-addrs", s.cfg.ID)
 }

@@ -24,7 +24,7 @@ func TestDamagedStateIsRebuiltFromLog(t *testing.T) {
 		}
 	}
 	_, err = Recover(cfg, true)
-	if !errors.Is(err, kv.ErrCorrupt) || !strings.Contains(err.Error(), "delete \""+s.stateDir()+`"`) {
+	if !errors.Is(err, kv.ErrCorrupt) || !strings.Contains(err.Error(), "mv "+s.stateDir()) {
 		t.Fatalf("the state is damaged: %v", err)
 	}
 	if err := os.RemoveAll(s.stateDir()); err != nil {
@@ -43,7 +43,7 @@ func TestRemedyForDamagedStateDependsOnCluster(t *testing.T) {
 		log  raft.Status
 		want string
 	}{
-		{raft.Status{FirstIndex: 1, Configuration: threeVoters()}, `delete "data/state"`},
+		{raft.Status{FirstIndex: 1, Configuration: threeVoters()}, `mv data/state `},
 		{raft.Status{FirstIndex: 2, Configuration: threeVoters()}, `balsa remove 1`},
 		{raft.Status{FirstIndex: 2, Configuration: alone}, `balsa restore`},
 	} {

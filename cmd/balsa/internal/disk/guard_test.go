@@ -1,0 +1,91 @@
+//go:build unix
+
+package disk
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+func must(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// guardedStore returns a guarded disk with an open store that has a table from an earlier run, and
+// its open write-ahead log.
+func guardedStore(t *testing.T) (d *Disk, dir string, wal vfs.File) {
+	t.Helper()
+	dir = filepath.Join(t.TempDir(), "data")
+	must(t, os.MkdirAll(dir+"/log", 0o700), os.WriteFile(dir+"/log/1.sst", []byte("table"), 0o600), os.WriteFile(dir+"/log/OPTIONS-1", nil, 0o600))
+	d = newDisk(vfs.Default, dir, slog.New(slog.DiscardHandler))
+	d.KeepOpen(1)
+	lock, err := d.Lock(dir + "/log/LOCK")
+	must(t, err)
+	marker, err := d.OpenReadWrite(dir+"/log.marker", vfs.WriteCategoryUnspecified)
+	must(t, err)
+	wal, err = d.Create(dir+"/log/2.log", vfs.WriteCategoryUnspecified)
+	must(t, err)
+	t.Cleanup(func() { must(t, wal.Close(), marker.Close(), lock.Close()) })
+	past := time.Unix(1, 0) // so that a change is visible, however coarse the times of the file system are
+	must(t, os.Chtimes(dir, past, past), os.Chtimes(dir+"/log", past, past))
+	d.Guard()
+	must(t, wal.Sync())
+	return d, dir, wal
+}
+
+// Pitfall 110.
+func TestNothingIsSyncedWhileFilesAreMissing(t *testing.T) {
+	for _, name := range []string{".", "log", "log.marker", "log/1.sst", "log/2.log"} {
+		for _, replaced := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				d, dir, wal := guardedStore(t)
+				path, aside := filepath.Join(dir, name), filepath.Join(t.TempDir(), "aside")
+				must(t, os.Rename(path, aside))
+				if content, err := os.ReadFile(aside); replaced && err == nil {
+					must(t, os.WriteFile(path, content, 0o600))
+				} else if replaced {
+					must(t, os.CopyFS(path, os.DirFS(aside)))
+				}
+				done := make(chan error, 3)
+				go func() { done <- wal.Sync() }()
+				go func() { done <- wal.SyncData() }()
+				go func() { done <- d.MkdirAll(dir+"/log/new", 0o700) }()
+				time.Sleep(time.Second + guardInterval/2)
+				if len(done) > 0 || d.Missing() == "" {
+					t.Errorf("%s, replaced: %t: %d operations are complete, and %q is missing", name, replaced, len(done), d.Missing())
+				}
+				table, err := d.Open(dir + "/log/1.sst")
+				must(t, err)
+				content := make([]byte, 5)
+				if _, err := table.ReadAt(content, 0); err != nil || string(content) != "table" {
+					t.Errorf("%s: the table has %q, %v", name, content, err)
+				}
+				must(t, table.Close(), os.RemoveAll(path), os.Rename(aside, path), <-done, <-done, <-done)
+			})
+		}
+	}
+}
+
+func TestFilesThatStoresRemoveOrDoNotNeedAreNotMissing(t *testing.T) {
+	d, dir, wal := guardedStore(t)
+	d.OnMissing(func(path string) { t.Fatalf("%s is missing", path) })
+	must(t, os.Remove(dir+"/log/OPTIONS-1"), d.Link(dir+"/log/1.sst", dir+"/log/3.sst"), d.Remove(dir+"/log/1.sst"),
+		d.Rename(dir+"/log/3.sst", dir+"/log/4.sst"), wal.Sync())
+	if name := d.Missing(); name != "" {
+		t.Errorf("%s is missing", name)
+	}
+	must(t, os.Remove(dir+"/log/4.sst"))
+	if name := d.Missing(); name != dir+"/log/4.sst" {
+		t.Errorf("the renamed table was deleted, and %q is missing", name)
+	}
+}
