@@ -17,7 +17,7 @@ var updateReference = flag.Bool("update", false, "write docs/reference/commands.
 const commandsIntroduction = `# Commands
 
 This page is generated from the help of each command, by ~go generate ./docs~. ~balsa COMMAND --help~
-prints the same text.
+prints the same text. [Upgrading](../upgrading.md) lists former names of flags, which still work.
 
 %s
 The program ~balsa-check~ contains only the checker: ~balsa-check FILE~ is [~balsa check~](#balsa-check), and
@@ -93,7 +93,11 @@ func describeCommand(index, sections *strings.Builder, c *cobra.Command) {
 	sections.WriteString("```\n")
 	if c.HasAvailableFlags() {
 		sections.WriteString("\n| Flag | Default | Variable | Meaning |\n|---|---|---|---|\n")
-		c.Flags().VisitAll(func(f *pflag.Flag) { sections.WriteString(flagRow(name, f)) })
+		c.Flags().VisitAll(func(f *pflag.Flag) {
+			if !f.Hidden {
+				sections.WriteString(flagRow(name, f))
+			}
+		})
 	}
 	for _, sub := range c.Commands() {
 		describeCommand(index, sections, sub)
