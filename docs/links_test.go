@@ -1,0 +1,74 @@
+package docs_test
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var (
+	relativeLink = regexp.MustCompile(`\]\(([^):#\s]*)(?:#([^)\s]+))?\)`)
+	codeBlock    = regexp.MustCompile("(?ms)^ *```.*?^ *```")
+	heading      = regexp.MustCompile(`(?m)^#+ (.+)$`)
+	notInAnchor  = regexp.MustCompile(`[^\pL\pN _-]`)
+)
+
+func TestLinksLeadSomewhere(t *testing.T) {
+	links := 0
+	err := filepath.WalkDir("..", func(page string, d fs.DirEntry, err error) error {
+		if err != nil || isIgnored(d) || d.Name() == "node_modules" {
+			return skipHidden(err)
+		}
+		if !strings.HasSuffix(page, ".md") {
+			return nil
+		}
+		for _, link := range relativeLink.FindAllStringSubmatch(prose(t, page), -1) {
+			links++
+			target, anchor := page, link[2]
+			if link[1] != "" {
+				target = filepath.Join(filepath.Dir(page), link[1])
+			}
+			if _, err := os.Stat(target); err != nil {
+				t.Errorf("%s: %v", page, err)
+			} else if anchor != "" && !slices.Contains(anchors(prose(t, target)), anchor) {
+				t.Errorf("%s: %s has no heading #%s", page, target, anchor)
+			}
+		}
+		return nil
+	})
+	if err != nil || links < 500 {
+		t.Errorf("found %d links: %v", links, err)
+	}
+}
+
+// prose returns a page without its code blocks.
+func prose(t *testing.T, page string) string {
+	return codeBlock.ReplaceAllString(readText(t, page), "")
+}
+
+// anchors returns the names that GitHub gives to the headings of a page.
+func anchors(text string) (names []string) {
+	for _, m := range heading.FindAllStringSubmatch(text, -1) {
+		names = append(names, strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
+	}
+	return names
+}
+
+func TestIndexListsEveryPage(t *testing.T) {
+	index := readText(t, "README.md")
+	for _, pattern := range []string{"*.md", "reference/*.md"} {
+		pages, err := filepath.Glob(pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, page := range pages {
+			if page != "README.md" && !strings.Contains(index, "]("+filepath.ToSlash(page)+")") {
+				t.Errorf("docs/README.md does not list %s", page)
+			}
+		}
+	}
+}
