@@ -1,5 +1,5 @@
 // Package rpc is the transport between nodes. It carries Raft messages, snapshots,
-// client commands forwarded to the leader, and the bootstrap protocol.
+// client commands forwarded to the leader, the bootstrap protocol, and status reports.
 //
 // It is built on the standard library's net/rpc, with a codec, a handshake and
 // connection classes of its own.
@@ -77,5 +77,6 @@
 // identity.go, refusal.go, handshake.go and tls.go; protocol.go, frame.go, body.go, conn.go and
 // codec.go; the sending side in sender.go, forward.go, snapshot.go and ask.go; the
 // receiving side in accept.go, service.go, open_calls.go and snapshot_server.go; and
-// disconnect.go for connections that a node ends deliberately.
+// disconnect.go for connections that a node ends deliberately. Helpers: peer.go, links.go,
+// inflight_limit.go, rejection_log.go and stats.go.
 package rpc

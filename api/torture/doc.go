@@ -18,5 +18,6 @@
 // Reading order: run.go (start and end of a run), workloads.go (what the clients do),
 // transfers.go, locks.go, expiry.go, worker.go (one client), key.go, checks.go (checks of the
 // final values), checker.go, report.go, nodes.go, balsa.go, streams.go (watches). Other stores:
-// driver.go, check_driver.go. Faults: nemesis.go. Package load counts the operations.
+// driver.go, check_driver.go. Faults: nemesis.go. Both run commands with process.go. Package
+// load counts the operations.
 package torture

@@ -53,7 +53,6 @@
 // are in package check.
 //
 //	oracle.go          the oracle's memory, and the checks of each step
-//	guarantees.go      what the checks are for, in plain words
 //	guarantees.go      the guarantees that the checks protect, in plain words
 //	committed.go       the committed log, or several after a violation
 //	view.go            its view of one core, and of a server's durable state
@@ -71,6 +70,7 @@
 // Runs that need no seed:
 //
 //	hand.go            a cluster that is moved by hand, for scripts
+//	record.go          what has happened in such a run, for the lab
 //	explore.go         the same, continued after violations
 //	scenario.go        a run as data: recorded, checked, replayed
 //	scenario_text.go   its text format

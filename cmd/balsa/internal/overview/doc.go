@@ -20,7 +20,7 @@
 //	survey.go    combines the reports: the leader, and the condition of each node
 //	summary.go   the heading and its reason
 //	advice.go    what to do
-//	facts.go     the facts below the heading
+//	facts.go     the facts below the heading; state_version.go finds nodes that need an upgrade
 //	events.go    the important events of all nodes, in one order
 //	members.go   the table of the members
 //	lanes.go     the data of the diagram
