@@ -1,12 +1,12 @@
 package docs_test
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
+	"go/parser"
+	"go/token"
 	"os"
 	"os/exec"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -14,109 +14,135 @@ import (
 
 // layers lists every package with the balsa packages (internal) and the modules (external)
 // that it may import. The test fails for a package that is not listed, so that its place in the
-// architecture is a decision.
+// architecture is a decision. A package under internal/ that is not listed has the entry of the
+// package above that folder. All but the core may import balsa/raft/platform.
 var layers = map[string]struct{ internal, external []string }{
-	"balsa/raft":                     {},
-	"balsa/raft/node":                {internal: []string{"balsa/raft"}},
-	"balsa/raft/pebblefs":            {external: []string{"github.com/cockroachdb/pebble/v2"}},
-	"balsa/raft/logstore":            {internal: []string{"balsa/raft", "balsa/raft/node", "balsa/raft/pebblefs"}, external: []string{"github.com/cockroachdb/pebble/v2"}},
-	"balsa/raft/check":               {internal: []string{"balsa/raft"}},
-	"balsa/raft/view":                {},
-	"balsa/raft/lab":                 {internal: []string{"balsa/raft", "balsa/raft/check", "balsa/raft/lab/probe", "balsa/raft/sim", "balsa/raft/view"}},
-	"balsa/raft/sim":                 {internal: []string{"balsa/raft", "balsa/raft/check"}},
-	"balsa/raft/modelcheck":          {internal: []string{"balsa/raft", "balsa/raft/check"}},
-	"balsa/raft/lab/probe":           {},
-	"balsa/raft/lab/instrument":      {internal: []string{"balsa/raft/lab/probe", "balsa/raft/mutants"}},
-	"balsa/raft/mutants":             {internal: []string{"balsa/raft/sim"}},
+	"balsa/raft":                 {},
+	"balsa/raft/node":            {internal: []string{"balsa/raft"}},
+	"balsa/raft/pebblefs":        {external: []string{"github.com/cockroachdb/pebble/v2"}},
+	"balsa/raft/logstore":        {internal: []string{"balsa/raft", "balsa/raft/node", "balsa/raft/pebblefs"}, external: []string{"github.com/cockroachdb/pebble/v2"}},
+	"balsa/raft/check":           {internal: []string{"balsa/raft"}},
+	"balsa/raft/platform":        {},
+	"balsa/raft/view":            {},
+	"balsa/raft/lab":             {internal: []string{"balsa/raft", "balsa/raft/check", "balsa/raft/lab/probe", "balsa/raft/sim", "balsa/raft/view"}},
+	"balsa/raft/sim":             {internal: []string{"balsa/raft", "balsa/raft/check"}},
+	"balsa/raft/modelcheck":      {internal: []string{"balsa/raft", "balsa/raft/check"}},
+	"balsa/raft/lab/probe":       {},
+	"balsa/raft/lab/instrument":  {internal: []string{"balsa/raft/lab/probe", "balsa/raft/mutants"}},
+	"balsa/raft/mutants":         {internal: []string{"balsa/raft/sim"}},
+	"balsa/rpc":                  {internal: []string{"balsa/raft", "balsa/raft/node", "balsa/rpc/certs"}},
+	"balsa/rpc/certs":            {},
+	"balsa/gossip":               {external: []string{"github.com/hashicorp/go-msgpack/v2", "github.com/hashicorp/memberlist"}},
+	"balsa/gossip/bootstrap":     {internal: []string{"balsa/gossip"}},
+	"balsa/gossip/autopilot":     {internal: []string{"balsa/gossip", "balsa/raft", "balsa/raft/node"}},
+	"balsa/kv":                   {internal: []string{"balsa/kv/backup", "balsa/kv/changes", "balsa/raft", "balsa/raft/node", "balsa/raft/pebblefs"}, external: []string{"github.com/cockroachdb/pebble/v2"}},
+	"balsa/kv/backup":            {},
+	"balsa/kv/changes":           {},
+	"balsa/kv/history":           {external: []string{"github.com/anishathalye/porcupine"}},
+	"balsa/kv/history/timeline":  {internal: []string{"balsa/kv/history", "balsa/raft/view"}},
+	"balsa/api":                  {internal: []string{"balsa/raft", "balsa/raft/node", "balsa/raft/view", "balsa/kv", "balsa/kv/changes", "balsa/rpc/certs", "balsa/api/access", "balsa/api/wire"}, external: []string{"github.com/go-chi/chi/v5", "github.com/danielgtaylor/huma/v2", "github.com/go-json-experiment/json", "github.com/swaggest/swgui"}},
+	"balsa/api/access":           {internal: []string{"balsa/rpc/certs"}},
+	"balsa/api/wire":             {internal: []string{"balsa/raft/view"}, external: []string{"github.com/go-json-experiment/json"}},
+	"balsa/api/client":           {internal: []string{"balsa/api/wire", "balsa/rpc/certs"}, external: []string{"github.com/go-json-experiment/json"}},
+	"balsa/api/load":             {internal: []string{"balsa/api/client"}, external: []string{"github.com/HdrHistogram/hdrhistogram-go"}},
+	"balsa/api/internal/apitest": {internal: []string{"balsa/api", "balsa/api/wire", "balsa/kv", "balsa/kv/changes", "balsa/raft", "balsa/raft/node"}, external: []string{"github.com/cockroachdb/pebble/v2"}},
+	"balsa/api/torture":          {internal: []string{"balsa/api/client", "balsa/api/load", "balsa/kv/history"}},
+	"balsa/docs":                 {},
+	"balsa/docs/browser":         {external: []string{"github.com/chromedp/chromedp", "github.com/chromedp/cdproto"}},
+	"balsa/docs/drivers":         {},
+
+	"balsa/cmd/balsa":                {internal: anyPackage, external: []string{"github.com/BurntSushi/toml", "github.com/HdrHistogram/hdrhistogram-go", "github.com/cockroachdb/pebble/v2", "github.com/lmittmann/tint", "github.com/prometheus/client_golang", "github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/sys", "golang.org/x/term"}},
+	"balsa/cmd/balsa-check":          {internal: []string{"balsa/api/torture", "balsa/cmd/internal/checking"}, external: []string{"github.com/spf13/cobra"}},
+	"balsa/cmd/balsa-compare":        {internal: anyPackage, external: []string{"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft", "github.com/hashicorp/raft-wal", "github.com/lni/dragonboat/v4", "go.etcd.io/etcd/client/v3", "go.etcd.io/etcd/server/v3"}},
 	"balsa/cmd/balsa-exercise":       {internal: []string{"balsa/raft/mutants", "balsa/raft/sim"}},
+	"balsa/cmd/balsa-lab":            {internal: []string{"balsa/raft/lab/instrument", "balsa/raft/sim", "balsa/raft/view"}},
+	"balsa/cmd/balsa-lab/record":     {internal: []string{"balsa/raft/lab", "balsa/raft/lab/probe"}},
+	"balsa/cmd/balsa-lab/wasm":       {internal: []string{"balsa/raft/lab"}},
 	"balsa/cmd/balsa-mutants/hunt":   {internal: []string{"balsa/raft", "balsa/raft/sim"}},
 	"balsa/cmd/balsa-mutants/matrix": {internal: []string{"balsa/raft/mutants"}},
 	"balsa/cmd/balsa-mutants/run":    {internal: []string{"balsa/raft/mutants"}},
-	"balsa/rpc":                      {internal: []string{"balsa/raft", "balsa/raft/node", "balsa/rpc/certs"}},
-	"balsa/rpc/certs":                {},
-	"balsa/gossip":                   {external: []string{"github.com/hashicorp/go-msgpack/v2", "github.com/hashicorp/memberlist"}},
-	"balsa/gossip/bootstrap":         {internal: []string{"balsa/gossip"}},
-	"balsa/gossip/autopilot":         {internal: []string{"balsa/gossip", "balsa/raft", "balsa/raft/node"}},
-	"balsa/kv":                       {internal: []string{"balsa/kv/backup", "balsa/kv/changes", "balsa/raft", "balsa/raft/node", "balsa/raft/pebblefs"}, external: []string{"github.com/cockroachdb/pebble/v2"}},
-	"balsa/kv/backup":                {},
-	"balsa/kv/changes":               {},
-	"balsa/kv/history":               {external: []string{"github.com/anishathalye/porcupine"}},
-	"balsa/kv/history/timeline":      {internal: []string{"balsa/kv/history", "balsa/raft/view"}},
-	"balsa/api":                      {internal: []string{"balsa/raft", "balsa/raft/node", "balsa/raft/view", "balsa/kv", "balsa/kv/changes", "balsa/rpc/certs", "balsa/api/access", "balsa/api/wire"}, external: []string{"github.com/go-chi/chi/v5", "github.com/danielgtaylor/huma/v2", "github.com/go-json-experiment/json", "github.com/swaggest/swgui"}},
-	"balsa/api/access":               {internal: []string{"balsa/rpc/certs"}},
-	"balsa/api/wire":                 {internal: []string{"balsa/raft/view"}, external: []string{"github.com/go-json-experiment/json"}},
-	"balsa/api/client":               {internal: []string{"balsa/api/wire", "balsa/rpc/certs"}, external: []string{"github.com/go-json-experiment/json"}},
-	"balsa/api/load":                 {internal: []string{"balsa/api/client"}},
-	"balsa/api/torture":              {internal: []string{"balsa/api/client", "balsa/api/load", "balsa/kv/history"}},
-	"balsa/docs":                     {},
-	"balsa/docs/browser":             {external: []string{"github.com/chromedp/chromedp", "github.com/chromedp/cdproto"}},
-	"balsa/docs/drivers":             {},
-	"balsa/cmd/balsa-lab":            {internal: []string{"balsa/raft/lab/instrument", "balsa/raft/sim", "balsa/raft/view"}},
-	"balsa/cmd/balsa-lab/record":     {internal: []string{"balsa/raft/lab", "balsa/raft/lab/probe"}},
+	"balsa/cmd/internal/checking":    {internal: []string{"balsa/api/torture", "balsa/cmd/internal/english", "balsa/cmd/internal/shell", "balsa/kv/history", "balsa/kv/history/timeline"}, external: []string{"github.com/spf13/cobra", "github.com/spf13/pflag"}},
+	"balsa/cmd/internal/english":     {},
+	"balsa/cmd/internal/shell":       {},
+
+	"balsa/linearizability_test":             {internal: anyPackage},
+	"balsa/linearizability_test/algorithm":   {internal: anyPackage},
+	"balsa/linearizability_test/compat":      {},
+	"balsa/linearizability_test/simulated":   {internal: anyPackage},
+	"balsa/linearizability_test/testcluster": {internal: []string{"balsa/api/client", "balsa/api/wire"}},
 }
 
-// mainPackages may import all packages, because they connect them.
-var mainPackages = []string{"balsa/cmd/balsa", "balsa/cmd/balsa-check", "balsa/linearizability_test"}
+// anyPackage lets a package import all balsa packages, because it connects them.
+var anyPackage = []string{"balsa/..."}
 
 // forbiddenInCore lists packages that package raft must not import: it is deterministic, so it
 // uses no clock, I/O or goroutines.
 var forbiddenInCore = []string{"time", "net", "os", "sync", "log", "math/rand", "math/rand/v2", "crypto/rand", "context", "syscall", "runtime", "unsafe", "testing"}
 
 type listedPackage struct {
-	ImportPath string
-	Imports    []string
-	Standard   bool
+	ImportPath, Name string
+	Imports          []string
 }
 
-func listPackages(t *testing.T) []listedPackage {
+// listPackages returns the packages without their tests. Unlike "go list", it includes the files
+// for all operating systems, and other modules.
+func listPackages(t *testing.T) map[string]listedPackage {
 	t.Helper()
-	command := exec.Command("go", "list", "-json=ImportPath,Imports,Standard", "./...")
-	command.Dir = ".."
-	command.Stderr = os.Stderr
-	out, err := command.Output()
-	if err != nil {
-		t.Fatalf("go list: %v", err)
-	}
-	var packages []listedPackage
-	for d := json.NewDecoder(strings.NewReader(string(out))); ; {
-		var p listedPackage
-		if err := d.Decode(&p); errors.Is(err, io.EOF) {
-			return packages
-		} else if err != nil {
+	packages := map[string]listedPackage{}
+	goFiles(t, func(file string, lines []string) {
+		if strings.HasSuffix(file, "_test.go") || strings.Contains(file, "/testdata/") {
+			return
+		}
+		parsed, err := parser.ParseFile(token.NewFileSet(), file, strings.Join(lines, "\n"), parser.ImportsOnly)
+		if err != nil {
 			t.Fatal(err)
 		}
-		packages = append(packages, p)
-	}
+		importPath := path.Join("balsa", path.Dir(file))
+		p := packages[importPath]
+		p.ImportPath = importPath
+		if p.Name != "main" { // a build constraint can hide a program in a library
+			p.Name = parsed.Name.Name
+		}
+		for _, spec := range parsed.Imports {
+			if imported := strings.Trim(spec.Path.Value, `"`); !slices.Contains(p.Imports, imported) {
+				p.Imports = append(p.Imports, imported)
+			}
+		}
+		packages[importPath] = p
+	})
+	return packages
 }
 
-// violations returns the forbidden imports of a package.
+// violations returns what is wrong with the place or the imports of a package.
 func violations(p listedPackage) []string {
-	if slices.ContainsFunc(mainPackages, func(c string) bool { return within(p.ImportPath, c) }) {
-		return nil
+	if p.Name == "main" && !within(p.ImportPath, "balsa/cmd") && !strings.Contains(p.ImportPath, "/example") {
+		return []string{p.ImportPath + " is a program: move it to cmd/ or, if it is an example for readers, to a folder named example"}
 	}
-	if strings.Contains(p.ImportPath, "/internal/") {
-		return nil // only packages in the same tree can import it, and those are listed
+	owner := p.ImportPath
+	if _, listed := layers[owner]; !listed {
+		owner, _, _ = strings.Cut(owner, "/internal/")
 	}
-	layer, ok := layers[p.ImportPath]
+	layer, ok := layers[owner]
 	if !ok {
 		return []string{"package " + p.ImportPath + " is not listed in docs/layers_test.go: add it with the packages that it may import"}
 	}
 	var bad []string
 	for _, imported := range p.Imports {
-		first, _, _ := strings.Cut(imported, "/")
-		switch {
-		case within(imported, "balsa"):
-			if !slices.Contains(layer.internal, imported) && !strings.HasPrefix(imported, p.ImportPath+"/internal/") {
-				bad = append(bad, fmt.Sprintf("%s must not import %s", p.ImportPath, imported))
-			}
+		contains := func(root string) bool { return within(imported, root) }
+		allowed := true
+		switch first, _, _ := strings.Cut(imported, "/"); {
+		case imported == "balsa/raft/platform":
+			allowed = owner != "balsa/raft"
+		case first == "balsa":
+			allowed = slices.Equal(layer.internal, anyPackage) || slices.Contains(layer.internal, imported) ||
+				imported == owner || contains(owner+"/internal")
 		case strings.Contains(first, "."):
-			if strings.HasPrefix(p.ImportPath, "balsa/raft") && !slices.ContainsFunc(layer.external, func(o string) bool { return within(imported, o) }) {
-				bad = append(bad, fmt.Sprintf("%s must not import %s", p.ImportPath, imported))
-			}
+			allowed = slices.ContainsFunc(layer.external, contains)
 		case p.ImportPath == "balsa/raft":
-			if slices.ContainsFunc(forbiddenInCore, func(i string) bool { return within(imported, i) }) {
-				bad = append(bad, fmt.Sprintf("balsa/raft must not import %s", imported))
-			}
+			allowed = !slices.ContainsFunc(forbiddenInCore, contains)
+		}
+		if !allowed {
+			bad = append(bad, fmt.Sprintf("%s must not import %s", p.ImportPath, imported))
 		}
 	}
 	return bad
@@ -126,8 +152,8 @@ func within(path, root string) bool { return path == root || strings.HasPrefix(p
 
 func TestPackagesRespectLayers(t *testing.T) {
 	packages := listPackages(t)
-	if len(packages) < 8 {
-		t.Fatalf("go list returned only %d packages", len(packages))
+	if p := packages["balsa/cmd/balsa"]; p.Name != "main" || !slices.Contains(p.Imports, "github.com/spf13/cobra") {
+		t.Fatalf("cmd/balsa is listed as %+v, want a program that imports cobra", p)
 	}
 	for _, p := range packages {
 		for _, v := range violations(p) {
@@ -166,6 +192,15 @@ func TestLayerCheckFindsViolations(t *testing.T) {
 		{ImportPath: "balsa/kv", Imports: []string{"balsa/rpc"}},
 		{ImportPath: "balsa/api", Imports: []string{"balsa/gossip"}},
 		{ImportPath: "balsa/somewhere/new"},
+		{ImportPath: "balsa/raft", Imports: []string{"balsa/raft/platform"}},
+		{ImportPath: "balsa/kv", Imports: []string{"github.com/hashicorp/memberlist"}},
+		{ImportPath: "balsa/api/client", Imports: []string{"github.com/cockroachdb/pebble/v2/vfs"}},
+		{ImportPath: "balsa/cmd/balsa", Imports: []string{"github.com/chromedp/chromedp"}},
+		{ImportPath: "balsa/cmd/balsa/internal/server", Imports: []string{"github.com/chromedp/chromedp"}},
+		{ImportPath: "balsa/rpc/internal/new", Imports: []string{"github.com/spf13/cobra"}},
+		{ImportPath: "balsa/rpc/internal/new", Imports: []string{"balsa/kv"}},
+		{ImportPath: "balsa/docs", Name: "main"},
+		{ImportPath: "balsa/raft/mutants/internal/run", Name: "main"},
 	} {
 		if len(violations(p)) == 0 {
 			t.Errorf("%s may import %v, want a violation", p.ImportPath, p.Imports)
