@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"balsa/raft"
+	"balsa/raft/platform"
 )
 
 // accept accepts connections until the transport is closed. After an error it waits and
@@ -54,8 +55,8 @@ func (t *Transport) accept() {
 }
 
 func isClosedByPeer(err error) bool {
-	return slices.ContainsFunc([]error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE},
-		func(closed error) bool { return errors.Is(err, closed) })
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		platform.IsErrno(err, syscall.ECONNRESET) || platform.IsErrno(err, syscall.EPIPE)
 }
 
 // receive serves one incoming connection until it ends.

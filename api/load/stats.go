@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"balsa/api/client"
+	"balsa/raft/platform"
 )
 
 // Stats are the counts of a [Generator].
@@ -72,7 +73,7 @@ func reason(err error) string {
 		return "timeout"
 	case errors.Is(err, context.Canceled):
 		return "interrupted"
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case platform.IsErrno(err, syscall.ECONNREFUSED):
 		return "connection refused"
 	}
 	return "connection lost"

@@ -111,7 +111,7 @@ func (f folder) explain(out io.Writer, c mutants.Check, result mutants.Outcome, 
 	if c.Kind() != mutants.Scenario && f.Scenario() != "" {
 		fmt.Fprint(out, "Your change repairs the run in run.txt, but it is not correct yet.\n\n")
 	}
-	overlay := "-overlay=" + f.Dir + "/overlay.json"
+	overlay := "-overlay " + f.Dir + "/overlay.json" // with "=", PowerShell would split it at a dot
 	if v := violation.FindStringSubmatch(result.Output); v != nil {
 		fmt.Fprintf(out, "Your copy %s.\n  Rule: %s (%s)\n  Your copy: %s\n", sim.Consequence(v[2]), mutants.Requirement(v[2]), v[2], v[3])
 		simulate, scenario := "  go run "+overlay+" ./cmd/balsa sim", f.Dir+"/run.txt"

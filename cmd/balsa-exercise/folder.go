@@ -14,6 +14,7 @@ import (
 	"text/template"
 
 	"balsa/raft/mutants"
+	"balsa/raft/platform"
 	"balsa/raft/sim"
 )
 
@@ -63,7 +64,7 @@ type progress struct {
 }
 
 func (f folder) progress() (p progress, err error) {
-	text, err := os.ReadFile(f.path("progress.json"))
+	text, err := platform.ReadText(f.path("progress.json"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return p, fmt.Errorf("you have not started this exercise: balsa exercise start %s", f.Rule)
 	}
@@ -99,7 +100,7 @@ func start(out io.Writer, f folder) error {
 	}
 	files := map[string][]byte{f.Mutant.File: broken, "overlay.json": overlay}
 	if f.Scenario() != "" {
-		if files["run.txt"], err = os.ReadFile(filepath.Join(f.Root, filepath.FromSlash(f.Scenario()))); err != nil {
+		if files["run.txt"], err = platform.ReadText(filepath.Join(f.Root, filepath.FromSlash(f.Scenario()))); err != nil {
 			return err
 		}
 	}
@@ -128,7 +129,7 @@ func (f folder) copyPackage() error {
 	if err := os.WriteFile(f.path("../go.mod"), []byte("module exercises\n"), 0o644); err != nil {
 		return err
 	}
-	files, err := filepath.Glob(filepath.Join(f.Root, "raft", "*.go"))
+	files, err := filepath.Glob(filepath.Join(f.Root, "raft", "[^._]*.go")) // like the go command
 	if err != nil {
 		return err
 	}
@@ -137,7 +138,7 @@ func (f folder) copyPackage() error {
 		if strings.HasSuffix(name, "_test.go") || name == f.Mutant.File {
 			continue
 		}
-		text, err := os.ReadFile(file)
+		text, err := platform.ReadText(file)
 		if err != nil {
 			return err
 		}
@@ -166,7 +167,7 @@ the repository:
 
 ` + "`run.txt`" + ` contains a few actions on a small cluster. To see what your copy does:
 
-    go run -overlay={{.Dir}}/overlay.json ./cmd/balsa sim --scenario {{.Dir}}/run.txt --trace
+    go run -overlay {{.Dir}}/overlay.json ./cmd/balsa sim --scenario {{.Dir}}/run.txt --trace
 
 To see the bug step by step, start ` + "`balsa lab`" + ` and open this link:
 

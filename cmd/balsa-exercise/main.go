@@ -1,4 +1,4 @@
-// Command exercise lets a reader find and fix bugs in copies of package raft. "balsa
+// Command balsa-exercise lets a reader find and fix bugs in copies of package raft. "balsa
 // exercise" runs it.
 //
 //	go run ./cmd/balsa-exercise                    list the exercises

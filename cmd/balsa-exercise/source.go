@@ -6,12 +6,12 @@ import (
 	"go/format"
 	"go/parser"
 	"go/token"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 
 	"balsa/raft/mutants"
+	"balsa/raft/platform"
 )
 
 // brokenSource returns the file with the bug. The comments that would give it away are
@@ -36,7 +36,7 @@ func (e exercise) brokenSource(root string, m mutants.Mutant) ([]byte, error) {
 
 // changedFunction returns the name of the function that contains the bug.
 func changedFunction(root string, m mutants.Mutant) (string, error) {
-	text, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(m.File)))
+	text, err := platform.ReadText(filepath.Join(root, filepath.FromSlash(m.File)))
 	if err != nil {
 		return "", err
 	}

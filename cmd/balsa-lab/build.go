@@ -47,7 +47,8 @@ func build(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	if _, err := goCommand(ctx, nil, "run", "-C", root, "-overlay", overlay, "./cmd/balsa-lab/record", dir); err != nil {
+	// Without PWD, the go command would resolve symbolic links in root, and ignore the overlay.
+	if _, err := goCommand(ctx, []string{"PWD=" + root}, "run", "-C", root, "-overlay", overlay, "./cmd/balsa-lab/record", dir); err != nil {
 		return err
 	}
 	return buildSimulator(ctx, root, dir, overlay)
@@ -79,7 +80,7 @@ func buildSimulator(ctx context.Context, root, dir, overlay string) error {
 	if err := writeFile(filepath.Join(dir, "wasm_exec.js"), support); err != nil {
 		return err
 	}
-	_, err = goCommand(ctx, []string{"GOOS=js", "GOARCH=wasm"},
+	_, err = goCommand(ctx, []string{"PWD=" + root, "GOOS=js", "GOARCH=wasm"},
 		"build", "-C", root, "-overlay", overlay, "-trimpath", "-ldflags=-s -w", "-o", filepath.Join(dir, "lab.wasm"), "./cmd/balsa-lab/wasm")
 	return err
 }

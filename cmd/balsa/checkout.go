@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"balsa/cmd/balsa/internal/supervise"
+	"balsa/raft/platform"
 )
 
 // runFromCheckout runs a command that works on balsa's source code, and so is not part of
@@ -28,7 +29,7 @@ func runFromCheckout(cmd *cobra.Command, pkg string, arguments []string) error {
 	}
 	defer os.RemoveAll(dir)
 	// "go run" would be simpler, but always exits with code 1 if the program fails.
-	program := filepath.Join(dir, "program.exe") // Windows runs no other names
+	program := filepath.Join(dir, platform.Program("program"))
 	for _, command := range [][]string{{"go", "build", "-o", program, pkg}, append([]string{program}, arguments...)} {
 		err := runIn(root, cmd, command)
 		if errors.Is(err, exec.ErrNotFound) {

@@ -15,6 +15,7 @@ import (
 
 	"balsa/api/client"
 	"balsa/api/wire"
+	"balsa/raft/platform"
 )
 
 // watchCommand is one run of balsa watch.
@@ -104,10 +105,10 @@ func (w *watchCommand) handle(cmd *cobra.Command, update client.Update) error {
 		return err
 	}
 	program.Stdin = &line
-	program.Cancel = func() error { return program.Process.Signal(syscall.SIGTERM) }
+	program.Cancel = func() error { return platform.Terminate(program.Process) }
 	program.WaitDelay = 10 * time.Second
 	// A command need not read its input.
-	if err := program.Run(); err != nil && !errors.Is(err, syscall.EPIPE) && cmd.Context().Err() == nil {
+	if err := program.Run(); err != nil && !platform.IsErrno(err, syscall.EPIPE) && cmd.Context().Err() == nil {
 		return fmt.Errorf("%s failed for revision %d: %w; to repeat it, use --after %d", w.program[0], update.Revision, err, update.Revision-1)
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"balsa/raft/lab/probe"
+	"balsa/raft/platform"
 	"balsa/raft/sim"
 	"balsa/raft/view"
 )
@@ -76,7 +77,7 @@ type Answer struct {
 func ReadScript(name string, text []byte) (Run, error) {
 	run := Run{Name: name, Title: titleOf(name)}
 	var l *Lab
-	for _, p := range paragraphs(string(text)) {
+	for _, p := range paragraphs(string(platform.PlainText(text))) {
 		switch {
 		case l == nil && p.command == "":
 			run.readIntro(p.comment)

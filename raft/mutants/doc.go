@@ -33,7 +33,7 @@
 //	go test ./raft/mutants -all -by 'model checker'    kill all that the model checker detects
 //	go test ./raft/mutants -all -by scenario           prove the exercises
 //	go test ./raft/mutants -rewrite                    write docs/mutants.md
-//	go run ./cmd/balsa-mutants/matrix                       write docs/fault-matrix.md
+//	go run ./cmd/balsa-mutants/matrix                  write docs/fault-matrix.md
 //	go run ./cmd/balsa-mutants/run figure-8 ./cmd/balsa sim --trace
 //
 // # Checks

@@ -2,11 +2,12 @@ package mutants
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+
+	"balsa/raft/platform"
 )
 
 // Mutant is a deliberate bug: a replacement for a few lines of one file.
@@ -212,7 +213,7 @@ func ChecksOf(list []Mutant) []Check {
 // Apply returns the content of the mutant's file with the bug in it. The parameter root
 // is the directory of the module.
 func (m Mutant) Apply(root string) ([]byte, error) {
-	text, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(m.File)))
+	text, err := platform.ReadText(filepath.Join(root, filepath.FromSlash(m.File)))
 	if err != nil {
 		return nil, fmt.Errorf("mutant %s: %w", m.Name, err)
 	}

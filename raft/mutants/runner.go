@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"balsa/raft/platform"
 )
 
 // Runner builds programs with a mutant in them and runs checks. It never changes the
@@ -69,7 +71,7 @@ func (r *Runner) Build(m *Mutant, pkg string) (*Program, error) {
 // the flag -overlay of the go command. The name is used for the program.
 func (r *Runner) BuildWith(overlay, name, pkg string) (*Program, error) {
 	began := time.Now()
-	p := &Program{runner: r, pkg: pkg, path: filepath.Join(r.Dir, name+"."+strings.ReplaceAll(pkg, "/", "-"))}
+	p := &Program{runner: r, pkg: pkg, path: filepath.Join(r.Dir, platform.Program(name+"."+strings.ReplaceAll(pkg, "/", "-")))}
 	arguments := []string{"test", "-c"}
 	if strings.HasPrefix(pkg, "cmd/") {
 		arguments = []string{"build"}

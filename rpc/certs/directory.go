@@ -8,9 +8,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 	"sync/atomic"
 	"time"
+
+	"balsa/raft/platform"
 )
 
 // The files in the directory of a node or client. Its own certificate and key are called after
@@ -123,7 +124,7 @@ func (c *certificates) loadOwn(base string, k kind) error {
 // it: Kubernetes and systemd pass files to a service in this way.
 func CheckPrivate(path string) error {
 	info, err := os.Stat(path)
-	if err == nil && runtime.GOOS != "windows" && info.Mode().Perm()&0o027 != 0 {
+	if err == nil && platform.HasFileModes && info.Mode().Perm()&0o027 != 0 {
 		err = fmt.Errorf("other users can read or change %s: run chmod 600 %[1]s", path)
 	}
 	return err

@@ -46,7 +46,7 @@ type runTitle struct {
 func record(dir string) error {
 	all := index{Guarantees: lab.Guarantees()}
 	for _, g := range []struct{ title, folder string }{{"Lessons", "lessons"}, {"Challenges", "challenges"}, {"Runs from the tests", "scripts"}} {
-		files, err := filepath.Glob(filepath.Join("raft/testdata", g.folder, "*"))
+		files, err := filepath.Glob(filepath.Join("raft/testdata", g.folder, "[^.#]*[^~]")) // not .DS_Store, or an editor's backup
 		if err != nil {
 			return err
 		}

@@ -6,13 +6,13 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
-	"os"
 	"path"
 	"path/filepath"
 	"strings"
 
 	"balsa/raft/lab/probe"
 	"balsa/raft/mutants"
+	"balsa/raft/platform"
 )
 
 // loader reads packages of the module, and the source of instrumented functions.
@@ -78,7 +78,7 @@ func (l *loader) load(directory string) (*goPackage, error) {
 	}
 	p := &goPackage{info: types.Info{Types: map[ast.Expr]types.TypeAndValue{}}}
 	l.packages[directory] = p
-	names, err := filepath.Glob(filepath.Join(l.root, filepath.FromSlash(directory), "*.go"))
+	names, err := filepath.Glob(filepath.Join(l.root, filepath.FromSlash(directory), "[^._]*.go")) // like the go command
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +100,7 @@ func (l *loader) load(directory string) (*goPackage, error) {
 
 // read reads a file and adds the mutated functions to its end.
 func (l *loader) read(p *goPackage, f *file) error {
-	original, err := os.ReadFile(filepath.Join(l.root, filepath.FromSlash(f.path)))
+	original, err := platform.ReadText(filepath.Join(l.root, filepath.FromSlash(f.path)))
 	if err != nil {
 		return err
 	}

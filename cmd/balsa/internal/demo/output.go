@@ -147,7 +147,7 @@ func (d *demo) banner(leader *process, took time.Duration) {
 	line("")
 	if len(d.nodes) > 2 {
 		line("  # kill the leader, node %d: the others elect a new one; this terminal then shows how to restart it", leader.id)
-		line("  kill -9 %d", leader.pid())
+		line("  %s %d", killCommand, leader.pid())
 		line("")
 	}
 	line("Press Ctrl-C to stop the cluster.")

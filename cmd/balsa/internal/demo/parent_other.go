@@ -16,6 +16,7 @@ const parentVariable = "_BALSA_DEMO_PARENT"
 // pipe when the demo ends, even if it is killed, and the node then exits (see
 // [DieWithParent]).
 func dieWithParent(cmd *exec.Cmd) {
+	cmd.SysProcAttr = ownProcessGroup()
 	cmd.Env = append(cmd.Env, parentVariable+"=stdin")
 	_, _ = cmd.StdinPipe()
 }

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"balsa/raft/platform"
 )
 
 // host is the address that all nodes listen on.
@@ -76,7 +78,7 @@ func (p *portPicker) pick(ctx context.Context, first, position int) (string, err
 		if port == 0 && attempt < 20 {
 			continue
 		}
-		if errors.Is(err, syscall.EADDRINUSE) {
+		if platform.IsErrno(err, syscall.EADDRINUSE) {
 			return "", fmt.Errorf("port %d for node %d is in use: stop the process that uses it (another demo?), or use other ports with --port-offset 100",
 				port, position+1)
 		}

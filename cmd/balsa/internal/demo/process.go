@@ -6,9 +6,9 @@ import (
 	"runtime"
 	"strings"
 	"sync"
-	"syscall"
 
 	"balsa/cmd/internal/shell"
+	"balsa/raft/platform"
 )
 
 // process runs one node. After a restart, it has a new operating system process.
@@ -114,15 +114,15 @@ func (p *process) pid() int {
 	return p.cmd.Process.Pid
 }
 
-func (p *process) terminate() { p.signal(syscall.SIGTERM) }
-func (p *process) kill()      { p.signal(os.Kill) }
+func (p *process) terminate() { p.signal(platform.Terminate) }
+func (p *process) kill()      { p.signal((*os.Process).Kill) }
 
 // signal does nothing if the process has ended.
-func (p *process) signal(s os.Signal) {
+func (p *process) signal(send func(*os.Process) error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.cmd != nil {
-		_ = p.cmd.Process.Signal(s)
+		_ = send(p.cmd.Process)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"net"
 	"syscall"
 
+	"balsa/raft/platform"
 	"balsa/rpc"
 )
 
@@ -72,9 +73,9 @@ func listenTCP(ctx context.Context, addr string) (net.Listener, error) {
 // explainListen adds a remedy to the error of a port that could not be opened.
 func explainListen(flag, addr string, err error) error {
 	switch {
-	case errors.Is(err, syscall.EADDRINUSE):
+	case platform.IsErrno(err, syscall.EADDRINUSE):
 		return fmt.Errorf("%s %s: the port is in use by another process: stop that process, or use another port", flag, addr)
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
+	case platform.IsErrno(err, syscall.EADDRNOTAVAIL):
 		return fmt.Errorf("%s %s: %w: use one of its own addresses", flag, addr, errMissingAddress)
 	case errors.Is(err, syscall.EACCES):
 		return fmt.Errorf("%s %s: permission denied: use a port above 1023", flag, addr)

@@ -5,12 +5,17 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+
+	"balsa/raft/platform"
 )
 
 // removeAccess removes the access of other users to the data of this node, which contains all
 // values. Earlier versions created it with the usual permissions. The files inside the
 // directories need no change, because the directories protect them.
 func (s *server) removeAccess() {
+	if !platform.HasFileModes {
+		return
+	}
 	for _, path := range s.nodeFiles() {
 		info, err := os.Stat(path)
 		if err == nil && info.Mode().Perm()&0o077 == 0 || errors.Is(err, fs.ErrNotExist) {
