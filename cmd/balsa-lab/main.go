@@ -1,15 +1,15 @@
-// Command lab builds the lab, a page on which a reader moves a simulated cluster step by
+// Command balsa-lab builds the lab, a page on which a reader moves a simulated cluster step by
 // step, and serves it:
 //
-//	go run ./cmd/balsa-lab                 build it and serve it on this machine
-//	go run ./cmd/balsa-lab --out DIR       write it to a directory, for any web server
+//	go run ./cmd/balsa-lab              build it and serve it on this machine
+//	go run ./cmd/balsa-lab --out DIR    write it to a directory, for any web server
 //
 // The page (folder page) shows recorded runs: the scripts of package raft and the lessons.
 // The simulator itself is in lab.wasm, which the page loads when the reader does something
 // that was not recorded.
 //
-// Files: build.go (builds the page), record (records the runs), wasm (the simulator for the
-// browser), page (the page itself).
+// Files: build.go (builds the page), export.go (--out), record (records the runs), wasm (the
+// simulator for the browser), page (the page itself).
 package main
 
 import (
@@ -41,13 +41,18 @@ func main() {
 
 func run(ctx context.Context, out, address string) error {
 	if out != "" {
-		return build(ctx, out)
+		return export(ctx, out)
 	}
 	listener, err := net.Listen("tcp", address) // before the build, which takes long
 	if err != nil {
 		return fmt.Errorf("%w: choose another address with --addr", err)
 	}
 	defer listener.Close()
+	return withLab(ctx, func(dir string) error { return serve(ctx, dir, listener) })
+}
+
+// withLab builds the lab in a temporary directory, which exists until use returns.
+func withLab(ctx context.Context, use func(dir string) error) error {
 	dir, err := os.MkdirTemp("", "balsa-lab-")
 	if err != nil {
 		return err
@@ -57,7 +62,7 @@ func run(ctx context.Context, out, address string) error {
 	if err := build(ctx, dir); err != nil {
 		return err
 	}
-	return serve(ctx, dir, listener)
+	return use(dir)
 }
 
 func serve(ctx context.Context, dir string, listener net.Listener) error {
