@@ -2,6 +2,7 @@ package api_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"balsa/api"
@@ -41,4 +42,17 @@ func TestTextReadsHaveAppliedIndexHeader(t *testing.T) {
 			t.Errorf("%s: applied index %q, want 2", path, applied)
 		}
 	}
+}
+
+func TestClusterStatusHasLostIndex(t *testing.T) {
+	server := serveConfig(t, api.Config{Store: apitest.Always(apitest.NewStore(t)), Cluster: recovering{}})
+	if got := send(t, "GET", server.URL+"/api/cluster", ""); !strings.Contains(got.body, `"lost_index":15`) {
+		t.Errorf("no lost_index in %s", got.body)
+	}
+}
+
+type recovering struct{ api.Cluster }
+
+func (recovering) Status(context.Context) (wire.ClusterStatus, error) {
+	return wire.ClusterStatus{RecoveryTargetIndex: 15}, nil
 }

@@ -289,7 +289,8 @@ func (c *Client) write(ctx context.Context, r request) (uint64, error) {
 // Status returns the cluster status as one node sees it.
 func (c *Client) Status(ctx context.Context) (wire.ClusterStatus, error) {
 	r := request{method: http.MethodGet, path: "/api/cluster"}
-	return requestJSON(ctx, c, r, func(status wire.ClusterStatus) bool { return status.NodeID != 0 })
+	status, err := requestJSON(ctx, c, r, func(status wire.ClusterStatus) bool { return status.NodeID != 0 })
+	return withBothNames(status), err
 }
 
 // View returns an overview of the cluster for operators, which one node has made from

@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+
+	"balsa/api/wire"
 )
 
 // This file contains the names of release 743903b that were renamed later.
@@ -22,3 +24,12 @@ func (c *Client) GetAfter(ctx context.Context, key []byte, revision uint64) (Ite
 
 // Deprecated: Use [Client.Get], which does not depend on clocks.
 func (c *Client) GetByLease(ctx context.Context, key []byte) (Item, error) { return c.Get(ctx, key) }
+
+// withBothNames sets RecoveryTargetIndex and its former name. Older nodes send only one of them.
+//
+//lint:file-ignore SA1019 this file provides the deprecated names
+func withBothNames(status wire.ClusterStatus) wire.ClusterStatus {
+	index := max(status.RecoveryTargetIndex, status.LostIndex)
+	status.RecoveryTargetIndex, status.LostIndex = index, index
+	return status
+}

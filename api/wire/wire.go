@@ -111,4 +111,7 @@ type ClusterStatus struct {
 	Members            []Member          `json:"members" doc:"Every node in Raft's configuration or known to gossip, in ascending order of ID."`
 	State              string            `json:"state" doc:"The state of this node: waiting, starting, electing, receiving-snapshot, recovering, catching-up or ready." example:"ready"`
 	Message            string            `json:"message" doc:"A description of the state, and of what the node is waiting for." example:"following node 1"`
+
+	// Deprecated: Use RecoveryTargetIndex.
+	LostIndex uint64 `json:"lost_index,omitempty" deprecated:"true" doc:"The former name of recovery_target_index." example:"15"`
 }
