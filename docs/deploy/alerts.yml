@@ -34,6 +34,15 @@ groups:
           action: "Start the node again, or remove it, if it is permanently lost. If it runs, balsa status shows what it is waiting for."
           runbook: docs/operations.md#following-the-advice
 
+      - alert: BalsaNodeDiverged
+        expr: balsa_raft_diverged == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "The log of the node at {{ $labels.instance }} conflicts with the leader's. The cluster may have lost acknowledged writes."
+          action: "Do not delete the data of the node: it may be the only copy of these writes. balsa status shows how to save both histories."
+          runbook: docs/operations.md#diverged-logs
+
       - alert: BalsaSlowDisk
         # The second part is for a sync that does not return: the histogram does not contain it.
         expr: histogram_quantile(0.99, rate(balsa_log_sync_duration_seconds_bucket[5m])) > 0.1 or balsa_raft_oldest_write_seconds > 2

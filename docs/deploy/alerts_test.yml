@@ -141,3 +141,18 @@ tests:
               summary: "No backup was made for two days."
               action: "See the log of the backups, on their machine: journalctl -u balsa-backup. Its certificate may have expired. If you need no backups, delete this alert."
               runbook: docs/operations.md#back-up-and-restore
+
+  - name: the log of a node has diverged
+    interval: 30s
+    input_series:
+      - {series: 'balsa_raft_diverged{job="balsa", instance="n1"}', values: '0x3 1x10'}
+    alert_rule_test:
+      - {alertname: BalsaNodeDiverged, eval_time: 1m}
+      - alertname: BalsaNodeDiverged
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: balsa, instance: n1, severity: critical}
+            exp_annotations:
+              summary: "The log of the node at n1 conflicts with the leader's. The cluster may have lost acknowledged writes."
+              action: "Do not delete the data of the node: it may be the only copy of these writes. balsa status shows how to save both histories."
+              runbook: docs/operations.md#diverged-logs

@@ -153,6 +153,8 @@ func (c *cluster) repair(n *node) []wire.Advice {
 			steps = append(steps, c.replace(n, "if its disk is broken"))
 		}
 		return steps
+	case diverged:
+		return c.replaceDiverged(n)
 	case separated:
 		return []wire.Advice{checkNetwork(c.leader, []*node{n})}
 	case full:
@@ -204,9 +206,9 @@ func (c *cluster) replace(n *node, when string) wire.Advice {
 		Title:   fmt.Sprintf("Remove %s, %s", name(n.ID), when),
 		Command: c.command("remove", fmt.Sprint(n.ID)),
 	}
-	spares := c.filter(func(l *node) bool { return c.promotes(l) && l.isMember() && !l.votes() && l.condition != unreachable })
+	spares := c.filter(func(l *node) bool { return c.promotes(l) && l.isMember() && !l.votes() && canReplace(l) })
 	if len(spares) == 0 {
-		spares = c.filter(func(l *node) bool { return l.isMember() && !l.votes() && l.condition != unreachable })
+		spares = c.filter(func(l *node) bool { return l.isMember() && !l.votes() && canReplace(l) })
 	}
 	slices.SortStableFunc(spares, func(a, b *node) int { return cmp.Compare(a.condition, b.condition) })
 	switch voters := len(c.voters()); {
@@ -224,6 +226,11 @@ func (c *cluster) replace(n *node, when string) wire.Advice {
 		a.Text = Sentence(fmt.Sprintf("%s then becomes a voter in its place", name(spares[0].ID)))
 	}
 	return a
+}
+
+// canReplace reports whether a learner can take the place of a voter, now or later.
+func canReplace(learner *node) bool {
+	return learner.condition != unreachable && learner.condition != diverged
 }
 
 // promotes reports whether the leader promotes the learner when it is needed.

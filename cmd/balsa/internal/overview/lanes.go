@@ -66,7 +66,7 @@ func (c *cluster) lane(n *node, start int64) view.Server {
 		}
 	}
 	s.Status, s.Detail = c.status(n)
-	s.Bad = n.condition == unreachable || n.condition == separated || n.condition == diskStalled || n.condition == full
+	s.Bad = n.condition == unreachable || n.condition == separated || n.condition == diskStalled || n.condition == full || n.condition == diverged
 	return s
 }
 
@@ -153,6 +153,8 @@ func (c *cluster) status(n *node) (status, detail string) {
 		return "unreachable for " + shortDuration(c.now-n.since), detail
 	case diskStalled:
 		return "disk stalled for " + shortDuration(c.now-n.since), detail
+	case diverged:
+		return StateDiverged, "its log conflicts with the leader's"
 	case separated:
 		return "no contact with the leader", detail
 	case full:

@@ -15,7 +15,7 @@ func (c *cluster) members() []wire.MemberReport {
 			m.ConfigurationIndex, m.Receiving = r.ConfigurationIndex, r.Receiving
 			m.State, m.Message = r.State, r.Message
 		}
-		if last, known := n.lastIndex(); known && c.leader != nil && c.leader.report != nil && n.isMember() {
+		if last, known := n.lastIndex(); known && c.leader != nil && c.leader.report != nil && n.isMember() && n.condition != diverged {
 			m.Lag = new(c.leader.report.LastIndex - min(last, c.leader.report.LastIndex))
 		}
 		all = append(all, m)

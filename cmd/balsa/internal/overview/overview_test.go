@@ -73,6 +73,7 @@ func situations() []situation {
 	otherCluster := func(r *Report) { r.OtherCluster = []string{"10.0.3.18:20001", "10.0.3.19:20001"} }
 	stalled := func(r *Report) { r.DiskWriteMS = 12 * second }
 	recovering := func(r *Report) { r.LastIndex -= 900; r.RecoveryTargetIndex = lastIndex }
+	hasDiverged := func(r *Report) { r.State, r.LeaderID, r.Term, r.LastIndex = StateDiverged, 0, 0, 0 }
 	leaderless := func(f *fakeCluster, since int64) *fakeCluster { f.terms[0].until = now - since; return f }
 	slow := voters(2)
 	slow.node(1).behind = 500_000
@@ -135,6 +136,9 @@ func situations() []situation {
 		{"a voter has a certificate of another CA", threeVoters().fail(1, minute, Rejected), 2},
 		{"a voter is catching up", behind, 1},
 		{"a voter recovers lost entries", threeVoters().reporting(2, recovering), 2},
+		{"a voter has diverged", threeVoters().reporting(1, hasDiverged), 1},
+		{"two voters have diverged", leaderless(threeVoters(), minute).reporting(1, hasDiverged).reporting(2, hasDiverged), 3},
+		{"a voter has diverged, and another is dead", threeVoters().fail(2, minute, Refused).reporting(1, hasDiverged), 3},
 		{"a voter does not reach the leader", threeVoters().silent(1, 40*second), 1},
 		{"the disk of a follower is stalled", threeVoters().reporting(2, stalled), 1},
 		{"a learner receives a snapshot", snapshot, 4},

@@ -158,8 +158,11 @@ func (c *cluster) noMajority(works func(*node) bool) conclusion {
 		r.reasons = append(r.reasons, fmt.Sprintf("%s voters are needed for a majority", number(len(voters)/2+1)))
 	}
 	missing := c.missing(failed, works)
-	r.needed = choose(missing, failed)
-	r.reasons = append(r.reasons, fmt.Sprintf("as soon as %s %s back, the cluster recovers by itself", r.needed, verb(failed[:missing], "is", "are")))
+	r.needed = "balsa recover"
+	if repairable := slices.DeleteFunc(slices.Clone(failed), func(n *node) bool { return n.condition == diverged }); missing <= len(repairable) {
+		r.needed = choose(missing, repairable)
+		r.reasons = append(r.reasons, fmt.Sprintf("as soon as %s %s back, the cluster recovers by itself", r.needed, verb(failed[:missing], "is", "are")))
+	}
 	r.advice = append(c.startVoters(failed, missing), c.recoverCluster(failed, missing)...)
 	return r
 }
@@ -356,6 +359,8 @@ func (c *cluster) describe(n *node) string {
 		return fmt.Sprintf("%s has been unreachable for %s", who, duration(c.now-n.since))
 	case diskStalled:
 		return fmt.Sprintf("the disk of %s has not completed a write for %s", who, duration(c.now-n.since))
+	case diverged:
+		return fmt.Sprintf("the log of %s has diverged from that of the cluster, so it neither serves requests nor votes", who)
 	case separated:
 		return fmt.Sprintf("%s responds, but the leader has not heard from it for %s", who, duration(c.now-n.since))
 	case full:

@@ -50,6 +50,7 @@ const (
 	recovering            // its disk has lost log entries, which it receives again
 	separated             // it responds, but the leader does not hear from it
 	diskStalled           // its disk does not complete a write
+	diverged              // its log conflicts with the leader's, so it has stopped working
 	unreachable           // it does not respond
 )
 
@@ -203,6 +204,8 @@ func (c *cluster) diagnose(n *node) (condition, int64) {
 	heard := n == c.leader || contact >= 0 && contact < silence.Milliseconds() && n.MatchIndex != nil && *n.MatchIndex > 0
 	silent := contact >= silence.Milliseconds()
 	switch {
+	case n.responds && n.report.State == StateDiverged:
+		return diverged, 0
 	case !n.responds && (!heard || n.failure == Refused) || n.failure != "" && silent:
 		return unreachable, c.lastSeen(n)
 	case n.responds && n.report.DiskWriteMS >= stalledWrite.Milliseconds():
@@ -358,5 +361,5 @@ func hasRoom(n *node) bool {
 // canVote reports whether the node can take part in an election. A node cannot vote while its
 // disk is stalled, because the vote must be on disk.
 func canVote(n *node) bool {
-	return n.condition != unreachable && n.condition != diskStalled
+	return n.condition != unreachable && n.condition != diskStalled && n.condition != diverged
 }

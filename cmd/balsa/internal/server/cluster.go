@@ -26,12 +26,13 @@ var _ api.Cluster = clusterView{}
 
 // The values of wire.ClusterStatus.State.
 const (
-	stateWaiting    = "waiting"            // this server does not belong to a cluster yet
-	stateStarting   = "starting"           // its Raft node is about to start
-	stateElecting   = "electing"           // there is no known leader
-	stateReceiving  = "receiving-snapshot" // it is receiving a snapshot
-	stateRecovering = "recovering"         // it is receiving log entries that its disk lost
-	stateCatchingUp = "catching-up"        // its state is behind the commit index
+	stateWaiting    = "waiting"              // this server does not belong to a cluster yet
+	stateStarting   = "starting"             // its Raft node is about to start
+	stateElecting   = "electing"             // there is no known leader
+	stateReceiving  = "receiving-snapshot"   // it is receiving a snapshot
+	stateRecovering = "recovering"           // it is receiving log entries that its disk lost
+	stateCatchingUp = "catching-up"          // its state is behind the commit index
+	stateDiverged   = overview.StateDiverged // its log conflicts with the leader's
 	stateReady      = "ready"
 )
 
@@ -46,6 +47,10 @@ const readyTimeout = time.Second
 // recovering node cannot replace the next one, because it votes only for candidates that have
 // the entries it lost.
 func (s clusterView) Ready(ctx context.Context) error {
+	if s.diverged.Load() != nil {
+		status, _ := s.Status(ctx) // it fails only on a member
+		return errors.New(status.Message)
+	}
 	m := s.member.Load()
 	if m == nil {
 		return errors.New(s.describeWaiting())
@@ -74,6 +79,10 @@ func (s clusterView) Status(ctx context.Context) (wire.ClusterStatus, error) {
 		out.ClusterID = id.String()
 	}
 	m := s.member.Load()
+	if reason := s.diverged.Load(); reason != nil {
+		s.addDiverged(&out, *reason)
+		return out, nil
+	}
 	if m == nil {
 		out.State, out.Message = stateWaiting, s.describeWaiting()
 		if s.joined.Load() {

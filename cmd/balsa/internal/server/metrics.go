@@ -167,6 +167,7 @@ var (
 	raftLast       = desc("raft_last_index", "Index of the last log entry.")
 	raftWriting    = desc("raft_oldest_write_seconds", "Age of the oldest write to the log that is still in progress. Many seconds mean that the disk is stalled.")
 	raftRecovering = desc("raft_recovering", "1 while this node is recovering log entries that its disk lost.")
+	raftDiverged   = desc("raft_diverged", "1 if the log of this node conflicts with the leader's. The node then neither serves requests nor votes.")
 	raftMatch      = desc("raft_peer_match_index", "Only on the leader: index up to which the peer's log is known to match the leader's.", "peer")
 	raftContact    = desc("raft_peer_last_contact_seconds", "Only on the leader: seconds since the peer last responded.", "peer")
 
@@ -234,6 +235,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	if keys := c.metrics.keys.Load(); keys != nil {
 		e.gauge(kvKeys, float64(*keys))
 	}
+	e.gauge(raftDiverged, oneIf(c.diverged.Load() != nil))
 	c.collectCluster(e)
 	if m := c.member.Load(); m != nil {
 		if sessions, err := m.state.Sessions(); err == nil {

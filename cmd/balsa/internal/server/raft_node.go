@@ -15,16 +15,24 @@ import (
 
 // member is what a server runs once it belongs to a cluster.
 type member struct {
-	state     *kv.State
+	state     recordedState
 	node      *node.Node
 	store     *kv.Store
 	autopilot *autopilot.Autopilot
+	tasks     *background // the goroutines that use the parts above
 }
 
 // startMember starts the parts that only a member has. The log must belong to a cluster.
 func (s *server) startMember() error {
+	if s.hasDiverged() {
+		return nil
+	}
 	identity := s.logStore.Identity()
 	state, err := s.openState(s.logStore, identity.ClusterID)
+	if err != nil {
+		return err
+	}
+	recorded, wasApplied, err := recordApplied(state, s.cfg.DataDir)
 	if err != nil {
 		return err
 	}
@@ -34,7 +42,8 @@ func (s *server) startMember() error {
 		Instance:     identity.InstanceID,
 		Log:          s.logStore,
 		Transport:    s.transport,
-		StateMachine: state,
+		StateMachine: recorded,
+		WasApplied:   wasApplied,
 		Heartbeat:    s.cfg.HeartbeatInterval,
 		Election:     s.cfg.Election,
 		TailEntries:  s.cfg.LogRetention,
@@ -44,7 +53,7 @@ func (s *server) startMember() error {
 		IgnoreConnectionLoss: !s.cfg.FastFailover,
 	})
 	if err != nil {
-		return errors.Join(err, state.Close())
+		return errors.Join(err, recorded.Close())
 	}
 	changed := make(chan struct{}, 1)
 	pilot, err := autopilot.Start(autopilot.Config{
@@ -62,21 +71,20 @@ func (s *server) startMember() error {
 		Logger:            s.log,
 	})
 	if err != nil {
-		return errors.Join(err, n.Stop(), state.Close())
+		return errors.Join(err, n.Stop(), recorded.Close())
 	}
 	store := kv.NewStore(state, s.metrics.count(n), s.transport, kv.StoreOptions{
 		MaxValue:    s.cfg.MaxValue,
 		MaxRequests: s.cfg.MaxInFlight,
 	})
-	m := &member{state: state, node: n, store: store, autopilot: pilot}
+	m := &member{state: recorded, node: n, store: store, autopilot: pilot, tasks: newBackground(s.background.ctx)}
 	s.member.Store(m)
-	s.background.run(func(ctx context.Context) { s.watch(ctx, n, events, changed) })
-	s.background.run(func(ctx context.Context) { s.watchRoom(ctx, n, state) })
-	s.background.run(func(ctx context.Context) { s.freeSpace(ctx, state) })
-	s.background.run(func(ctx context.Context) { s.watchKeys(ctx, store) })
-	s.background.run(s.findMissingMembers)
-	s.background.run(func(ctx context.Context) { s.raiseVersion(ctx, m) })
-	s.background.run(func(ctx context.Context) {
+	m.tasks.run(func(ctx context.Context) { s.watchRoom(ctx, n, state) })
+	m.tasks.run(func(ctx context.Context) { s.freeSpace(ctx, state) })
+	m.tasks.run(func(ctx context.Context) { s.watchKeys(ctx, store) })
+	m.tasks.run(s.findMissingMembers)
+	m.tasks.run(func(ctx context.Context) { s.raiseVersion(ctx, m) })
+	m.tasks.run(func(ctx context.Context) {
 		store.RunClock(ctx, func(ctx context.Context) raft.Term {
 			if status, err := n.Status(ctx); err == nil && status.Role == raft.Leader {
 				return status.CurrentTerm
@@ -84,7 +92,8 @@ func (s *server) startMember() error {
 			return 0
 		})
 	})
-	s.background.run(state.RunFlusher)
+	m.tasks.run(state.RunFlusher)
+	s.background.run(func(ctx context.Context) { s.watch(ctx, n, events, changed) })
 	return nil
 }
 
@@ -104,7 +113,7 @@ type watchedNode interface {
 }
 
 // watch updates lastStatus and the history, notifies the autopilot and the transport of
-// changes, and ends the server if the Raft node fails.
+// changes, and handles a failure of the Raft node.
 func (s *server) watch(ctx context.Context, n watchedNode, events <-chan raft.Event, pilot chan<- struct{}) {
 	changed := n.Changed()
 	for update := true; ; {
@@ -130,7 +139,7 @@ func (s *server) watch(ctx context.Context, n watchedNode, events <-chan raft.Ev
 			}
 		case <-n.Done():
 			if err := n.Err(); err != nil {
-				s.fail(err)
+				s.nodeFailed(err)
 			}
 			return
 		case <-ctx.Done():
@@ -144,6 +153,9 @@ func (s *server) watch(ctx context.Context, n watchedNode, events <-chan raft.Ev
 func (s *server) asMember() (*member, error) {
 	if m := s.member.Load(); m != nil {
 		return m, nil
+	}
+	if reason := s.diverged.Load(); reason != nil {
+		return nil, divergedProblem(*reason)
 	}
 	return nil, wire.NewProblem(wire.NotAMember, "nothing was done, because this node does not accept requests yet: "+s.describeWaiting())
 }

@@ -54,13 +54,19 @@ func (r *readinessLog) observe(ctx context.Context, now time.Time, state, messag
 		r.since = now
 	}
 	level := slog.LevelInfo
-	if state == stateElecting || state == stateRecovering {
+	switch state {
+	case stateElecting, stateRecovering:
 		level = slog.LevelWarn
+	case stateDiverged:
+		level = slog.LevelError
 	}
 	if state != r.state {
 		r.state, r.next = state, now.Add(reminderInterval) // other messages report how the other states begin
-		if state == stateElecting {
+		switch state {
+		case stateElecting:
 			r.next = now.Add(leaderlessAfter)
+		case stateDiverged:
+			r.next = now
 		}
 	}
 	if now.Before(r.next) {

@@ -64,6 +64,8 @@ type server struct {
 	checkingRemoval atomic.Bool
 	// leaving counts the running requests to remove this server.
 	leaving atomic.Int32
+	// diverged describes the conflict, if the log has diverged. Then member is nil: see diverged.go.
+	diverged atomic.Pointer[string]
 
 	// failed receives the first fatal error.
 	failed chan error
@@ -292,17 +294,20 @@ func (s *server) stop(clean bool) {
 		coordinator.Close()
 	}
 	s.background.end()
+	member := s.member.Load()
+	if member != nil {
+		member.tasks.end()
+	}
 	if s.gossip != nil {
 		// Leaving gossip is permanent. A member that only stops, for example for a
 		// restart, must not leave: the cluster expects it back.
-		if clean && (s.member.Load() == nil || s.isRemoved()) {
+		if clean && (member == nil && s.diverged.Load() == nil || s.isRemoved()) {
 			ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 			s.logWarning(s.gossip.Leave(ctx))
 			cancel()
 		}
 		s.logWarning(s.gossip.Close())
 	}
-	member := s.member.Load()
 	if member != nil {
 		member.autopilot.Close()
 		_ = member.node.Stop() // watch has already reported a failure
