@@ -196,18 +196,18 @@ func TestReadmeNodesStart(t *testing.T) {
 	waitForVoters(t, dir, env, 3)
 }
 
-func TestReadmeFollowChanges(t *testing.T) {
+func TestAPIPageBatchAndWatch(t *testing.T) {
 	needTools(t)
 	dir := build(t)
 	api := startNode(t, dir)
-	for _, s := range consoleBlocks(t, "../README.md", "Follow changes")[0] {
+	for _, s := range slices.Concat(consoleBlocks(t, "api.md", "Many operations in one request")[0], consoleBlocks(t, "api.md", "Follow changes")[0]) {
 		if arguments, ok := strings.CutPrefix(s.command, "./balsa watch "); ok {
 			// The watch does not end by itself.
 			watch := start(t, dir, append([]string{"watch", "--endpoints", api}, strings.Fields(arguments)...)...)
 			want := strings.Split(strings.TrimSpace(s.output), "\n")
 			for i, line := range waitForMatches(t, watch, `(.*)\n`, len(want)) {
 				if numbers.ReplaceAllString(line[1], "N") != numbers.ReplaceAllString(strings.TrimSpace(want[i]), "N") {
-					t.Errorf("$ %s\nprinted %q, but the README shows %q", s.command, line[1], want[i])
+					t.Errorf("$ %s\nprinted %q, but the page shows %q", s.command, line[1], want[i])
 				}
 			}
 			continue
@@ -216,12 +216,12 @@ func TestReadmeFollowChanges(t *testing.T) {
 	}
 }
 
-func TestReadmeLocks(t *testing.T) {
+func TestPagesAboutLocks(t *testing.T) {
 	needTools(t)
 	dir := build(t)
 	api := startNode(t, dir)
 	env := []string{"BALSA_ENDPOINTS=" + api}
-	blocks := append(consoleBlocks(t, "../README.md", "Locks, elections and services"), consoleBlocks(t, "locks.md", "Run a job under a lock")...)
+	blocks := append(consoleBlocks(t, "api.md", "Locks, elections and services"), consoleBlocks(t, "locks.md", "Run a job under a lock")...)
 	for _, s := range slices.Concat(blocks...) {
 		s.run(t, dir, strings.NewReplacer(), env)
 	}
