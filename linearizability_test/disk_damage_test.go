@@ -77,7 +77,7 @@ var damageNemeses = []combination{
 //
 //   - The log seems to end earlier. The node detects this by its tail marker and recovers the
 //     lost entries from the other nodes.
-//   - The node detects a damaged file and exits with the advice to wipe its data directory. The
+//   - The node detects a damaged file and exits with the advice to replace it. The
 //     test follows this advice.
 //   - The lost entries were never acknowledged, so nothing has to be done.
 //
@@ -94,7 +94,7 @@ func damagesLog(damage func(s *testRun, file string, length int64) error) func(c
 				s.t.Fatal(err)
 			}
 			victim.start()
-			if victim.exitsWith("wipe its data directory and let it rejoin") {
+			if victim.exitsWith("run `balsa remove` with the ID of this node") {
 				wiped++
 				s.rejoin(victim)
 			}

@@ -66,7 +66,7 @@ func (g *Guard) checkCommitted(m Message) error {
 			return g.conflict(m, min(body.Prev.Index, committed))
 		}
 		for _, e := range body.Entries {
-			if contradicts(e.ID()) { // rule:diverge.detect §5.4
+			if contradicts(e.ID()) { // rule:diverge.detect balsa
 				return g.conflict(m, min(e.Index, committed))
 			}
 		}

@@ -135,7 +135,7 @@ func (c *Core) handleReadIndexReply(m Message, reply *ReadIndexReply) {
 	c.commitTo(min(reply.Index, c.verifiedIndex))
 	// The read waits until its index is applied, and commitIndex advances only over verified
 	// entries. But those committed earlier may differ from this leader's: see diverged.go.
-	if c.verifiedIndex < reply.Index && reply.Index <= c.commitIndex { // rule:read.verified thesis 6.4
+	if c.verifiedIndex < reply.Index && reply.Index <= c.commitIndex { // rule:read.verified balsa
 		c.readFailed(reply.ID)
 		return
 	}

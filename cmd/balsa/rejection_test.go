@@ -87,7 +87,7 @@ func TestStateWithoutLogIsRejected(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(n.dir, "log")); err != nil {
 		t.Fatal(err)
 	}
-	wantRejected(t, n.serve(), "log.marker", "belongs to a log that no longer exists", "wipe the node's data directory")
+	wantRejected(t, n.serve(), "log.marker", "belongs to a log that no longer exists", "balsa remove")
 	if err := os.Remove(filepath.Join(n.dir, "log.marker")); err != nil {
 		t.Fatal(err)
 	}
@@ -124,7 +124,7 @@ func TestDamagedLogIsRejected(t *testing.T) {
 	if err := os.WriteFile(largest, content, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	wantRejected(t, n.serve(), "is damaged", filepath.Join(n.dir, "log"), "wipe its data directory and let it rejoin")
+	wantRejected(t, n.serve(), "is damaged", filepath.Join(n.dir, "log"), "balsa remove")
 }
 
 func TestPortInUseIsReported(t *testing.T) {

@@ -28,7 +28,7 @@ func mustBeCorrupt(t testing.TB, err error, index raft.Index) *CorruptError {
 	if corrupt.Index != index || corrupt.Dir != testDir {
 		t.Fatalf("damage in %q at entry %d, want entry %d: %v", corrupt.Dir, corrupt.Index, index, err)
 	}
-	remedy := cmp.Or(corrupt.remedy, remedyWipe)
+	remedy := cmp.Or(corrupt.remedy, remedyReplace)
 	if !strings.Contains(err.Error(), testDir) || !strings.Contains(err.Error(), remedy) {
 		t.Fatalf("error %q does not name the directory and the remedy", err)
 	}

@@ -81,18 +81,19 @@ type CorruptError struct {
 	// otherwise it is Pebble's error.
 	Err error
 
-	// remedy tells the operator what to do. Default remedyWipe.
+	// remedy tells the operator what to do. Default remedyReplace.
 	remedy string
 }
 
 const (
-	remedyWipe = "Stop this node, wipe its data directory and let it rejoin the cluster under a new id. Do not restore an " +
-		"older copy of the directory: it lacks votes and entries that this node has acknowledged. " +
-		"If the cluster has no other node, restore a backup with \"balsa restore\""
+	remedyReplace = "Keep the data directory, and do not start an older copy of it, which lacks votes and entries that this node has acknowledged. " +
+		"If a majority of the voters runs without this node, run `balsa remove` with the ID of this node there, " +
+		"and then start this node with an empty --data-dir and the gossip address of a member as --seed-gossip-addrs. " +
+		"Otherwise run `balsa recover` with the --id and --data-dir of this node, which shows what can be saved"
 	remedyOthers = "Start this node again: it truncates its log there and receives the removed entries from the leader. " +
 		"Until then, it votes only for nodes that have them"
-	remedyAlone = "No other server votes, so none could send the entry again, and the log is not truncated. Restore the whole " +
-		"data directory from a copy, or make a new cluster from the entries before the damage with \"balsa recover\""
+	remedyAlone = "No other server votes, so none could send the entry again, and the log is not truncated. " +
+		"Keep the data directory, and run `balsa recover` with the --id and --data-dir of this node, which shows what can be saved"
 )
 
 func (e *CorruptError) Error() string {
@@ -106,7 +107,7 @@ func (e *CorruptError) Error() string {
 	}
 	// The first line of a Pebble error is the message; the rest are stack traces.
 	cause, _, _ := strings.Cut(e.Err.Error(), "\n")
-	return fmt.Sprintf("%s %s: %s. %s", where, what, cause, cmp.Or(e.remedy, remedyWipe))
+	return fmt.Sprintf("%s %s: %s. %s", where, what, cause, cmp.Or(e.remedy, remedyReplace))
 }
 
 func (e *CorruptError) Unwrap() error { return e.Err }

@@ -101,8 +101,6 @@ type MarkerError struct {
 }
 
 func (e *MarkerError) Error() string {
-	return fmt.Sprintf("the tail marker %q of the log in %q %s. If the marker or the log was moved, restore the matching pair. "+
-		"Otherwise the log may be incomplete: wipe the node's data directory and let the node rejoin the cluster "+
-		"under a new id, or, if no other node has the data, make a new cluster from this log with \"balsa recover\"",
-		e.File, e.Dir, e.Problem)
+	return fmt.Sprintf("the tail marker %q of the log in %q %s, so the log may be incomplete. "+
+		"If the marker or the log was moved, put the matching pair back. %s", e.File, e.Dir, e.Problem, remedyReplace)
 }

@@ -158,7 +158,7 @@ func decodeMarkerVersion2(name string, content []byte) storedMarker {
 	case newest == 0:
 		m.problem = markerUnreadable
 	case len(content) < version2Size, newest >= version2Slots && !used[(newest+1)%version2Slots]:
-		m.problem = "is damaged: a part of it is missing, in which an earlier release of balsa may have stored the last entries"
+		m.problem = "is damaged where an earlier release of balsa may have stored the last entries"
 	}
 	return m
 }

@@ -147,9 +147,10 @@ func (n *Node) newCore() (*raft.Core, error) {
 		HardState: hardState, Log: log, State: state, Installed: installed,
 	})
 	if errors.Is(err, raft.ErrStateBeyondLog) {
-		err = fmt.Errorf("%w; if the log or the state machine was copied from another node or an older backup, "+
-			"restore a matching pair; otherwise the log has lost its end: wipe the data directory and "+
-			"let the node rejoin under a new id", err)
+		err = fmt.Errorf("%w; if the log or the state machine was copied from another node or an older backup, put the matching pair back. "+
+			"Otherwise keep the data directory: if a majority of the voters runs without this node, run `balsa remove` with the ID of this node there, "+
+			"and then start this node with an empty --data-dir and the gossip address of a member as --seed-gossip-addrs. "+
+			"Otherwise run `balsa recover` with the --id and --data-dir of this node, which shows what can be saved", err)
 	}
 	return core, err
 }
