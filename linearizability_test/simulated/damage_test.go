@@ -39,7 +39,7 @@ func TestDamagedFileIsNeverSilent(t *testing.T) {
 		var run writtenDirectory
 		synctest.Test(t, func(t *testing.T) { run = writeDirectory(t, mode == "lazy") })
 		for end, files := range run.ends {
-			if testing.Short() && end != "killed" {
+			if testing.Short() && (mode != "strict" || end != "killed") {
 				continue
 			}
 			t.Run(mode+", "+end, func(t *testing.T) {
@@ -55,6 +55,8 @@ func TestDamagedFileIsNeverSilent(t *testing.T) {
 						switch got := serveDirectory(d.files, d.unreadable); {
 						case got.report != nil && !namesLoss.MatchString(got.report.Error()):
 							t.Errorf("%s, %s: the node does not say what it lacks: %v", name, d.how, got.report)
+						case got.report != nil && d.unreadable == "" && !namesDamage(got.report):
+							t.Errorf("%s, %s: the error has no remedy: %v", name, d.how, got.report)
 						case got.report != nil:
 							outcomes["reported"]++
 						case maps.Equal(got.keys, run.keys):
@@ -85,6 +87,14 @@ var (
 	// namesLoss matches reports that name a part of the directory, or the lost entries.
 	namesLoss = regexp.MustCompile(`data/(log|state)|lost the entries up to|state.* damaged|state machine holds`)
 )
+
+// namesDamage reports whether an error has a remedy, or is one to which a server adds it.
+func namesDamage(err error) bool {
+	return errors.Is(err, kv.ErrCorrupt) || errors.Is(err, errRecovering) ||
+		strings.Contains(err.Error(), "`balsa recover`")
+}
+
+var errRecovering = errors.New("the log has lost the entries")
 
 // directory contains the files of a data directory, by path.
 type directory map[string][]byte
@@ -197,8 +207,8 @@ func (run writtenDirectory) damages(files directory, name string) []damage {
 		}
 	}
 	for _, at := range []int{0, len(data) / 2, len(data) - 20} {
-		if len(data) < 20 {
-			break
+		if len(data) < 20 || testing.Short() && at != len(data)/2 {
+			continue
 		}
 		flipped := bytes.Clone(data)
 		flipped[at] ^= 4
@@ -314,7 +324,7 @@ func (v *onlyVoter) readAll() (map[string]string, error) {
 		cancel()
 	}()
 	if status, err := v.node.Status(ctx); err == nil && status.RecoverTo.Index != 0 {
-		return nil, fmt.Errorf("the log has lost the entries up to %s", status.RecoverTo)
+		return nil, fmt.Errorf("%w up to %s", errRecovering, status.RecoverTo)
 	}
 	if err := v.store.ReadBarrier(ctx, 1); err != nil {
 		return nil, errors.Join(err, v.node.Stop())

@@ -240,8 +240,11 @@ func (s *Store) openError(err error) error {
 		stored, _ := strconv.ParseUint(version, 10, 32)
 		return &FormatError{Dir: s.dir, Stored: uint32(stored), Known: uint32(pebble.FormatNewest)}
 	}
-	if !pebble.IsCorruptionError(err) {
-		return fmt.Errorf("%q: %w", s.dir, err)
+	if _, system := errors.AsType[syscall.Errno](err); system {
+		return fmt.Errorf("%q: %w (check the disk and the permissions, then start the node again)", s.dir, err)
+	}
+	if !pebble.IsCorruptionError(err) { // such as a table of the wrong size
+		return s.readError(0, fmt.Errorf("%w: %w", raft.ErrCorrupt, err))
 	}
 	for cause := err; cause != nil; cause = errors.Unwrap(cause) {
 		if d, ok := cause.(interface{ ErrorDetail() string }); ok {
