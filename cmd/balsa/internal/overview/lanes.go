@@ -152,6 +152,9 @@ func (c *cluster) status(n *node) (status, detail string) {
 		}
 		return "unreachable for " + shortDuration(c.now-n.since), detail
 	case diskStalled:
+		if missesFiles(n) {
+			return "files are missing", n.report.MissingFile
+		}
 		return "disk stalled for " + shortDuration(c.now-n.since), detail
 	case diverged:
 		return StateDiverged, "its log conflicts with the leader's"

@@ -55,6 +55,8 @@ func (c *cluster) conclude() conclusion {
 		return c.wasRemoved()
 	case len(c.Self.Voters) == 0:
 		return c.isOutside()
+	case slices.ContainsFunc(c.nodes, missesFiles):
+		return c.filesMissing()
 	case c.leader == nil && c.isCutOff():
 		return c.cutOff()
 	case c.leader == nil && c.spare(canVote) < 0:

@@ -208,6 +208,8 @@ func (c *cluster) diagnose(n *node) (condition, int64) {
 		return diverged, 0
 	case !n.responds && (!heard || n.failure == Refused) || n.failure != "" && silent:
 		return unreachable, c.lastSeen(n)
+	case missesFiles(n):
+		return diskStalled, 0
 	case n.responds && n.report.DiskWriteMS >= stalledWrite.Milliseconds():
 		return diskStalled, c.now - n.report.DiskWriteMS
 	case n.responds && n.report.RecoveryTargetIndex != 0:

@@ -62,7 +62,7 @@ func (s clusterView) Ready(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case status.RecoveryTargetIndex != 0:
+	case status.RecoveryTargetIndex != 0, status.State == stateFilesMissing:
 		return errors.New(status.Message)
 	case readErr == nil:
 		return nil
@@ -114,6 +114,9 @@ func (s clusterView) Status(ctx context.Context) (wire.ClusterStatus, error) {
 	addCatchUp(out.Members, status)
 	s.addAutopilotNotes(out.Members)
 	out.State, out.Message = describeState(status, out, s.unreachablePeers())
+	if problem := s.describeMissingFile(); problem != "" {
+		out.State, out.Message = stateFilesMissing, problem
+	}
 	if out.Full != "" {
 		out.Message += "; no room for more data: " + out.Full
 	}
@@ -227,7 +230,7 @@ func recovering(status raft.Status) string {
 	if voters := status.Configuration.Voters(); len(voters) == 1 && voters[0] == status.ID {
 		return fmt.Sprintf("recovering: the disk of this node has lost the end of the log, which ends with entry %d now "+
 			"and ended with entry %d of term %d before; this is the only voter, so no other node can resend the missing entries: "+
-			"restore the whole data directory from a copy, or stop the node and run balsa recover to continue without them",
+			"stop the node, and start it with a copy of the whole data directory that has them, or run balsa recover to continue without them",
 			status.LastIndex, status.RecoverTo.Index, status.RecoverTo.Term)
 	}
 	from := "the next leader"
