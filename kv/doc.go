@@ -36,8 +36,8 @@
 // that request changes nothing and returns the stored result, even if that was a failed
 // comparison, and even if there is a new leader.
 //
-// A session ends when the client closes it, when it has been unused for an hour, or
-// when there are too many sessions and it is the least recently used one. Its requests
+// A session without a lifetime ends when the client closes it, when it has been unused for an
+// hour, or when there are too many sessions and it is the least recently used one. Its requests
 // are then rejected; they are never executed as if they were new. The hour is measured
 // in the log, by commands that the leader proposes ([Store.RunClock]), not by the clock
 // of a replica.
@@ -123,6 +123,10 @@
 //	restore.go          verifying a backup and restoring it
 //	new_cluster.go      the state of a recovered or restored cluster
 //	failure.go          handling disk failures
+//	damage.go           finding damaged files at the start
+//	values.go           large values, in blob files; blob_files.go finds their errors
+//	free_space.go       freeing the space of deleted keys while the disk is full
+//	count.go            counting keys
 //	store.go            the client API: writes and reads
 //	batch.go            the client API for many writes at once
 //	submit.go           the way of commands to the leader: attempts and retries

@@ -40,7 +40,8 @@
 //
 // # Reading order
 //
-// client.go, txn.go, list.go, exact.go, watch.go, expiring.go, lock.go and members.go (the operations),
+// client.go, txn.go, list.go, exact.go, watch.go, expiring.go, lock.go, members.go and backup.go
+// (the operations),
 // session.go, do.go (attempts and retries), batch.go (requests with several operations), leader.go
 // (the choice of the node), errors.go.
 package client

@@ -139,7 +139,7 @@ balsa remove first, then start the new node with an empty data directory.`,
 	flags.DurationVar(&cfg.Election, "election-timeout", raftnode.DefaultElection, "minimum election timeout; each timeout is random, up to twice this value")
 	flags.BoolVar(&cfg.FastFailover, "fast-failover", true, "start an election as soon as the connection to the leader breaks, without waiting for the election timeout")
 	flags.IntVar(&cfg.LogRetention, "log-retention", raftnode.DefaultTailEntries, "log `entries` to keep for slow followers, at most 64 MiB; a follower that is further behind receives a snapshot")
-	choiceFlag(flags, &detection, "log-loss-detection", "how often to sync log.marker, which reveals log entries lost by the disk: strict with every write, lazy at least every 1,000 entries", lossDetectionStrict, lossDetectionLazy)
+	choiceFlag(flags, &detection, "log-loss-detection", "how often to sync log.marker, which reveals log entries lost by the disk: strict before each acknowledgement, lazy within about 50 ms", lossDetectionStrict, lossDetectionLazy)
 	flags.Var(&quota, "storage-quota", "size of the store above which the cluster accepts only deletions, as it does when disks are full; 0 means unlimited")
 	flags.Var(&rate, "snapshot-rate", "maximum amount of snapshot data to send per second; 0 means unlimited")
 	flags.DurationVar(&cfg.RequestTimeout, "request-timeout", api.DefaultRequestTimeout, "how long a request may wait for the cluster before it fails")

@@ -20,10 +20,8 @@
 //	simulator_checks.go  checks of the simulator and the model checker beyond Figure 3
 //	table.go             generates docs/mutants.md
 //	runs                 scenarios: short runs that show the bugs of the exercises
-//	exercise             command: exercises for readers, made from the mutants
-//	hunt                 command: simulates many seeds, or replays a scenario
-//	matrix               command: writes docs/fault-matrix.md
-//	run                  command: runs a command of this module with a mutant in it
+//
+// The programs that use the mutants are cmd/balsa-exercise and those in cmd/balsa-mutants.
 //
 // # Usage
 //

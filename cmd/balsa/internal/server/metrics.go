@@ -53,7 +53,7 @@ func newMetrics(s *server) *metrics {
 		}, []string{"operation", "code"}),
 		syncs: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "balsa_log_sync_duration_seconds",
-			Help:    "Duration of the synced writes to the log and to log.marker. Each write of a client waits for them on a majority of the voters.",
+			Help:    "Duration of the synced writes to the log and to log.marker. Each write of a client waits for them on a majority of the voters; with lazy loss detection, only for that to the log.",
 			Buckets: latencyBuckets,
 		}),
 		leaderChanges: prometheus.NewCounter(prometheus.CounterOpts{
@@ -171,8 +171,8 @@ var (
 	raftMatch      = desc("raft_peer_match_index", "Only on the leader: index up to which the peer's log is known to match the leader's.", "peer")
 	raftContact    = desc("raft_peer_last_contact_seconds", "Only on the leader: seconds since the peer last responded.", "peer")
 
-	logSyncs       = desc("log_syncs_total", "Synced writes to the log. Small writes share them, because they are synced in log.marker first.")
-	logMarkerSyncs = desc("log_marker_syncs_total", "Synced writes to log.marker, which detects lost log entries and has a copy of the last small ones.")
+	logSyncs       = desc("log_syncs_total", "Synced writes to the log. Concurrent writes of clients share them.")
+	logMarkerSyncs = desc("log_marker_syncs_total", "Synced writes to log.marker, which reveals lost log entries.")
 	logEntries     = desc("log_entries_total", "Entries written to the log.")
 	logBytes       = desc("log_bytes_total", "Bytes written to the log.")
 
