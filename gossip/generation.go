@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"balsa/raft/platform"
 )
 
 // maxGeneration is the highest valid generation. No node restarts so often: a higher
@@ -52,9 +54,5 @@ func replaceFile(file, text string) error {
 	if err := os.Rename(next, file); err != nil {
 		return err
 	}
-	dir, err := os.Open(filepath.Dir(file))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return platform.SyncDirectory(filepath.Dir(file))
 }

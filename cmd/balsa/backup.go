@@ -17,6 +17,7 @@ import (
 	"balsa/cmd/internal/shell"
 	"balsa/kv"
 	"balsa/kv/backup"
+	"balsa/raft/platform"
 )
 
 func newBackup() *cobra.Command {
@@ -93,16 +94,7 @@ func createFile(name string, write func(*os.File) error) error {
 	if err != nil {
 		return errors.Join(err, os.Remove(part))
 	}
-	return syncDirectory(filepath.Dir(name))
-}
-
-// syncDirectory makes the names in a directory durable.
-func syncDirectory(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return platform.SyncDirectory(filepath.Dir(name))
 }
 
 // saveBackup replaces the contents of the file by data, and verifies them.

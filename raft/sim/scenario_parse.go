@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"balsa/raft"
+	"balsa/raft/platform"
 )
 
 // ParseScenario parses a scenario and validates it. Its memory use is at most
@@ -20,7 +21,7 @@ func ParseScenario(text []byte) (Scenario, error) {
 	}
 	p := parser{s: &s}
 	number := 0
-	for line := range bytes.Lines(text) {
+	for line := range bytes.Lines(platform.PlainText(text)) {
 		number++
 		words := strings.Fields(string(line))
 		// A "#" inside a word is not a comment: n2#1 is a node with the number of its

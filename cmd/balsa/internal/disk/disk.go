@@ -2,7 +2,7 @@
 //
 // A database needs disk space even to delete a key. Another program can take the last byte at
 // any time, so it is not enough that the node stops in time to store more data. When the disk
-// becomes full, the node sets a reserve aside: files without content, in the directory
+// becomes full, the node sets a reserve aside: files without data, in the directory
 // "reserve". If a write of a store then finds no space, [Disk] deletes one of these files and
 // repeats the write. The store does not notice it.
 //
@@ -62,15 +62,10 @@ func New(dataDir string, log *slog.Logger) *Disk {
 func newDisk(files vfs.FS, dataDir string, log *slog.Logger) *Disk {
 	d := &Disk{FS: files, dir: dataDir, log: log}
 	d.guard.dirs = map[string]*guardedDir{filepath.Clean(dataDir): newGuardedDir()}
-	for d.exists(d.part(d.held)) {
+	for d.isAllocated(d.part(d.held)) {
 		d.held++
 	}
 	return d
-}
-
-func (d *Disk) exists(name string) bool {
-	_, err := d.FS.Stat(name)
-	return err == nil
 }
 
 func (d *Disk) reserveDir() string { return filepath.Join(d.dir, "reserve") }
@@ -122,24 +117,6 @@ func roomFor(free, reserve uint64, before raft.Room) raft.Room {
 		return raft.OnlyReserve
 	}
 	return raft.RoomForAll
-}
-
-func (d *Disk) allocate(name string) error {
-	if err := d.FS.MkdirAll(d.reserveDir(), 0o700); err != nil {
-		return err
-	}
-	f, err := d.FS.Create(name, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return err
-	}
-	err = f.Preallocate(0, part)
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
-	if err != nil {
-		_ = d.FS.Remove(name)
-	}
-	return err
 }
 
 // release deletes a file of the reserve, and reports whether there was one.

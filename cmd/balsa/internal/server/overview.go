@@ -14,6 +14,7 @@ import (
 	"balsa/cmd/balsa/internal/overview"
 	"balsa/gossip"
 	"balsa/raft"
+	"balsa/raft/platform"
 	"balsa/raft/view"
 	"balsa/rpc"
 )
@@ -244,7 +245,7 @@ func (r *reports) askOne(ctx context.Context, id raft.NodeID, addrs ...string) (
 
 // failureOf returns why a node did not answer.
 func failureOf(err error) overview.Failure {
-	if errors.Is(err, syscall.ECONNREFUSED) {
+	if platform.IsErrno(err, syscall.ECONNREFUSED) {
 		return overview.Refused
 	}
 	if _, rejected := errors.AsType[*rpc.Refusal](err); rejected {
