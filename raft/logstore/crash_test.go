@@ -28,8 +28,9 @@ import (
 // Rules: vote.persist.
 // Faults 1, 3, 8 and 11.
 func TestPowerFailureAtEveryWrite(t *testing.T) {
+	skipIfShort(t, "opens thousands of stores")
 	seeds := uint64(2)
-	if testing.Short() || raceDetector() {
+	if raceDetector() {
 		seeds = 1
 	}
 	for seed := range seeds {
