@@ -1,7 +1,6 @@
 package history
 
 import (
-	"bufio"
 	"bytes"
 	"errors"
 	"flag"
@@ -10,13 +9,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 )
 
 var publicHistories = flag.String("histories", "../../../shared/data/histories",
-	"the folder with the histories of Knossos and the results of those of Porcupine")
+	"the folder that contains the folder knossos, with the histories of Knossos")
 
 // publicHistory is a history that another checker is tested with.
 type publicHistory struct {
@@ -25,16 +25,46 @@ type publicHistory struct {
 	initial *Text
 }
 
-// public returns the public histories and their known results. It skips the test if they
-// are not on this machine.
-func public(t testing.TB) []publicHistory {
+// porcupineHistories returns the histories that come with the Porcupine module. Their
+// results are those that the tests of that module expect.
+func porcupineHistories(t *testing.T) []publicHistory {
 	t.Helper()
-	if _, err := os.Stat(*publicHistories); err != nil {
-		t.Skipf("the public histories are missing (%v); name their folder with -histories", err)
+	module, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/anishathalye/porcupine").Output()
+	if err != nil {
+		t.Fatalf("cannot find the Porcupine module: %v", err)
+	}
+	data := filepath.Join(strings.TrimSpace(string(module)), "test_data")
+	var all []publicHistory
+	for _, clients := range []string{"c01", "c10", "c50"} {
+		all = append(all,
+			publicHistory{path: filepath.Join(data, "kv", clients+"-ok.txt"), want: Linearizable},
+			publicHistory{path: filepath.Join(data, "kv", clients+"-bad.txt"), want: NotLinearizable})
+	}
+	linearizable := []int{2, 5, 7, 18, 25, 31, 38, 45, 48, 49, 51, 53, 56, 67, 75, 76, 80, 87, 92, 98, 100, 101, 102}
+	for n := range 103 {
+		if n == 95 { // an empty file
+			continue
+		}
+		p := publicHistory{path: filepath.Join(data, "jepsen", fmt.Sprintf("etcd_%03d.log", n)), want: NotLinearizable}
+		if slices.Contains(linearizable, n) {
+			p.want = Linearizable
+		}
+		all = append(all, p)
+	}
+	return all
+}
+
+// knossosHistories returns the histories of Knossos. It skips the test if they are not on
+// this machine.
+func knossosHistories(t *testing.T) []publicHistory {
+	t.Helper()
+	data := filepath.Join(*publicHistories, "knossos")
+	if _, err := os.Stat(data); err != nil {
+		t.Skipf("the histories of Knossos are missing (%v); name the folder that contains knossos with -histories", err)
 	}
 	var all []publicHistory
 	for folder, want := range map[string]Result{"good": Linearizable, "bad": NotLinearizable} {
-		files, err := filepath.Glob(filepath.Join(*publicHistories, "knossos/cas-register", folder, "*.edn"))
+		files, err := filepath.Glob(filepath.Join(data, "cas-register", folder, "*.edn"))
 		if err != nil || len(files) == 0 {
 			t.Fatalf("no histories in the folder %s: %v", folder, err)
 		}
@@ -42,36 +72,11 @@ func public(t testing.TB) []publicHistory {
 			all = append(all, publicHistory{path: file, want: want})
 		}
 	}
-	module, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/anishathalye/porcupine").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	texts := filepath.Join(strings.TrimSpace(string(module)), "test_data/kv")
-	for _, clients := range []string{"c01", "c10", "c50"} {
-		all = append(all,
-			publicHistory{path: filepath.Join(texts, clients+"-ok.txt"), want: Linearizable},
-			publicHistory{path: filepath.Join(texts, clients+"-bad.txt"), want: NotLinearizable})
-	}
 	zero := Text("0")
-	all = append(all,
+	return append(all,
 		// This file ends before the wrong response, in the middle of a line.
-		publicHistory{path: filepath.Join(*publicHistories, "knossos/mutex/bad/etcd.edn"), want: Linearizable},
-		publicHistory{path: filepath.Join(*publicHistories, "knossos/multi-register/good/multi-register.edn"), want: Linearizable, initial: &zero})
-	results, err := os.Open(filepath.Join(*publicHistories, "porcupine-verdicts.txt"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer results.Close()
-	for lines := bufio.NewScanner(results); lines.Scan(); {
-		var name string
-		var code int
-		if _, err := fmt.Sscan(lines.Text(), &name, &code); err != nil {
-			t.Fatal(err)
-		}
-		path := filepath.Join(strings.TrimSpace(string(module)), "test_data/jepsen", name+".log")
-		all = append(all, publicHistory{path: path, want: []Result{Linearizable, NotLinearizable}[code]})
-	}
-	return all
+		publicHistory{path: filepath.Join(data, "mutex/bad/etcd.edn"), want: Linearizable},
+		publicHistory{path: filepath.Join(data, "multi-register/good/multi-register.edn"), want: Linearizable, initial: &zero})
 }
 
 // readPublic reads a public history. It is empty if the file has only operations of the
@@ -96,8 +101,19 @@ func readPublic(t testing.TB, p publicHistory) History {
 }
 
 func TestPublicHistoriesHaveKnownResults(t *testing.T) {
+	t.Run("Porcupine", func(t *testing.T) {
+		checkPublic(t, porcupineHistories(t), map[Result]int{Linearizable: 26, NotLinearizable: 82})
+	})
+	t.Run("Knossos", func(t *testing.T) {
+		checkPublic(t, knossosHistories(t), map[Result]int{Linearizable: 111, NotLinearizable: 7, Undecided: 3})
+	})
+}
+
+// checkPublic checks each history, and how many have each result, so that none is skipped
+// unnoticed.
+func checkPublic(t *testing.T, histories []publicHistory, want map[Result]int) {
 	results := map[Result]int{}
-	for _, p := range public(t) {
+	for _, p := range histories {
 		h := readPublic(t, p)
 		if len(h.Operations) == 0 {
 			continue
@@ -109,7 +125,6 @@ func TestPublicHistoriesHaveKnownResults(t *testing.T) {
 		}
 		results[v.Result]++
 	}
-	want := map[Result]int{Linearizable: 137, NotLinearizable: 89, Undecided: 3}
 	if !maps.Equal(results, want) {
 		t.Errorf("the results are %v, want %v", results, want)
 	}
