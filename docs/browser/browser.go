@@ -18,8 +18,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// timeout limits a test in the browser. Pages load from this machine, but a loaded machine
-// may need long to start the browser.
+// timeout limits each action in the browser. A limit for the whole test would have to grow
+// with the number of its actions and the load of the machine.
 const timeout = 2 * time.Minute
 
 // Page is a page in a browser of its own. At the end of the test, it fails the test if the
@@ -47,12 +47,17 @@ func Open(t *testing.T, address string) *Page {
 	if err := chromedp.Do(tab); err != nil { // starts the browser; a deadline in tab would kill it later
 		t.Fatalf("starting the browser: %v", err)
 	}
-	ctx, cancel := context.WithTimeout(tab, timeout)
-	t.Cleanup(cancel)
-	p.ctx = ctx
+	p.ctx = tab
 	t.Cleanup(func() { p.check(address) })
 	p.Do(chromedp.Navigate(address))
 	return p
+}
+
+// limited returns the context for one action.
+func (p *Page) limited() context.Context {
+	ctx, cancel := context.WithTimeout(p.ctx, timeout)
+	p.t.Cleanup(cancel)
+	return ctx
 }
 
 func find(t *testing.T) string {
@@ -105,7 +110,7 @@ func (p *Page) Requested(address string) bool {
 // Do performs actions. If one fails, it saves a screenshot and ends the test.
 func (p *Page) Do(steps ...chromedp.Action[chromedp.Void]) {
 	p.t.Helper()
-	if err := chromedp.Do(p.ctx, steps...); err != nil {
+	if err := chromedp.Do(p.limited(), steps...); err != nil {
 		p.Screenshot("failed")
 		p.t.Fatalf("using the page: %v", err)
 	}
@@ -114,7 +119,7 @@ func (p *Page) Do(steps ...chromedp.Action[chromedp.Void]) {
 // Evaluate returns the value of a JavaScript expression. It waits for promises.
 func Evaluate[T any](p *Page, expression string) T {
 	p.t.Helper()
-	value, err := chromedp.Run(p.ctx, chromedp.Evaluate[T](expression, chromedp.EvalAwaitPromise))
+	value, err := chromedp.Run(p.limited(), chromedp.Evaluate[T](expression, chromedp.EvalAwaitPromise))
 	if err != nil {
 		p.Screenshot("failed")
 		p.t.Fatalf("evaluating %s: %v", expression, err)
@@ -138,7 +143,7 @@ func (p *Page) Show(width int64, dark bool) {
 	if dark {
 		theme = "dark"
 	}
-	_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
+	_, err := chromedp.Call(p.limited(), emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
 		Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: theme}},
 	})
 	if err != nil {
@@ -158,7 +163,7 @@ func (p *Page) Press(keys string) {
 // keeps.
 func (p *Page) Screenshot(name string) {
 	p.t.Helper()
-	png, err := chromedp.Run(p.ctx, chromedp.FullScreenshot(100))
+	png, err := chromedp.Run(p.limited(), chromedp.FullScreenshot(100))
 	if err != nil {
 		p.t.Errorf("taking a screenshot: %v", err)
 		return
