@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"balsa/api"
 	"balsa/api/internal/apitest"
@@ -105,18 +106,20 @@ func TestAllKeysAreListedByFollowingNext(t *testing.T) {
 //
 // Pitfall 124.
 func TestNextPageOfStaleListIsNotOlder(t *testing.T) {
-	ahead, behind := serve(t, apitest.NewStore(t), &apitest.Cluster{}), serve(t, apitest.NewStore(t), &apitest.Cluster{})
-	for _, key := range []string{"a", "b", "c"} {
-		send(t, "PUT", ahead.URL+"/api/kv/"+key, "v")
-	}
-	send(t, "PUT", behind.URL+"/api/kv/a", "v")
-	page := parsePage(t, send(t, "GET", ahead.URL+"/api/kv?limit=2&consistency=stale", ""))
-	wantProblem(t, send(t, "GET", behind.URL+page.Next, ""), wire.RevisionNotReached)
-	send(t, "PUT", behind.URL+"/api/kv/b", "v")
-	send(t, "PUT", behind.URL+"/api/kv/c", "v")
-	if page := parsePage(t, send(t, "GET", behind.URL+page.Next, "")); len(page.Items) != 1 || page.Next != "" {
-		t.Errorf("second page: %+v", page)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		ahead, behind := startVirtual(t, api.Config{}, api.Limits{}), startVirtual(t, api.Config{}, api.Limits{})
+		for _, key := range []string{"a", "b", "c"} {
+			ahead.connect().put(key, "v")
+		}
+		behind.connect().put("a", "v")
+		page := parsePage(t, ahead.connect().get("/api/kv?limit=2&consistency=stale"))
+		wantProblem(t, behind.connect().get(page.Next), wire.RevisionNotReached)
+		behind.connect().put("b", "v")
+		behind.connect().put("c", "v")
+		if page := parsePage(t, behind.connect().get(page.Next)); len(page.Items) != 1 || page.Next != "" {
+			t.Errorf("second page: %+v", page)
+		}
+	})
 }
 
 // A page frees its place when it has been sent, even if the client does not read it.

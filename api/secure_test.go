@@ -105,6 +105,9 @@ func (c remoteConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: c.host, Port
 
 // A host that opens connections faster than their time ends must not keep out the clients of others.
 func TestAnonymousConnectionsOfOneHostDelayNoOther(t *testing.T) {
+	if testing.Short() {
+		t.Skip("makes many TLS handshakes")
+	}
 	node, dir := newCertificates(t)
 	k := newTokens(t)
 	config, now := clientConfig(t, dir), time.Now()

@@ -140,6 +140,7 @@ func TestResponsesMatchSpec(t *testing.T) {
 		Leader:    2,
 	}
 	server := serve(t, apitest.NewStore(t), cluster)
+	briefly := []string{wire.HeaderTimeout, "50"} // for revisions that never come
 	for _, test := range []struct {
 		operation, method, path, body string
 		headers                       []string
@@ -165,7 +166,7 @@ func TestResponsesMatchSpec(t *testing.T) {
 		{"list", "GET", "/api/kv", "", nil, 200},
 		{"list", "GET", "/api/kv?limit=1&values=false", "", nil, 200},
 		{"list", "GET", "/api/kv?limit=0", "", nil, 422},
-		{"list", "GET", "/api/kv?consistency=stale&min_revision=999", "", nil, 503},
+		{"list", "GET", "/api/kv?consistency=stale&min_revision=999", "", briefly, 503},
 		{"batch", "POST", "/api/batch", `{"operations":[{"op":"get","key":"k"},{"op":"get","key":"b"},{"op":"get","key":"none"},{"op":"put","key":"k","value":""}]}`, nil, 200},
 		{"batch", "POST", "/api/batch", `{`, nil, 400},
 		{"batch", "POST", "/api/batch", `{}`, nil, 422},
@@ -179,9 +180,9 @@ func TestResponsesMatchSpec(t *testing.T) {
 		{"write", "POST", "/api/write", `{"key":"k","value":"v"}`, []string{"Idempotency-Key", `"2-1"`}, 410},
 		{"close-session", "DELETE", "/api/sessions/1", "", nil, 200},
 		{"close-session", "DELETE", "/api/sessions/one", "", nil, 422},
-		{"get", "GET", "/api/kv/b?consistency=stale&min_revision=999", "", nil, 503},
+		{"get", "GET", "/api/kv/b?consistency=stale&min_revision=999", "", briefly, 503},
 		{"watch", "GET", "/api/watch?after=0&wait=0s", "", nil, 200},
-		{"watch", "GET", "/api/watch?after=999", "", nil, 503},
+		{"watch", "GET", "/api/watch?after=999", "", briefly, 503},
 		{"watch", "GET", "/api/watch?after=x", "", nil, 422},
 		{"backup", "GET", "/api/backup", "", nil, 200},
 		{"backup", "GET", "/api/backup?format=json", "", nil, 422},

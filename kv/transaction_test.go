@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"balsa/raft"
 	"balsa/raft/node"
@@ -153,13 +154,15 @@ func TestInvalidTxnIsRejected(t *testing.T) {
 
 // A cluster at state version 1 may have members that would stop at a transaction.
 func TestTxnNeedsStateVersion(t *testing.T) {
-	state := openMem(t)
-	n := &fakeNode{leader: 1, answers: []answer{leads(t, state)}, readIndex: func(context.Context) (raft.Index, error) { return 0, nil }}
-	_, err := NewStore(state, n, nil, StoreOptions{}).Txn(inTime(t), Txn{Then: []Op{{Key: []byte("k")}}})
-	wantError(t, err, ErrUnknownCommand)
-	if n.proposals > 0 {
-		t.Error("the transaction was proposed")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		state := openMem(t)
+		n := &fakeNode{leader: 1, answers: []answer{leads(t, state)}, readIndex: func(context.Context) (raft.Index, error) { return 0, nil }}
+		_, err := NewStore(state, n, nil, StoreOptions{}).Txn(inTime(t), Txn{Then: []Op{{Key: []byte("k")}}})
+		wantError(t, err, ErrUnknownCommand)
+		if n.proposals > 0 {
+			t.Error("the transaction was proposed")
+		}
+	})
 }
 
 // On full disks, transactions must still be able to delete.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"runtime"
 	"testing"
+	"testing/synctest"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -86,26 +87,28 @@ func TestOldProgramStopsAtNewerState(t *testing.T) {
 
 // In a new cluster, the first clients wait for a leader, which raises the version a moment later.
 func TestCommandWaitsForStateVersion(t *testing.T) {
-	s := storeWith(t, &fakeNode{readIndex: func(context.Context) (raft.Index, error) { return 0, nil }}, nil)
-	waited := make(chan error)
-	go func() { waited <- s.awaitVersion(t.Context(), 2) }()
-	waits := func() bool {
-		s.state.mu.Lock()
-		defer s.state.mu.Unlock()
-		return s.state.appliedChanged != nil
-	}
-	l := logBuilder{term: 1}
-	l.configuration(1)
-	l.command(put("a", "1"))
-	l.command(raiseTo(2, 1))
-	for i := range l.entries {
-		for !waits() {
-			runtime.Gosched()
+	synctest.Test(t, func(t *testing.T) {
+		s := storeWith(t, &fakeNode{readIndex: func(context.Context) (raft.Index, error) { return 0, nil }}, nil)
+		waited := make(chan error)
+		go func() { waited <- s.awaitVersion(t.Context(), 2) }()
+		waits := func() bool {
+			s.state.mu.Lock()
+			defer s.state.mu.Unlock()
+			return s.state.appliedChanged != nil
 		}
-		mustApply(t, s.state, l.entries[i:i+1])
-	}
-	wantError(t, <-waited, nil)
-	wantError(t, s.awaitVersion(t.Context(), 3), ErrUnknownCommand)
+		l := logBuilder{term: 1}
+		l.configuration(1)
+		l.command(put("a", "1"))
+		l.command(raiseTo(2, 1))
+		for i := range l.entries {
+			for !waits() {
+				runtime.Gosched()
+			}
+			mustApply(t, s.state, l.entries[i:i+1])
+		}
+		wantError(t, <-waited, nil)
+		wantError(t, s.awaitVersion(t.Context(), 3), ErrUnknownCommand)
+	})
 }
 
 // All nodes of a new cluster lose power. Their states are then older than their logs, and lack the

@@ -66,6 +66,7 @@ func TestSessionOwnsKeys(t *testing.T) {
 
 // The session must notice its end although no answer arrives, and before the cluster ends it.
 func TestSessionEndsWithoutRenewal(t *testing.T) {
+	t.Parallel()
 	const ttl = 2 * time.Second
 	node := startExpiring(t)
 	silent := startBefore(t, func(w http.ResponseWriter, r *http.Request) {

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"balsa/api"
 	"balsa/api/client"
 	"balsa/api/internal/apitest"
 	"balsa/api/wire"
@@ -52,6 +53,7 @@ func answerProblem(uri string) http.HandlerFunc {
 // An overloaded node should not have to receive large values only to discard them, and
 // should not be asked again at once.
 func TestBusyNodeGetsNoLargeBody(t *testing.T) {
+	t.Parallel()
 	var received, requests atomic.Int64
 	var began time.Time
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -122,14 +124,24 @@ type healthyNode struct {
 
 func startHealthy(t *testing.T) *healthyNode {
 	t.Helper()
-	n := &healthyNode{store: apitest.NewStore(t), cluster: &apitest.Cluster{
+	n := &healthyNode{cluster: &apitest.Cluster{
 		StatusValue: wire.ClusterStatus{NodeID: 1}, Result: wire.MemberResult{ID: 4}, Leader: 2,
 	}}
+	n.reset(t)
+	store := func() (api.Store, error) { return n.store, nil }
+	n.Server = httptest.NewServer(api.New(api.Config{Store: store, Cluster: n.cluster, NodeID: 1}))
+	t.Cleanup(n.Close)
+	return n
+}
+
+// reset gives the node a new store, which costs much less than a new node. No request may
+// be in progress.
+func (n *healthyNode) reset(t *testing.T) {
+	t.Helper()
+	n.store = apitest.NewStore(t)
 	if _, err := n.store.InSession(kv.RequestID{}).Put(t.Context(), []byte("k"), []byte("v")); err != nil {
 		t.Fatal(err)
 	}
-	n.Server = startNode(t, n.store, n.cluster)
-	return n
 }
 
 // calls returns the number of operations so far, including failed ones.
@@ -155,6 +167,7 @@ func TestDeadNodeIsSkipped(t *testing.T) {
 }
 
 func TestWorkingNodeIsReused(t *testing.T) {
+	t.Parallel()
 	busy := startScripted(t, answerProblem(wire.Busy))
 	healthy := startHealthy(t)
 	c := newClient(t, busy.URL, healthy.URL)
@@ -172,10 +185,11 @@ func TestWorkingNodeIsReused(t *testing.T) {
 // happened, the client must report an unknown outcome and not repeat it. It must retry
 // temporary errors on another node, and return all others.
 func TestProblemsMapToErrors(t *testing.T) {
+	healthy := startHealthy(t)
 	for _, problem := range wire.ProblemTypes {
 		for name, operation := range operations {
 			t.Run(strings.TrimPrefix(problem.URI, "/problems/")+"/"+name, func(t *testing.T) {
-				healthy := startHealthy(t)
+				healthy.reset(t)
 				failing := startScripted(t, answerProblem(problem.URI))
 				err := operation.call(t.Context(), plainClient(t, failing.URL, healthy.URL))
 				if n := failing.requests.Load(); n != 1 {
@@ -292,6 +306,7 @@ func TestResponseSizeIsLimited(t *testing.T) {
 }
 
 func TestTemporaryFailureIsRetried(t *testing.T) {
+	t.Parallel()
 	for name, operation := range operations {
 		if name == "stale get" || name == "status" || name == "members" {
 			continue // they need no leader

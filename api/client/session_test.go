@@ -77,6 +77,7 @@ func TestRetriedWriteTakesEffectOnce(t *testing.T) {
 // The response to a retry determines the outcome only if it is the result of the write
 // itself.
 func TestRejectedRetryKeepsOutcomeUnknown(t *testing.T) {
+	t.Parallel()
 	for _, problem := range wire.ProblemTypes {
 		t.Run(strings.TrimPrefix(problem.URI, "/problems/"), func(t *testing.T) {
 			healthy := startHealthy(t)

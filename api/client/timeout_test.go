@@ -149,19 +149,21 @@ func TestNodeWaitsLessThanClient(t *testing.T) {
 	for name, operation := range operations {
 		t.Run(name, func(t *testing.T) {
 			for _, addresses := range []int{1, 3} {
-				var left, wait time.Duration
-				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-				defer cancel()
-				node := startScripted(t, func(w http.ResponseWriter, r *http.Request) {
-					deadline, _ := ctx.Deadline()
-					milliseconds, _ := strconv.Atoi(r.Header.Get(wire.HeaderTimeout))
-					left, wait = time.Until(deadline), time.Duration(milliseconds)*time.Millisecond
-					answerProblem(wire.TooLarge)(w, r)
+				synctest.Test(t, func(t *testing.T) {
+					var left, wait time.Duration
+					ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+					defer cancel()
+					node := func(w http.ResponseWriter, r *http.Request) {
+						deadline, _ := ctx.Deadline()
+						milliseconds, _ := strconv.Atoi(r.Header.Get(wire.HeaderTimeout))
+						left, wait = time.Until(deadline), time.Duration(milliseconds)*time.Millisecond
+						answerProblem(wire.TooLarge)(w, r)
+					}
+					_ = operation.call(ctx, virtualClient(t, slices.Repeat([]http.HandlerFunc{node}, addresses)...))
+					if wait < 20*time.Second || wait >= left {
+						t.Errorf("%d addresses: the node may wait %v, and the client waits %v", addresses, wait, left)
+					}
 				})
-				_ = operation.call(ctx, plainClient(t, slices.Repeat([]string{node.URL}, addresses)...))
-				if wait < 20*time.Second || wait >= left {
-					t.Errorf("%d addresses: the node may wait %v, and the client waits %v", addresses, wait, left)
-				}
 			}
 		})
 	}

@@ -68,6 +68,10 @@ func TestWatchContinuesOnAnotherNode(t *testing.T) {
 //
 // Pitfall 90.
 func TestWatchLeavesSilentNode(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for six seconds")
+	}
+	t.Parallel()
 	store := apitest.NewStore(t)
 	put(t, store, "a", "1")
 	silent := httptest.NewServer(api.New(api.Config{Store: apitest.Always(apitest.NewStore(t)), Cluster: &apitest.Cluster{}}))

@@ -113,6 +113,9 @@ func runDriver(t *testing.T, workload string, s *valueStore, operations int) Rep
 }
 
 func TestCorrectStoreWithDriverPasses(t *testing.T) {
+	if testing.Short() {
+		t.Skip("sends many requests through driver processes")
+	}
 	s := &valueStore{answer: func(w http.ResponseWriter, _ *http.Request, _ int64, in history.Input, out *history.Output) bool {
 		absent := in.Kind == history.Get && !out.Found
 		if absent {
@@ -131,6 +134,7 @@ func TestCorrectStoreWithDriverPasses(t *testing.T) {
 
 // A CI job starts the store just before the run.
 func TestRunWaitsForStore(t *testing.T) {
+	t.Parallel()
 	s := &valueStore{answer: func(w http.ResponseWriter, _ *http.Request, call int64, _ history.Input, _ *history.Output) bool {
 		if call == 1 {
 			w.WriteHeader(http.StatusServiceUnavailable)
@@ -143,6 +147,9 @@ func TestRunWaitsForStore(t *testing.T) {
 }
 
 func TestStaleReadThroughDriverIsDetected(t *testing.T) {
+	if testing.Short() {
+		t.Skip("sends many requests through driver processes")
+	}
 	first := sync.Map{}
 	s := &valueStore{answer: func(w http.ResponseWriter, _ *http.Request, call int64, in history.Input, out *history.Output) bool {
 		switch {
@@ -167,6 +174,9 @@ func TestStaleReadThroughDriverIsDetected(t *testing.T) {
 // The write of a driver that crashes or hangs may have taken effect. The client continues with
 // a new process.
 func TestLostAnswerOfDriverIsUnknownOutcome(t *testing.T) {
+	if testing.Short() {
+		t.Skip("sends many requests through driver processes")
+	}
 	s := &valueStore{answer: func(w http.ResponseWriter, r *http.Request, call int64, _ history.Input, _ *history.Output) bool {
 		switch {
 		case call == 200:

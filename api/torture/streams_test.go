@@ -43,6 +43,9 @@ func (w *watchWriter) Write(event []byte) (int, error) {
 }
 
 func TestBrokenWatchIsDetected(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs thousands of operations")
+	}
 	for name, c := range map[string]struct {
 		change func(event []byte) []byte
 		want   string

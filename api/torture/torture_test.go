@@ -59,6 +59,7 @@ func runTorture(t *testing.T, workload string, node http.Handler, operations int
 func TestCorrectNodePassesEveryWorkload(t *testing.T) {
 	for _, workload := range Workloads() {
 		t.Run(workload, func(t *testing.T) {
+			t.Parallel()
 			node, operations := &noting{Handler: correctNode(t)}, 1000
 			if workload == "locks" || workload == "expiry" {
 				operations = 100 // their clients wait most of the time
@@ -94,6 +95,9 @@ func (n *noting) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestFaultyNodeIsDetected(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs thousands of operations")
+	}
 	for name, c := range map[string]struct {
 		workload string
 		fault    fault
@@ -133,6 +137,10 @@ func TestFaultyNodeIsDetected(t *testing.T) {
 
 // The clients of these workloads wait most of the time, so every response must be wrong.
 func TestFaultsOfSessionsAreDetected(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for sessions to expire")
+	}
+	t.Parallel()
 	for name, c := range map[string]struct {
 		workload string
 		fault    fault
@@ -142,6 +150,7 @@ func TestFaultsOfSessionsAreDetected(t *testing.T) {
 		"a key expires early":    {"expiry", miss, " expired "},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			report := runTorture(t, c.workload, &faultyNode{node: correctNode(t), fault: c.fault, oneIn: 1}, 100)
 			if err := report.Err(); !errors.Is(err, ErrViolated) || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%v, want: %s", err, c.want)
@@ -151,6 +160,7 @@ func TestFaultsOfSessionsAreDetected(t *testing.T) {
 }
 
 func TestSilentClusterIsNotSuccess(t *testing.T) {
+	t.Parallel()
 	release := make(chan struct{})
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-release }))
 	t.Cleanup(server.Close)
