@@ -68,6 +68,9 @@ func TestOverRealSockets(t *testing.T) {
 }
 
 func TestServerWaitsUntilItsOwnNameResolves(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for five seconds")
+	}
 	a, err := Start(t.Context(), loopbackConfig(t, 1))
 	if err != nil {
 		t.Fatal(err)

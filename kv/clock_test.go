@@ -190,6 +190,9 @@ func (n clockNode) ReadIndex(context.Context) (raft.Index, error) { return 0, ni
 // Pitfall 133.
 // Rules: expiry.clock, expiry.margin, expiry.term.
 func TestReplicatedTimeNeverRunsFast(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates many schedules")
+	}
 	for seed := range uint64(120) {
 		synctest.Test(t, func(t *testing.T) {
 			c := &clockCluster{t: t, state: openNewest(t), rng: rand.New(rand.NewPCG(seed, 0)), began: time.Now()}

@@ -112,6 +112,9 @@ func (c *crashRecorder) forget() {
 // Rules: apply.once.
 // Fault 7.
 func TestCrashAtEveryPersistPoint(t *testing.T) {
+	if testing.Short() {
+		t.Skip("opens hundreds of stores")
+	}
 	entries := randomLog(1, 250)
 	wantOutcome, wantHash := serially(t, entries)
 

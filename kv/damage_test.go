@@ -68,6 +68,10 @@ func TestDamagedMetadataNeverDestroysStore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	stride := 3
+	if testing.Short() {
+		stride = 37
+	}
 	noticed := map[bool]int{}
 	for _, name := range names {
 		path := "state/" + name
@@ -75,7 +79,7 @@ func TestDamagedMetadataNeverDestroysStore(t *testing.T) {
 		if err != nil || hasRecords(name) {
 			continue
 		}
-		for i := 0; i < len(data); i += 3 {
+		for i := 0; i < len(data); i += stride {
 			disk := store.disk.CrashClone(vfs.CrashCloneCfg{})
 			flip(t, disk, path, i)
 			reported := store.open(t, disk)

@@ -21,6 +21,9 @@ import (
 // Rules: snap.order.
 // Faults 9 and 10.
 func TestCrashWhileReceivingSnapshot(t *testing.T) {
+	if testing.Short() {
+		t.Skip("opens hundreds of stores")
+	}
 	const before, snapshotAt, after = 60, 200, 260
 	entries := randomLog(7, after)
 	hashes := hashesOf(t, entries)

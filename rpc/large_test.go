@@ -18,6 +18,9 @@ import (
 //
 // Fault 52.
 func TestLargeSnapshotOverBrokenConnections(t *testing.T) {
+	if testing.Short() {
+		t.Skip("transfers a large snapshot")
+	}
 	const size = 64 << 20
 	d := newDirectory()
 	receiver := &host{}

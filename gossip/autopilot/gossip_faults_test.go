@@ -81,6 +81,9 @@ func anything(c *cluster, viewer raft.NodeID, second int, members []gossip.Membe
 //
 // Fault 59.
 func TestFalseGossipCannotBreakQuorum(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates 48 clusters")
+	}
 	cfg := Config{StabilizationTime: 2 * time.Second, RemoveDeadAfter: 4 * time.Second, Interval: 200 * time.Millisecond}
 	const seeds, duration = 6, 60 * time.Second
 	for _, state := range []struct {

@@ -27,7 +27,10 @@ type scenario struct {
 // Pitfall 52.
 // Fault 58.
 func TestNoScheduleBootstrapsOverlappingClusters(t *testing.T) {
-	const seeds = uint64(200)
+	seeds := uint64(200)
+	if testing.Short() {
+		seeds = 20
+	}
 	for _, sc := range []scenario{
 		{servers: 3, expect: 3},
 		{servers: 3, expect: 3, crashes: true},

@@ -48,7 +48,7 @@ func busy(seed uint64, clients, operations, values int) History {
 // has its own value, the search must still find a linearization soon.
 func TestBusyKeyIsCheckedFast(t *testing.T) {
 	for _, clients := range []int{10, 30} {
-		for seed := range uint64(10) {
+		for seed := range uint64(seedCount(2, 10, 10)) {
 			h := busy(seed, clients, 2000, 1_000_000)
 			whole := search{store: h.store(), operations: perKey(h.Operations)["k"], memory: 100_000 * bytesPerSet(2000)}
 			if got := whole.run(t.Context()); got != Linearizable {

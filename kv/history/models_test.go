@@ -145,9 +145,13 @@ func randomRequest(rng *rand.Rand, m Model) Input {
 
 // Each specification must accept what a correct store does, and nothing else.
 func TestObjectsMatchSpecification(t *testing.T) {
+	if testing.Short() {
+		t.Skip("compares thousands of histories")
+	}
+	seeds := seedCount(1000, 1000, 5000)
 	for _, m := range []Model{Counters, Sets, Lists, Locks, Transactions, Bank} {
 		counts := map[Result]int{}
-		for seed := range uint64(5000) {
+		for seed := range uint64(seeds) {
 			rng := rand.New(rand.NewPCG(seed, 6))
 			h := randomObject(rng, m)
 			v := Check(t.Context(), h, time.Minute)
@@ -166,7 +170,7 @@ func TestObjectsMatchSpecification(t *testing.T) {
 				t.Fatalf("model %q, seed %d: %s, want %s", m, seed, v, want)
 			}
 		}
-		if counts[Linearizable] < 500 || counts[NotLinearizable] < 200 {
+		if counts[Linearizable] < seeds/10 || counts[NotLinearizable] < seeds/25 {
 			t.Errorf("model %q: the histories are too much of a kind: %v", m, counts)
 		}
 	}

@@ -171,9 +171,10 @@ func random(seed uint64, m Model) History {
 // The search excludes many orders and must not miss a linearization. This test compares it
 // with the plain specifications and an exhaustive search, on thousands of short histories.
 func TestResultMatchesSpecification(t *testing.T) {
+	seeds := seedCount(2000, 10_000, 10_000)
 	for _, model := range []Model{Revisions, Values} {
 		counts := map[Result]int{}
-		for seed := range uint64(10_000) {
+		for seed := range uint64(seeds) {
 			h := random(seed, model)
 			v := Check(t.Context(), h, time.Minute)
 			if errors.Is(v.Err, ErrNoResponse) || h.hidesModel() {
@@ -189,7 +190,7 @@ func TestResultMatchesSpecification(t *testing.T) {
 				t.Fatalf("model %q, seed %d: %s, want %s", model, seed, v, want)
 			}
 		}
-		if counts[Linearizable] < 1500 || counts[NotLinearizable] < 1500 {
+		if counts[Linearizable] < seeds*15/100 || counts[NotLinearizable] < seeds*15/100 {
 			t.Errorf("the histories are too much of a kind: %v", counts)
 		}
 	}

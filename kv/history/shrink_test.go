@@ -48,9 +48,10 @@ func TestPossibleReadsIncludeConcurrentWrites(t *testing.T) {
 // history: they must contradict each other even if everything that was left out may
 // have happened. And none of them can be left out.
 func TestContradictionIsMinimal(t *testing.T) {
+	seeds := seedCount(500, 3000, 3000)
 	for _, model := range []Model{Revisions, Values} {
 		checked := 0
-		for seed := range uint64(3000) {
+		for seed := range uint64(seeds) {
 			h := random(seed, model)
 			v := Check(t.Context(), h, time.Minute)
 			if v.Result != NotLinearizable || h.hidesModel() {
@@ -79,7 +80,7 @@ func TestContradictionIsMinimal(t *testing.T) {
 				t.Fatalf("model %q, seed %d: %v do not contradict each other, given the rest", model, seed, needed)
 			}
 		}
-		if checked < 300 {
+		if checked < seeds/10 {
 			t.Errorf("model %q: only %d histories were not linearizable", model, checked)
 		}
 	}
@@ -87,9 +88,10 @@ func TestContradictionIsMinimal(t *testing.T) {
 
 // Without any one of its operations, a contradiction is none.
 func TestNoOperationOfContradictionCanBeLeftOut(t *testing.T) {
+	seeds := seedCount(400, 2000, 2000)
 	for model := range shapes {
 		checked := 0
-		for seed := range uint64(2000) {
+		for seed := range uint64(seeds) {
 			h := random(seed, model)
 			if model != Revisions && model != Values {
 				h = randomObject(rand.New(rand.NewPCG(seed, 6)), model)
@@ -114,7 +116,7 @@ func TestNoOperationOfContradictionCanBeLeftOut(t *testing.T) {
 				}
 			}
 		}
-		if checked < 50 {
+		if checked < seeds/40 {
 			t.Errorf("model %q: only %d histories were not linearizable", model, checked)
 		}
 	}

@@ -57,8 +57,11 @@ func seen(r sim.Result) history.History {
 // often clients repeat their requests.
 func TestStoreIsLinearizable(t *testing.T) {
 	first, count := uint64(1), 60
-	if *seeds > 0 {
+	switch {
+	case *seeds > 0:
 		first, count = rand.Uint64()>>1, *seeds
+	case testing.Short():
+		count = 10
 	}
 	t.Logf("seeds %d to %d", first, first+uint64(count)-1)
 	var (

@@ -19,6 +19,7 @@ import (
 var (
 	hostSeeds = flag.Int("hostseeds", 0, "number of random seeds to run; 0: a few fixed ones")
 	hostSeed  = flag.Uint64("hostseed", 0, "run only this seed, -hostseeds times; 0: use different seeds")
+	full      = flag.Bool("full", false, "run as many fixed seeds as CI does, and the planted bugs")
 )
 
 // outcome is the result of a run.
@@ -80,6 +81,8 @@ func TestServers(t *testing.T) {
 	switch {
 	case n == 0 && *hostSeed != 0:
 		n = 1
+	case n == 0 && *full:
+		n = 60
 	case n == 0 && testing.Short():
 		n = 2
 	case n == 0:

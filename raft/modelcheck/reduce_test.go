@@ -53,6 +53,9 @@ func TestReductionsPreserveStates(t *testing.T) {
 			if scope.Effort == Thorough && *effort == "quick" || testing.Short() && scope.Name != "disks" {
 				t.Skip("takes longer: see the flag -effort")
 			}
+			if !*full && slices.Contains([]string{"elections", "log", "heartbeats", "reads", "members"}, scope.Name) {
+				t.Skip("takes longer: see the flag -full")
+			}
 			t.Parallel()
 			tuples := func(scope Scope) (map[uint64]bool, Result) {
 				set := map[uint64]bool{}

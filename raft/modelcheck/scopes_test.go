@@ -3,6 +3,7 @@ package modelcheck
 import (
 	"errors"
 	"flag"
+	"slices"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 var (
 	effort  = flag.String("effort", "quick", "explore scopes up to this effort: quick, thorough or nightly")
 	minutes = flag.Float64("minutes", 0, "time limit for each scope, in minutes; 0: none")
+	full    = flag.Bool("full", false, "check the reductions on as many scopes as CI does")
 )
 
 // TestScope explores every scope up to the given effort. Reaching the time limit is not a
@@ -31,6 +33,9 @@ func TestScope(t *testing.T) {
 		t.Run(scope.Name, func(t *testing.T) {
 			if scope.Effort > most {
 				t.Skip("takes longer: see the flag -effort")
+			}
+			if testing.Short() && !slices.Contains([]string{"elections", "snapshots", "reads"}, scope.Name) {
+				t.Skip("takes longer")
 			}
 			t.Parallel()
 			c, err := New(scope)

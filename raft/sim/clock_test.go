@@ -13,10 +13,7 @@ import (
 //
 // Fault 37.
 func TestClocksMayRunAtAnySpeed(t *testing.T) {
-	seeds := uint64(80)
-	if testing.Short() {
-		seeds = 10
-	}
+	seeds := uint64(seedCount(3, 10, 80))
 	var total Statistics
 	for seed := uint64(1); seed <= seeds; seed++ {
 		result, err := Run(Options{

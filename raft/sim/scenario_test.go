@@ -12,10 +12,7 @@ import (
 
 // The replay of a recorded run equals the run, event by event.
 func TestReplayMatchesRecording(t *testing.T) {
-	seeds := uint64(40)
-	if testing.Short() {
-		seeds = 10
-	}
+	seeds := uint64(seedCount(3, 10, 40))
 	for seed := uint64(1); seed <= seeds; seed++ {
 		plain, err := Run(Options{Seed: seed, Ticks: 400})
 		if err != nil {
