@@ -1,6 +1,6 @@
-# Runs .ci/run on every push and pull request. Every night it uses other random seeds, and adds
-# the steps that take too long for every change. It also works in a fork. To check your own system
-# with the same tools, see docs/checking.md.
+# Runs .ci/run on every push and pull request, with fixed seeds. Every night it uses fresh seeds,
+# and adds the steps that take too long for every change. It also works in a fork. To check your
+# own system with the same tools, see docs/checking.md.
 name: CI
 
 on:
@@ -9,25 +9,38 @@ on:
   schedule:
     - cron: "17 2 * * *"
   workflow_dispatch:
+    inputs:
+      steps:
+        description: Arguments of .ci/run, such as "night" or "lint test"; empty for the steps of a change
+        default: ""
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 
 jobs:
   ci:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # the step compat builds the releases
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
       # Network namespaces, a small disk and injected disk errors need root.
-      - run: sudo env "PATH=$PATH" "HOME=$HOME" "TMPDIR=$RUNNER_TEMP" bash .ci/run ${{ github.event_name == 'schedule' && 'night' || '' }}
+      - run: |
+          read -ra steps <<<"$STEPS"
+          sudo env "PATH=$PATH" "HOME=$HOME" "TMPDIR=$RUNNER_TEMP" bash .ci/run "${steps[@]}"
+        env:
+          STEPS: ${{ github.event_name == 'schedule' && 'night' || inputs.steps }}
+      # The next steps, and the action that saves the caches of Go, do not run as root.
+      - if: always()
+        run: sudo chown -R "$USER" "$RUNNER_TEMP" "$(go env GOCACHE)" "$(go env GOMODCACHE)"
       # The lab is a static site: unpack it on any web server.
       - run: go run ./cmd/balsa-lab --out lab
       - uses: actions/upload-artifact@v6
@@ -40,8 +53,6 @@ jobs:
           name: release
           path: dist
       # A failed linearizability test saves the history, its timeline and the logs of the nodes.
-      - if: failure()
-        run: sudo chown -R "$USER" "$RUNNER_TEMP"
       - if: failure()
         uses: actions/upload-artifact@v6
         with:
