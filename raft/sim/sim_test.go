@@ -46,10 +46,7 @@ func TestSeeds(t *testing.T) {
 		first = rand.Uint64() >> 1
 	}
 	if count == 0 {
-		count = 200
-		if testing.Short() {
-			count = 60
-		}
+		count = seedCount(10, 100, 200)
 	}
 	t.Logf("seeds %d to %d", first, first+uint64(count)-1)
 	total := simulate(t, first, count)
@@ -128,7 +125,7 @@ func everythingHappened(t *testing.T, total Statistics) {
 
 func TestRunsAreDeterministic(t *testing.T) {
 	hashes := map[uint64]uint64{}
-	for seed := uint64(1); seed <= 10; seed++ {
+	for seed := uint64(1); seed <= uint64(seedCount(2, 10, 10)); seed++ {
 		var traces [2]strings.Builder
 		var results [2]Result
 		for i := range results {
@@ -157,9 +154,9 @@ func quiet(nodes, ticks int) Options {
 }
 
 func TestOneElectionWithoutFaults(t *testing.T) {
-	length := 40_000
-	if testing.Short() {
-		length = 10_000
+	length := 10_000
+	if *fullFlag {
+		length = 40_000
 	}
 	for _, nodes := range []int{1, 2, 3, 5, 7} {
 		t.Run(raft.NodeID(nodes).String(), func(t *testing.T) {
@@ -210,7 +207,7 @@ func TestAllReadsSucceedWithoutFaults(t *testing.T) {
 // Another package checks whether the history is linearizable. This test only checks that
 // it is well-formed.
 func TestHistoryIsOrdered(t *testing.T) {
-	for seed := uint64(1); seed <= 30; seed++ {
+	for seed := uint64(1); seed <= uint64(seedCount(5, 30, 30)); seed++ {
 		result, err := Run(Options{Seed: seed, Ticks: 500})
 		if err != nil {
 			t.Fatal(err)
