@@ -155,7 +155,7 @@ func TestAdviceReturnsNodeFromNewCluster(t *testing.T) {
 		t.Errorf("node 1 advises %+v, %v", o.Advice, err)
 	}
 	first.kill()
-	if err := os.RemoveAll(first.dir); err != nil {
+	if err := os.Rename(first.dir, first.dir+".old"); err != nil {
 		t.Fatal(err)
 	}
 	first = startAdvised(t, 1, join)

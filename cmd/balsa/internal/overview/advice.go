@@ -270,7 +270,7 @@ func (c *cluster) addVoters(voters []*node) []wire.Advice {
 }
 
 // separate returns the advice if another cluster has the same name. A node that has lost its data
-// creates a new cluster if it has no seeds. Only there may data be deleted.
+// creates a new cluster if it has no seeds. Only there may data be set aside.
 func (c *cluster) separate(others []string) []wire.Advice {
 	steps := []wire.Advice{{
 		Title: "If the other cluster was created by mistake, run balsa status on its node",
@@ -282,8 +282,8 @@ func (c *cluster) separate(others []string) []wire.Advice {
 	who := name(c.self.ID)
 	return append([]wire.Advice{{
 		Title: fmt.Sprintf("If %s has created this cluster by mistake, stop it, and start it with its old data", who),
-		Text: fmt.Sprintf("If that is lost, delete only the data of this cluster, %s on %s, and start the node with --seed-gossip-addrs %s. "+
-			"Writes to this cluster are then lost.", c.Self.DataDir, who, strings.Join(others, ",")),
+		Text: fmt.Sprintf("If that is lost, rename the data directory of this cluster, %s on %s, and start the node with --seed-gossip-addrs %s. "+
+			"Writes to this cluster then remain only in the renamed directory.", c.Self.DataDir, who, strings.Join(others, ",")),
 	}}, steps...)
 }
 
