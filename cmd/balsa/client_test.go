@@ -15,6 +15,7 @@ import (
 
 	"balsa/api/client"
 	"balsa/api/wire"
+	"balsa/cmd/balsa/internal/bench"
 )
 
 // balsa runs a client command against a node and returns its stdout, its stderr
@@ -186,7 +187,7 @@ func TestBenchMeasuresNode(t *testing.T) {
 	n := aloneNode(t)
 	out, errs, code := n.balsa(t, "", "bench", "--connections", "1,8", "--requests", "200", "--duration", testTimeout.String(),
 		"--warmup", "0s", "--read-ratio", "0.5", "--output", "json")
-	var report benchReport
+	var report bench.Report
 	if err := json.Unmarshal([]byte(out), &report); err != nil || code != exitOK {
 		t.Fatalf("exit code %d, %q, %q, %v", code, out, errs, err)
 	}

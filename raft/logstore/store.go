@@ -20,6 +20,7 @@ import (
 	"balsa/raft"
 	"balsa/raft/node"
 	"balsa/raft/pebblefs"
+	"balsa/raft/platform"
 )
 
 // Options configure a store.
@@ -170,7 +171,7 @@ func lockDirectory(dir string, files vfs.FS) (*pebble.Lock, error) {
 	// none.
 	_, noFile := errors.AsType[*fs.PathError](err)
 	errno, ok := errors.AsType[syscall.Errno](err)
-	if noFile || ok && errno != syscall.EAGAIN && errno != syscall.EACCES {
+	if noFile || ok && !platform.IsErrno(errno, syscall.EAGAIN) && errno != syscall.EACCES {
 		return nil, fmt.Errorf("locking %q: %w", dir, err)
 	}
 	return nil, fmt.Errorf("%q: %w", dir, ErrInUse)

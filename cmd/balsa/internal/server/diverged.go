@@ -14,6 +14,7 @@ import (
 	"balsa/cmd/balsa/internal/overview"
 	"balsa/gossip"
 	"balsa/raft"
+	"balsa/raft/platform"
 )
 
 // A server whose log has diverged from the leader's (see raft/diverged.go) runs without a Raft node
@@ -68,11 +69,7 @@ func (s *server) markDiverged(conflict *raft.DivergedError) error {
 	if err := errors.Join(json.NewEncoder(file).Encode(conflict), file.Sync(), file.Close()); err != nil {
 		return err
 	}
-	dir, err := s.disk.OpenDir(s.cfg.DataDir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return platform.SyncDirectory(s.cfg.DataDir)
 }
 
 // divergedProblem is the response of a diverged server to all requests for data.

@@ -1,5 +1,0 @@
-package main
-
-import "balsa/cmd/balsa/internal/bench"
-
-type benchReport = bench.Report
