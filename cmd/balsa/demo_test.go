@@ -113,9 +113,25 @@ func atoi(t *testing.T, text string) int {
 	return n
 }
 
+func (d *demoProcess) killLeader(t *testing.T) {
+	t.Helper()
+	p, err := os.FindProcess(d.leader)
+	if err == nil {
+		err = errors.Join(p.Kill(), p.Release())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 // processGone returns an error while the process exists.
 func processGone(pid int) error {
-	if err := syscall.Kill(pid, 0); !errors.Is(err, syscall.ESRCH) {
+	p, err := os.FindProcess(pid)
+	if err != nil {
+		return nil // only Windows looks for the process here
+	}
+	defer p.Release()
+	if err := p.Signal(syscall.Signal(0)); !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("process %d is still there (%v)", pid, err)
 	}
 	return nil
@@ -128,9 +144,7 @@ func TestDemoLifecycle(t *testing.T) {
 	d.tryBanner(t)
 	put(t, d.client(t), "hello", "world")
 
-	if err := syscall.Kill(d.leader, syscall.SIGKILL); err != nil {
-		t.Fatal(err)
-	}
+	d.killLeader(t)
 	command := d.waitFor(t, restartAgain)[1]
 	if !strings.Contains(d.out.String(), fmt.Sprintf("(pid %d) ended: signal: killed", d.leader)) ||
 		!strings.Contains(d.out.String(), "2 of 3 nodes are running, which is a majority") {
@@ -211,9 +225,7 @@ func TestSecureDemoKeepsItsDataDirectory(t *testing.T) {
 
 func TestDemoRestartsNodesIfAsked(t *testing.T) {
 	d := startDemo(t, "--restart")
-	if err := syscall.Kill(d.leader, syscall.SIGKILL); err != nil {
-		t.Fatal(err)
-	}
+	d.killLeader(t)
 	d.waitFor(t, regexp.MustCompile(`node \d restarted, pid \d+`))
 	for i, api := range d.apis {
 		(&node{id: i + 1, api: api}).ready(t)
