@@ -30,9 +30,10 @@ var privateWords = map[string]string{
 
 // allowedWords lists the files that may contain a private word, and why.
 var allowedWords = map[string]string{
-	"docs/words_test.go": "lists the words",
-	"docs/upgrading.md":  "lists former names",
-	"go.sum":             "checksums can contain any letters",
+	"docs/words_test.go":       "lists the words",
+	"docs/upgrading.md":        "lists former names",
+	"go.sum":                   "checksums can contain any letters",
+	"raft/logstore/upgrade.go": "has the former name of a file",
 }
 
 func TestPrivateWordsStayOut(t *testing.T) {

@@ -28,7 +28,7 @@ func (s *Store) createMarker(id Identity) error {
 	if err := s.marker.sync(); err != nil {
 		return err
 	}
-	return s.removeWitness()
+	return s.removeOldMarker()
 }
 
 // verify compares an existing log with its marker, and removes the entries that cannot be trusted.
@@ -196,7 +196,7 @@ func (s *Store) reconcileMarker(newest markerState, recovery bool) error {
 	if err := s.marker.sync(); err != nil {
 		return err
 	}
-	return s.removeWitness()
+	return s.removeOldMarker()
 }
 
 // newerIdentity returns the newer of two identities. The node and instance IDs never

@@ -29,7 +29,7 @@ func imageOf(t testing.TB, files vfs.FS) diskImage {
 		t.Fatal(err)
 	}
 	m := diskImage{}
-	paths := []string{markerName(testDir), witnessName(testDir)}
+	paths := []string{markerName(testDir), oldMarkerName(testDir)}
 	for _, name := range names {
 		paths = append(paths, files.PathJoin(testDir, name))
 	}

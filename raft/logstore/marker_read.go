@@ -32,7 +32,7 @@ func readMarker(files vfs.FS, dir string) (storedMarker, error) {
 	m := storedMarker{name: markerName(dir)}
 	content, err := readMarkerFile(files, m.name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return readWitness(files, dir)
+		return readOldMarker(files, dir)
 	}
 	if err != nil {
 		return m, err

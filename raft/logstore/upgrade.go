@@ -64,7 +64,7 @@ func (s *Store) upgradeLayout(format uint32, stored storedMarker) error {
 
 // decodePreviousHardState decodes the hard state of either release.
 func decodePreviousHardState(payload []byte) (raft.HardState, error) {
-	if len(payload) == witnessHardStateSize {
+	if len(payload) == oldHardStateSize {
 		payload = payload[:hardStateSize]
 	}
 	return decodeHardState(payload)
@@ -72,22 +72,22 @@ func decodePreviousHardState(payload []byte) (raft.HardState, error) {
 
 // log.witness has two slots, with the fields of today's slots.
 const (
-	witnessMagic         = "balsawit"
-	witnessHardStateSize = hardStateSize + 1
+	oldMarkerMagic   = "balsawit"
+	oldHardStateSize = hardStateSize + 1
 )
 
-func witnessName(dir string) string { return dir + ".witness" }
+func oldMarkerName(dir string) string { return dir + ".witness" }
 
-// readWitness reads the tail marker of 743903b.
-func readWitness(files vfs.FS, dir string) (storedMarker, error) {
-	m := storedMarker{name: witnessName(dir), problem: markerUnreadable}
+// readOldMarker reads the tail marker of 743903b.
+func readOldMarker(files vfs.FS, dir string) (storedMarker, error) {
+	m := storedMarker{name: oldMarkerName(dir), problem: markerUnreadable}
 	content, err := readMarkerFile(files, m.name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return storedMarker{name: markerName(dir), problem: markerMissing}, nil
 	}
 	for at := 0; at < min(len(content), 2*slotSize); at += slotSize {
-		if fields, ok := verifySlot(content[at:], witnessMagic, 1, slotFields+1); ok {
-			if x, ok := decodeSlotFields(fields, witnessHardStateSize); ok && x.number > m.newest.number {
+		if fields, ok := verifySlot(content[at:], oldMarkerMagic, 1, slotFields+1); ok {
+			if x, ok := decodeSlotFields(fields, oldHardStateSize); ok && x.number > m.newest.number {
 				m.newest, m.problem = x, ""
 			}
 		}
@@ -95,9 +95,9 @@ func readWitness(files vfs.FS, dir string) (storedMarker, error) {
 	return m, err
 }
 
-// removeWitness is the third step.
-func (s *Store) removeWitness() error {
-	err := s.files.Remove(witnessName(s.dir))
+// removeOldMarker is the third step.
+func (s *Store) removeOldMarker() error {
+	err := s.files.Remove(oldMarkerName(s.dir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

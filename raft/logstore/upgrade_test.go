@@ -51,8 +51,8 @@ func mustBeUpgraded(t testing.TB, disk *vfs.MemFS) {
 	if err := errors.Join(err, s.Close()); err != nil || format != formatVersion || s.Identity().ClusterID != [16]byte{0xa} {
 		t.Fatalf("layout %d, %+v, %v", format, s.Identity(), err)
 	}
-	if m := imageOf(t, disk); m[witnessName(testDir)] != nil || len(m[testMarker]) != slots*slotSize {
-		t.Fatalf("log.witness has %d bytes, log.marker %d", len(m[witnessName(testDir)]), len(m[testMarker]))
+	if m := imageOf(t, disk); m[oldMarkerName(testDir)] != nil || len(m[testMarker]) != slots*slotSize {
+		t.Fatalf("the old marker has %d bytes, the new one %d", len(m[oldMarkerName(testDir)]), len(m[testMarker]))
 	}
 }
 
@@ -187,7 +187,7 @@ func TestEntriesOfAnotherLogAreNotRestored(t *testing.T) {
 }
 
 func TestReleasedMarkerWithoutLogIsRejected(t *testing.T) {
-	for release, name := range map[string]string{"743903b": witnessName(testDir), "ce76c38": testMarker} {
+	for release, name := range map[string]string{"743903b": oldMarkerName(testDir), "ce76c38": testMarker} {
 		_, _, err := openImage(t, diskImage{name: releasedImage(t, release)[name]}, false)
 		if wrong, ok := errors.AsType[*MarkerError](err); !ok || wrong.File != name {
 			t.Errorf("%s: %v", release, err)

@@ -44,7 +44,7 @@ func (n *node) writeMarker(w *raft.Write) {
 func (n *node) loseUnsyncedMarker() {
 	d := &n.disk
 	unsynced := n.w.now < d.lazy.syncsAt && older(d.lazy.synced, d.marker)
-	if unsynced && n.flag(choiceMarkerUnsynced, func() bool { return n.w.faults.lazyMarker && n.w.powerRandom.coin() }) {
+	if unsynced && n.flag(choiceMarkerUnsynced, func() bool { return n.w.faults.lazyMarker && n.w.lazyRandom.coin() }) {
 		n.w.note(n, "its lazy tail marker goes back from %s to %s", d.marker, d.lazy.synced)
 		d.marker, d.lazy.behind = d.lazy.synced, true
 	}
