@@ -2,10 +2,15 @@
 // with different workloads (package api/torture), inject faults, and check that the
 // responses are linearizable.
 //
-//	go test ./linearizability_test                                one minute: fast tests without privileges
+//	go test ./linearizability_test                                under a minute: fast tests without privileges
+//	go test ./linearizability_test -duration=4s                   the same at full speed, and foreign traffic
 //	go test ./linearizability_test -full -v                       ten minutes: all tests
 //	go test ./linearizability_test -night=8h -timeout=0 -v        all tests repeatedly, with random seeds
 //	go test ./linearizability_test -full -v -run '/leader_paused' tests with one nemesis
+//
+// Without flags, the clients are limited to 1,500 operations per second, and tests that mostly wait
+// run in parallel. With -full, -night, -duration or -leader-stops, each cluster has the whole
+// machine. The seed is fixed, unless -fresh or -night is given.
 //
 // The nodes run as on a network that is not trusted: with TLS, a gossip key and access control.
 // The flag -plain switches them off, for comparison.

@@ -20,18 +20,50 @@ const maxFailover = 3 * time.Second
 // A leader that is stopped with SIGTERM transfers leadership before it exits, so clients of the
 // other nodes wait only a few milliseconds.
 func TestWritesContinueAfterLeaderStops(t *testing.T) {
-	measureGaps(t, "SIGTERM", nil, stop((*process).terminate))
+	parallel(t)
+	measureGaps(startCluster(t, 3), "SIGTERM", stop((*process).terminate))
 }
 
 // When the leader's process dies, its connections break, so the others start an election
 // without waiting for the election timeout.
 func TestWritesContinueAfterLeaderCrash(t *testing.T) {
-	measureGaps(t, "SIGKILL", nil, stop((*process).kill))
+	parallel(t)
+	c := startCluster(t, 3)
+	measureGaps(c, "SIGKILL", stop((*process).kill))
+
+	// The default election timeout is below maxFailover, too. With this one, only fast failover
+	// is in time. It tries once and can fail, for example by a split vote, so the test repeats it.
+	const attempts = 5
+	for _, p := range c.nodes {
+		p.Flags = append(p.Flags, "--election-timeout", "10s", "--stabilization-time", "20s")
+	}
+	leader := c.waitForLeader()
+	for _, p := range c.others(leader) { // the leader gets the flags after its crash
+		p.terminate()
+		p.start()
+		c.waitReady()
+	}
+	for range attempts {
+		var elections int
+		gap := measureGap(t, c.nodes, func() {
+			elections = c.electionsWon()
+			leader.kill()
+		})
+		t.Logf("with an election timeout of 10 s, no write succeeded for %v", gap.Round(time.Millisecond))
+		if gap <= maxFailover && c.electionsWon() > elections { // without an election, it was not the leader
+			return
+		}
+		leader.start()
+		c.waitReady()
+		leader = c.waitForLeader()
+	}
+	t.Errorf("after each of %d crashes, the followers waited for their election timeout", attempts)
 }
 
 // The same with --fast-failover=false, for comparison: the others wait for the election timeout.
 func TestWritesContinueWithoutFastFailover(t *testing.T) {
-	measureGaps(t, "SIGKILL without fast failover", []string{"--fast-failover=false"}, stop((*process).kill))
+	parallel(t)
+	measureGaps(startCluster(t, 3, "--fast-failover=false"), "SIGKILL without fast failover", stop((*process).kill))
 }
 
 // A leader whose disk stalls still sends heartbeats, so the others do not start an election. It
@@ -42,7 +74,8 @@ func TestWritesContinueWhileLeaderDiskStalls(t *testing.T) {
 	if missing := cannotTrace(); missing != "" {
 		t.Skip("this needs " + missing)
 	}
-	measureGaps(t, "stalled disk", nil, func(leader *process) (repair func()) {
+	parallel(t)
+	measureGaps(startCluster(t, 3), "stalled disk", func(leader *process) (repair func()) {
 		return leader.traceSyncs("delay_enter=30000000") // 30 s
 	})
 }
@@ -57,9 +90,8 @@ func stop(stop func(*process)) func(*process) (repair func()) {
 
 // measureGaps repeatedly injects a fault into the leader while clients write through all nodes,
 // and prints the longest time without a successful write for each fault.
-func measureGaps(t *testing.T, name string, flags []string, fault func(leader *process) (repair func())) {
-	c := startCluster(t, 3, flags...)
-
+func measureGaps(c *cluster, name string, fault func(leader *process) (repair func())) {
+	t := c.t
 	var measured []time.Duration
 	for range *leaderStops {
 		leader, repair := c.waitForLeader(), func() {}

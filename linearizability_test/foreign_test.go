@@ -19,7 +19,7 @@ import (
 )
 
 // foreignNemeses disturb the nodes from outside the cluster.
-var foreignNemeses = []combination{{workload: "mixed", quick: true, nemesis: foreignTraffic}}
+var foreignNemeses = []combination{{workload: "mixed", quick: true, costly: true, nemesis: foreignTraffic}}
 
 // foreignTraffic sends random traffic to every port of every node, from processes that are
 // not members: damaged data, valid greetings followed by random messages, and connections

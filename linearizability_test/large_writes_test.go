@@ -15,6 +15,7 @@ import (
 //
 // Fault 65.
 func TestLargeWritesOverSlowLinksSucceed(t *testing.T) {
+	parallel(t)
 	const clients = 16
 	c := prepareCluster(t, 3, "--election-timeout", "2s", "--request-timeout", "25s")
 	behindProxies(c)

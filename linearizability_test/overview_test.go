@@ -65,6 +65,7 @@ func follow(t *testing.T, o wire.Overview, title string) string {
 // A learner catches up over a slow link, and then a voter is cut off. All nodes describe that
 // correctly. The node that is cut off cannot know that the others work, so it advises to ask them.
 func TestOverviewWithBadLinks(t *testing.T) {
+	parallel(t)
 	c := prepareCluster(t, 4, "--stabilization-time", "1s")
 	behindProxies(c)
 	c.bootstrap(3)
@@ -102,6 +103,7 @@ func TestOverviewWithBadLinks(t *testing.T) {
 // The disk of the leader stalls, so another voter takes over. The advice is to replace the node
 // with the broken disk.
 func TestOverviewNamesStalledDisk(t *testing.T) {
+	parallel(t)
 	if missing := cannotTrace(); missing != "" {
 		t.Skip("this needs " + missing)
 	}

@@ -1,9 +1,7 @@
 package linearizability_test
 
 import (
-	"cmp"
 	"context"
-	"math/rand/v2"
 	"regexp"
 	"slices"
 	"testing"
@@ -108,7 +106,9 @@ func mutantNamed(name string) mutants.Mutant {
 
 // The suite must detect deliberate bugs. Otherwise its success on the real program proves little.
 func TestPlantedBugsAreFound(t *testing.T) {
-	seed := cmp.Or(*seedFlag, rand.Uint64())
+	if testing.Short() {
+		t.Skip("builds programs and starts nodes: run without -short")
+	}
 	for _, p := range planted {
 		if !p.quick && !*full {
 			continue
@@ -124,7 +124,7 @@ func TestPlantedBugsAreFound(t *testing.T) {
 					node.Program = program
 				}
 			}
-			_, _, err := p.run(t, seed)
+			_, _, err := p.run(t, seed())
 			if err == nil || !regexp.MustCompile(p.expected).MatchString(err.Error()) {
 				t.Fatalf("the suite reports %v, want %q", err, p.expected)
 			}

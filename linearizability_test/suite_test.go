@@ -25,6 +25,7 @@ type combination struct {
 	nemesis
 	workload string
 	quick    bool // needs no privileges and also runs without -full
+	costly   bool // needs much CPU time: a quick one then runs only with -duration
 }
 
 // suite contains all combinations.
@@ -56,7 +57,8 @@ func TestGuaranteesHoldDuring(t *testing.T) {
 	}
 	var sum runTotals
 	for _, c := range suite {
-		if c.quick || *full {
+		if *full || c.quick && (thorough || !c.costly) {
+			// Not in parallel: on a busy machine, the clients of several runs starve each other.
 			t.Run(c.String(), func(t *testing.T) { sum.add(c.try(t, seed())) })
 		}
 	}
@@ -89,7 +91,12 @@ func (c combination) String() string {
 }
 
 // seed returns the seed for the random choices in one run.
-func seed() uint64 { return cmp.Or(*seedFlag, rand.Uint64()) }
+func seed() uint64 {
+	if *fresh || *night > 0 {
+		return rand.Uint64()
+	}
+	return *seedFlag
+}
 
 // The workload locks must find lost increments if its clients write without fencing tokens.
 func TestLocksNeedFencing(t *testing.T) {
@@ -190,7 +197,7 @@ func (s *testRun) execute(c combination, seed uint64) (report torture.Report, lo
 	var err error
 	s.run, err = torture.Start(s.t.Context(), torture.Config{
 		Addresses: s.addresses(), TLS: secrets.client, Token: secrets.token, Workload: c.workload, Seed: seed,
-		Clients: 24, Keys: 8, Timeout: cmp.Or(c.timeout, time.Second),
+		Clients: 24, Keys: 8, Timeout: cmp.Or(c.timeout, time.Second), MaxPerSecond: maxRate(),
 	})
 	if err != nil {
 		s.t.Fatal(err)
@@ -225,9 +232,12 @@ func (s *testRun) waitUntilAchieved(ctx context.Context, p requirement) {
 	}
 }
 
-// waitForWrites waits until n more writes have succeeded.
+// waitForWrites waits until n more writes have succeeded. The time limit is for 50 of them.
 func (s *testRun) waitForWrites(n int) {
 	s.t.Helper()
+	for ; n > 50; n -= 50 {
+		s.waitForWrites(50)
+	}
 	ctx, cancel := context.WithTimeout(s.t.Context(), readyTimeout)
 	defer cancel()
 	for before := s.run.Load().Writes; s.run.Load().Writes < before+n; load.Pause(ctx, 20*time.Millisecond) {
