@@ -60,6 +60,10 @@ func (s *cachingStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestWorkflowFindsStaleCache(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds a program: run without -short")
+	}
+	t.Parallel()
 	for _, tool := range []string{"bash", "python3"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skipf("the workflow needs %s", tool)

@@ -77,6 +77,7 @@ func TestDashboardQueries(t *testing.T) {
 
 // The nodes of a cluster have every metric that the alerts, their tests and the dashboard use.
 func TestMonitoredMetricsExist(t *testing.T) {
+	t.Parallel()
 	var missing []string
 	for _, file := range []string{"alerts.yml", "alerts_test.yml", "grafana.json"} {
 		names := regexp.MustCompile(`\bbalsa_\w+`).FindAllString(readDeployFile(t, file), -1)

@@ -11,6 +11,7 @@ import (
 // TestBackupCommands follows the section about backups: it saves a cluster of one node, and
 // restores it next to the first one.
 func TestBackupCommands(t *testing.T) {
+	t.Parallel()
 	needTools(t)
 	dir := build(t)
 	old := startNode(t, dir)

@@ -144,6 +144,7 @@ func startDemo(t *testing.T, dir string) (endpoints []string) {
 }
 
 func TestReadmeQuickStart(t *testing.T) {
+	t.Parallel()
 	needTools(t)
 	blocks := consoleBlocks(t, "../README.md", "Quick start")
 	if len(blocks) != 3 {
@@ -164,6 +165,7 @@ func TestReadmeQuickStart(t *testing.T) {
 }
 
 func TestReadmeNodesStart(t *testing.T) {
+	t.Parallel()
 	needTools(t)
 	blocks := consoleBlocks(t, "../README.md", "Quick start")
 	dir := build(t)
@@ -197,6 +199,7 @@ func TestReadmeNodesStart(t *testing.T) {
 }
 
 func TestAPIPageBatchAndWatch(t *testing.T) {
+	t.Parallel()
 	needTools(t)
 	dir := build(t)
 	api := startNode(t, dir)
@@ -217,6 +220,7 @@ func TestAPIPageBatchAndWatch(t *testing.T) {
 }
 
 func TestPagesAboutLocks(t *testing.T) {
+	t.Parallel()
 	needTools(t)
 	dir := build(t)
 	api := startNode(t, dir)

@@ -11,6 +11,7 @@ import (
 // old address of one of them. Only the configuration of the cluster still has a valid address, that
 // of the third node.
 func TestNodesFindEachOtherAfterMoving(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t)
 	put(t, clientOf(t, nodes[0]), "hello", "world")
 	for _, n := range nodes[:2] {
@@ -32,6 +33,7 @@ func TestNodesFindEachOtherAfterMoving(t *testing.T) {
 }
 
 func TestNodeServesBeforeItsNameResolves(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, 1, t.TempDir())
 	put(t, clientOf(t, n), "hello", "world")
 	n.kill()

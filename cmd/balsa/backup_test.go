@@ -37,6 +37,7 @@ func saveCluster(t *testing.T, file string, nodes ...*node) inspected {
 // an empty directory, and other nodes join the new cluster. Each backup must contain every
 // write that was acknowledged before it, and none that began after it.
 func TestBackupUnderLoadIsRestored(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t)
 	leader, others := splitByLeader(t, nodes)
 	ctx, stop := context.WithCancel(t.Context())
@@ -131,6 +132,7 @@ func TestBackupUnderLoadIsRestored(t *testing.T) {
 }
 
 func TestBackupKeepsExistingFiles(t *testing.T) {
+	t.Parallel()
 	n := aloneNode(t)
 	put(t, clientOf(t, n), "key", "value")
 	dir := t.TempDir()
@@ -153,6 +155,7 @@ func TestBackupKeepsExistingFiles(t *testing.T) {
 
 // The file system accepts no more than 8 KiB for a file, as if the disk were full.
 func TestFullDiskLeavesNoBackup(t *testing.T) {
+	t.Parallel()
 	n := aloneNode(t)
 	if _, err := clientOf(t, n).Put(t.Context(), []byte("key"), make([]byte, 100_000)); err != nil {
 		t.Fatal(err)
@@ -169,6 +172,7 @@ func TestFullDiskLeavesNoBackup(t *testing.T) {
 }
 
 func TestDamagedBackupIsNotRestored(t *testing.T) {
+	t.Parallel()
 	n := aloneNode(t)
 	put(t, clientOf(t, n), "key", "value")
 	dir := t.TempDir()

@@ -50,6 +50,7 @@ func (n *node) write(t *testing.T, stdin string, args ...string) string {
 }
 
 func TestClientCommands(t *testing.T) {
+	t.Parallel()
 	n := aloneNode(t)
 	const binary = "\x00\xff line\n"
 	first := n.write(t, "", "put", "hello", "world")
@@ -98,6 +99,7 @@ func TestClientCommands(t *testing.T) {
 
 // A script gets the type of an error, and the current revision after a conflict.
 func TestClientCommandsWriteErrorsAsJSON(t *testing.T) {
+	t.Parallel()
 	n := aloneNode(t)
 	revision := n.write(t, "", "put", "hello", "world")
 	for _, s := range []struct {
@@ -128,6 +130,7 @@ func TestClientCommandsWriteErrorsAsJSON(t *testing.T) {
 }
 
 func TestClientCommandsWriteJSON(t *testing.T) {
+	t.Parallel()
 	n := aloneNode(t)
 	run := func(stdin string, args ...string) map[string]any {
 		t.Helper()
@@ -162,6 +165,7 @@ func TestClientCommandsWriteJSON(t *testing.T) {
 }
 
 func TestStatusOfOneNode(t *testing.T) {
+	t.Parallel()
 	n := aloneNode(t)
 	out, errs, code := n.balsa(t, "", "status", "--output", "json")
 	var report wire.Overview
@@ -184,6 +188,7 @@ func TestStatusOfOneNode(t *testing.T) {
 
 // The benchmark reports latencies, and how many writes share an fsync.
 func TestBenchMeasuresNode(t *testing.T) {
+	t.Parallel()
 	n := aloneNode(t)
 	out, errs, code := n.balsa(t, "", "bench", "--connections", "1,8", "--requests", "200", "--duration", testTimeout.String(),
 		"--warmup", "0s", "--read-ratio", "0.5", "--output", "json")
@@ -215,6 +220,7 @@ func TestBenchMeasuresNode(t *testing.T) {
 }
 
 func TestBenchFailsIfNoRequestSucceeds(t *testing.T) {
+	t.Parallel()
 	var address string
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/api/cluster" {

@@ -66,6 +66,7 @@ func splitByLeader(t *testing.T, nodes []*node) (leader *node, others []*node) {
 // A cluster of three processes keeps working after kill -9 of its leader, and readmits the
 // restarted leader. After kill -9 of all nodes, every acknowledged write is still there.
 func TestClusterOfThreeSurvivesKills(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t)
 
 	put(t, clientOf(t, nodes[0]), "hello", "world")
@@ -153,6 +154,7 @@ func killAllNodesUnderLoad(t *testing.T, nodes []*node) (acknowledged []string) 
 //
 // Fault 39.
 func TestMinorityRejectsWithinTimeout(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, "--request-timeout", "500ms")
 	leader, others := splitByLeader(t, nodes)
 	put(t, clientOf(t, leader), "hello", "world")
@@ -211,6 +213,7 @@ func TestCommandsReportMissingMajority(t *testing.T) {
 // Every node lists all members with their data from Raft and gossip. Only the leader adds their
 // progress.
 func TestClusterStatusMergesRaftAndGossip(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t)
 	leader, others := splitByLeader(t, nodes)
 	put(t, clientOf(t, leader), "hello", "world")
@@ -259,6 +262,7 @@ func checkMembers(s wire.ClusterStatus, nodes []*node, leader *node) error {
 // A node with an empty directory and no seeds bootstraps a single-node cluster. After a restart
 // it rejoins that cluster and ignores the bootstrap flags.
 func TestNodeWithoutSeedsBootstraps(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, 1, filepath.Join(t.TempDir(), "n1"))
 	c := clientOf(t, n)
 	put(t, c, "hello", "world")
@@ -283,6 +287,7 @@ func TestNodeWithoutSeedsBootstraps(t *testing.T) {
 // A node with seeds and without --bootstrap-expect waits to join a cluster. Until then it
 // rejects requests and reports the reason.
 func TestNodeWithSeedsAloneWaits(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, 2, filepath.Join(t.TempDir(), "n2"), "--seed-gossip-addrs", "127.0.0.1:1")
 	s, err := n.status(t.Context())
 	if err != nil || s.State != "waiting" || s.ClusterID != "" || !strings.Contains(s.Message, "waiting to be added to a cluster") {
@@ -314,6 +319,7 @@ func TestNodeWithSeedsAloneWaits(t *testing.T) {
 
 // After the first signal, the node waits for running requests. The second signal ends it.
 func TestSecondSignalKillsNode(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, 1, filepath.Join(t.TempDir(), "n1"), "--shutdown-timeout", "1h")
 	conn, err := net.Dial("tcp", n.api)
 	if err != nil {

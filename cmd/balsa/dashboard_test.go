@@ -9,6 +9,7 @@ import (
 
 // The dashboard of a node that lost the majority must not need the others.
 func TestDashboardShowsOutageInBrowser(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t)
 	leader, others := splitByLeader(t, nodes)
 	last := others[0]

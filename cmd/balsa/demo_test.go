@@ -140,6 +140,7 @@ func processGone(pid int) error {
 // The demo prints the commands that kill the leader and restart it. It leaves neither processes
 // nor files behind.
 func TestDemoLifecycle(t *testing.T) {
+	t.Parallel()
 	d := startDemo(t)
 	d.tryBanner(t)
 	put(t, d.client(t), "hello", "world")
@@ -190,6 +191,7 @@ func indexOf(t *testing.T, words []string, word string) int {
 
 // With --data-dir, the demo keeps the data and uses it again, with the same certificates and token.
 func TestSecureDemoKeepsItsDataDirectory(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	working, err := os.Getwd()
 	if err != nil {
@@ -224,6 +226,7 @@ func TestSecureDemoKeepsItsDataDirectory(t *testing.T) {
 }
 
 func TestDemoRestartsNodesIfAsked(t *testing.T) {
+	t.Parallel()
 	d := startDemo(t, "--restart")
 	d.killLeader(t)
 	d.waitFor(t, regexp.MustCompile(`node \d restarted, pid \d+`))
@@ -235,6 +238,7 @@ func TestDemoRestartsNodesIfAsked(t *testing.T) {
 
 // The nodes exit even if the demo is killed and cannot stop them.
 func TestNodesExitWithDemo(t *testing.T) {
+	t.Parallel()
 	if runtime.GOOS != "linux" {
 		t.Skip("on other systems the nodes notice the end of their stdin")
 	}
@@ -248,6 +252,7 @@ func TestNodesExitWithDemo(t *testing.T) {
 
 // A port in use is detected before any node starts.
 func TestDemoRejectsPortInUse(t *testing.T) {
+	t.Parallel()
 	l, err := net.Listen("tcp", anyPort)
 	if err != nil {
 		t.Fatal(err)
@@ -267,6 +272,8 @@ func TestDemoRejectsPortInUse(t *testing.T) {
 
 // If a node cannot start, the demo reports that and exits.
 func TestDemoFailsIfNodesCannotStart(t *testing.T) {
+	t.Parallel()
+	skipIfShort(t)
 	args := append(append([]string{"demo"}, freePorts...), "--data-dir", t.TempDir(), "--", "--heartbeat-interval", "1s")
 	out, code := runBalsa(t, args...)
 	if code != exitError || !strings.Contains(out, "--election-timeout 300ms is too short") ||

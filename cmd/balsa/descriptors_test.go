@@ -11,6 +11,7 @@ import (
 //
 // Fault 32.
 func TestSilentConnectionsDoNotEndNode(t *testing.T) {
+	t.Parallel()
 	skipIfShort(t)
 	n := &node{id: 1, dir: filepath.Join(t.TempDir(), "n1"), api: anyPort, rpc: anyPort, gossip: anyPort}
 	limited := append([]string{"-c", `ulimit -n 1024; exec balsa "$@"`, "balsa"}, n.serve()...)

@@ -46,6 +46,7 @@ func (n *node) waitForVoters(t *testing.T, want int) {
 }
 
 func TestNodesJoinAndBecomeVoters(t *testing.T) {
+	t.Parallel()
 	nodes := grow(t, 3)
 	for _, n := range nodes {
 		c := clientOf(t, n)
@@ -73,12 +74,14 @@ func TestNodesJoinAndBecomeVoters(t *testing.T) {
 // Pitfall 42.
 // Fault 19.
 func TestWipedNodeIsRejectedUntilRemoved(t *testing.T) {
+	t.Parallel()
 	t.Run("a node that joined", func(t *testing.T) { loseDisk(t) })
 	t.Run("a node with --bootstrap-expect", func(t *testing.T) { loseDisk(t, "--bootstrap-expect", "3") })
 }
 
 func loseDisk(t *testing.T, args ...string) {
 	t.Helper()
+	t.Parallel()
 	nodes := grow(t, 3)
 	lost := nodes[2]
 	lost.args = append(lost.args, args...)
@@ -104,6 +107,7 @@ func loseDisk(t *testing.T, args ...string) {
 }
 
 func TestRemovedNodeExitsAndStaysOut(t *testing.T) {
+	t.Parallel()
 	nodes := grow(t, 3)
 	removed := nodes[2]
 	if out, code := runBalsa(t, "remove", "3", "--endpoints", nodes[1].api); code != exitOK {
@@ -122,6 +126,7 @@ func TestRemovedNodeExitsAndStaysOut(t *testing.T) {
 }
 
 func TestLeavingNodeIsRemovedAndExits(t *testing.T) {
+	t.Parallel()
 	nodes := grow(t, 3)
 	leader := nodes[0]
 	if s, err := leader.status(t.Context()); err != nil || s.LeaderID == 0 {
@@ -144,6 +149,7 @@ func TestLeavingNodeIsRemovedAndExits(t *testing.T) {
 // nodes cannot join it with their old data. The new cluster never assigns a revision that the old
 // one may have assigned without this node.
 func TestRecoverClusterFromLastNode(t *testing.T) {
+	t.Parallel()
 	nodes := grow(t, 3)
 	kept, err := clientOf(t, nodes...).Put(t.Context(), []byte("key"), []byte("value"))
 	if err != nil {

@@ -86,6 +86,7 @@ func awkwardKeys() []string {
 }
 
 func TestEveryKeySurvivesExportAndImport(t *testing.T) {
+	t.Parallel()
 	n := aloneNode(t)
 	c, err := client.New(client.Config{Addresses: []string{n.api}})
 	if err != nil {
@@ -134,6 +135,7 @@ func TestEveryKeySurvivesExportAndImport(t *testing.T) {
 }
 
 func TestListPrintsOneLinePerKey(t *testing.T) {
+	t.Parallel()
 	n := aloneNode(t)
 	for key, value := range map[string]string{"app/a": "1", "app/b": "two\nlines", "app/c": "", "other": "x"} {
 		n.write(t, "", "put", key, value)

@@ -34,6 +34,7 @@ func localRead(t *testing.T, n *node, key string) (status int, problem string, c
 // After a failure of all nodes, the first one that restarts must not report that existing keys do
 // not exist. If its state is on disk, it answers local reads at once.
 func TestFirstRestartedNodeServesLocalReads(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t)
 	put(t, clientOf(t, nodes...), "key", "value")
 	first := nodes[0]

@@ -67,6 +67,7 @@ func TestLockCommand(t *testing.T) {
 //
 // Pitfall 141.
 func TestLockOfKilledHolderIsPassedOn(t *testing.T) {
+	t.Parallel()
 	n := aloneNode(t)
 	args := []string{"lock", "a", "--ttl", "2s", "--endpoints", n.api, "--", "sh", "-c"}
 	holder := start(t, append(args, "echo pid $$; sleep 1000 & wait")...)
@@ -81,6 +82,7 @@ func TestLockOfKilledHolderIsPassedOn(t *testing.T) {
 
 // Pitfall 140.
 func TestLockCommandWaitsInNewSession(t *testing.T) {
+	t.Parallel()
 	n := aloneNode(t)
 	c := clientOf(t, n)
 	holder := start(t, "elect", "a", "first", "--endpoints", n.api)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"os/exec"
 	"strconv"
@@ -15,6 +16,8 @@ import (
 // TestMain makes this test binary available as the program balsa, first in the PATH. So tests
 // can start real processes.
 func TestMain(m *testing.M) {
+	// Most tests wait for their nodes, so by default more of them run at once than there are cores.
+	_ = flag.Set("test.parallel", "10") // the flag exists, and the value is valid
 	testscript.Main(m, map[string]func(){
 		"balsa": main,
 		"balsa-old": func() { // a program that knows only the first state version
@@ -27,6 +30,7 @@ func TestMain(m *testing.M) {
 // TestCommandLine runs the scripts in testdata/script. In a script, "exits N ..." runs balsa and
 // expects the exit code N, and $ADDR1 to $ADDR4 are free addresses.
 func TestCommandLine(t *testing.T) {
+	t.Parallel()
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata/script",
 		Setup: func(env *testscript.Env) error {

@@ -156,6 +156,7 @@ func TestAddIgnoresLocalNodeAddress(t *testing.T) {
 }
 
 func TestRejectedChangePrintsAdvice(t *testing.T) {
+	t.Parallel()
 	for uri, want := range map[string]struct {
 		code int
 		line string
@@ -200,6 +201,7 @@ func learner(note string) wire.ClusterStatus {
 }
 
 func TestWaitPrintsProgressUntilVoter(t *testing.T) {
+	t.Parallel()
 	for _, command := range []string{"add 4 --voter", "promote 4"} {
 		n := startFake(t, &fakeNode{status: learner("catching up: 43 %"), result: wire.MemberResult{ID: 4, Message: "begun"}})
 		n.polled = func(look int, s *wire.ClusterStatus) {

@@ -89,6 +89,7 @@ ID ROLE VOTER STATUS TERM FIRST LAST COMMIT APPLIED LAG CONTACT API VERSION
 
 // Otherwise, a rolling restart would continue while a voter is down, and stop the majority.
 func TestStatusWaitsUntilVotersAreUpToDate(t *testing.T) {
+	t.Parallel()
 	restarting := growing()
 	restarting.Change, restarting.TransferTo, restarting.Voters = nil, 0, []uint64{1, 2, 3}
 	restarting.Members = append(restarting.Members[:2:2], wire.Member{

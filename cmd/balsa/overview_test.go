@@ -90,6 +90,7 @@ func startAdvised(t *testing.T, id int, a wire.Advice) *node {
 // One node after another fails. Each node that is left describes the cluster correctly, even a
 // learner, and following its advice repairs the cluster.
 func TestAdviceRepairsCluster(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, "--stabilization-time", "1s")
 	spare := startNode(t, 4, filepath.Join(t.TempDir(), "n4"), "--stabilization-time", "1s", "--seed-gossip-addrs", nodes[0].gossip)
 	spare.ready(t)
@@ -141,6 +142,7 @@ func TestAdviceRepairsCluster(t *testing.T) {
 // Node 1 of the quick start loses its data, so it creates a new cluster when it starts. Its advice
 // must not endanger the data of the other nodes, and leads it back to them.
 func TestAdviceReturnsNodeFromNewCluster(t *testing.T) {
+	t.Parallel()
 	nodes := grow(t, 3)
 	put(t, clientOf(t, nodes...), "key", "value")
 	first := nodes[0]
@@ -166,6 +168,7 @@ func TestAdviceReturnsNodeFromNewCluster(t *testing.T) {
 
 // Without the autopilot, the advice includes what it would do.
 func TestAdviceReplacesAutopilot(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, "--autopilot=false")
 	spare := startNode(t, 4, filepath.Join(t.TempDir(), "n4"), "--autopilot=false", "--seed-gossip-addrs", nodes[0].gossip)
 	eventually(t, "node 4 can be added", func(context.Context) error {

@@ -32,6 +32,7 @@ func readable(t *testing.T, dir string) (names []string) {
 }
 
 func TestOtherUsersCannotReadData(t *testing.T) {
+	t.Parallel()
 	n := stoppedNode(t)
 	if names := readable(t, n.dir); len(names) > 0 {
 		t.Errorf("other users can read %q", names)

@@ -78,6 +78,7 @@ func wantKeys(t *testing.T, to int, nodes ...*node) {
 //
 // Fault 17.
 func TestNodeRecoversLostLogTail(t *testing.T) {
+	t.Parallel()
 	for _, role := range []string{"follower", "leader"} {
 		t.Run(role, func(t *testing.T) {
 			nodes := startCluster(t)
@@ -109,6 +110,7 @@ func TestNodeRecoversLostLogTail(t *testing.T) {
 // While no leader can resend the lost entries, the node reports that it is recovering: in its
 // status, its metrics and its readiness check.
 func TestRecoveringNodeReportsWhatItNeeds(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t)
 	writeKeys(t, 0, 40, nodes...)
 	for _, n := range nodes {
@@ -170,6 +172,7 @@ func metricsOf(t *testing.T, n *node) string {
 // The only voter of a cluster cannot receive lost entries from another node. It reports that the
 // operator has to decide, and how.
 func TestOnlyVoterReportsHowToContinue(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, 1, filepath.Join(t.TempDir(), "n1"))
 	n.ready(t)
 	writeKeys(t, 0, 40, n)

@@ -64,6 +64,7 @@ func replaced(args []string, flag, value string) []string {
 
 // Fault 21.
 func TestForeignDataDirectoryIsRejected(t *testing.T) {
+	t.Parallel()
 	n := stoppedNode(t)
 	wantRejected(t, replaced(n.serve(), "--id", "2"),
 		"is the log of node 1, but this node was started as node 2", "start it with --id 1")
@@ -73,6 +74,7 @@ func TestForeignDataDirectoryIsRejected(t *testing.T) {
 
 // Fault 20.
 func TestDataDirectoryInUseIsRejected(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, 1, filepath.Join(t.TempDir(), "n1"))
 	args := n.serve()
 	for _, flag := range []string{"--api-addr", "--rpc-addr", "--gossip-addr"} {
@@ -83,6 +85,7 @@ func TestDataDirectoryInUseIsRejected(t *testing.T) {
 }
 
 func TestStateWithoutLogIsRejected(t *testing.T) {
+	t.Parallel()
 	n := stoppedNode(t)
 	if err := os.RemoveAll(filepath.Join(n.dir, "log")); err != nil {
 		t.Fatal(err)
@@ -95,6 +98,7 @@ func TestStateWithoutLogIsRejected(t *testing.T) {
 }
 
 func TestLogWithoutMarkerIsRejected(t *testing.T) {
+	t.Parallel()
 	n := stoppedNode(t)
 	if err := os.Remove(filepath.Join(n.dir, "log.marker")); err != nil {
 		t.Fatal(err)
@@ -104,6 +108,7 @@ func TestLogWithoutMarkerIsRejected(t *testing.T) {
 
 // Fault 16.
 func TestDamagedLogIsRejected(t *testing.T) {
+	t.Parallel()
 	n := stoppedNode(t)
 	// The largest file of the log contains the entries. Damage an early one: Pebble cannot distinguish
 	// damage after one of the last syncs from the end of the log.
@@ -128,6 +133,7 @@ func TestDamagedLogIsRejected(t *testing.T) {
 }
 
 func TestPortInUseIsReported(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, 1, filepath.Join(t.TempDir(), "n1"))
 	for flag, taken := range map[string]string{"--api-addr": n.api, "--rpc-addr": n.rpc, "--gossip-addr": n.gossip} {
 		t.Run(flag, func(t *testing.T) {

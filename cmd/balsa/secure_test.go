@@ -115,6 +115,7 @@ func waitForLog(t *testing.T, n *node, after int, text string) {
 }
 
 func TestSecureCluster(t *testing.T) {
+	t.Parallel()
 	c := startSecureCluster(t)
 	put(t, c.client(), "hello", "world")
 

@@ -11,6 +11,7 @@ import (
 )
 
 func TestRegisterCommand(t *testing.T) {
+	t.Parallel()
 	n := aloneNode(t)
 	first := start(t, "register", "web", "--address", "10.0.0.5:8080", "--endpoints", n.api, "--", "sh", "-c", "trap 'exit 7' TERM; echo ready; while :; do sleep 0.01; done")
 	first.printed(t, "ready")

@@ -48,6 +48,7 @@ func wantCleanEnd(t *testing.T, p *process, dir string) {
 }
 
 func TestDemoStopsWhileOutputIsNotRead(t *testing.T) {
+	t.Parallel()
 	reader, writer, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -104,6 +105,7 @@ func openTerminal(t *testing.T) (user, terminal *os.File) {
 
 // Both a demo and a node get SIGHUP when their terminal is closed.
 func TestClosedTerminalStopsDemo(t *testing.T) {
+	t.Parallel()
 	// If this test ignores SIGHUP, for example because nohup has started it, the demo would
 	// inherit that. It does not inherit a handler.
 	hangups := make(chan os.Signal, 1)
@@ -118,6 +120,7 @@ func TestClosedTerminalStopsDemo(t *testing.T) {
 
 // While a terminal is paused with Ctrl-S, balsa torture must still stop its workload in time.
 func TestPausedTerminalDoesNotDelayCommand(t *testing.T) {
+	t.Parallel()
 	_, terminal := openTerminal(t)
 	fill(t, terminal)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -136,6 +139,7 @@ func TestPausedTerminalDoesNotDelayCommand(t *testing.T) {
 
 // A command under a lock can ask questions, although it has a process group of its own.
 func TestCommandUnderLockReadsTerminal(t *testing.T) {
+	t.Parallel()
 	n := aloneNode(t)
 	user, terminal := openTerminal(t)
 	cmd := exec.Command("balsa", "lock", "a", "--endpoints", n.api, "--", "sh", "-c", "echo continue?; read answer; [ $answer = yes ]")

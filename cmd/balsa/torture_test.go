@@ -20,12 +20,29 @@ import (
 // The history stays linearizable if the leader crashes during the run, and the command does not
 // change other keys.
 func TestTortureSurvivesLeaderCrash(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t)
 	put(t, clientOf(t, nodes[0]), "hello", "world")
+	// A run has a fixed duration, in which a busy machine may do too little.
+	for duration := 4 * time.Second; ; duration *= 2 {
+		h := tortureWithCrash(t, nodes, duration)
+		if len(h.Operations) >= 100 && len(h.Events) > 0 {
+			break
+		}
+		if 2*duration > testTimeout {
+			t.Fatalf("%d operations and %d events are recorded in %v", len(h.Operations), len(h.Events), duration)
+		}
+	}
+	wantValue(t, clientOf(t, nodes[1]), "hello", "world")
+}
+
+// tortureWithCrash restarts the leader while balsa torture runs. It checks the result, and returns
+// the recording.
+func tortureWithCrash(t *testing.T, nodes []*node, duration time.Duration) history.History {
+	t.Helper()
 	leader, others := splitByLeader(t, nodes)
 	record := filepath.Join(t.TempDir(), "history.jsonl")
-
-	p := start(t, "torture", "--endpoints", others[0].api, "--duration", "4s", "--rate", "500", "--record", record)
+	p := start(t, "torture", "--endpoints", others[0].api, "--duration", duration.String(), "--rate", "500", "--seed", "1", "--record", record)
 	eventually(t, "the clients are running", func(context.Context) error {
 		if !strings.Contains(p.out.String(), "16 clients on 3 nodes") {
 			return errors.New(p.out.String())
@@ -37,7 +54,6 @@ func TestTortureSurvivesLeaderCrash(t *testing.T) {
 	if code := p.exitCode(); code != exitOK || !strings.Contains(p.out.String(), "linearizable, no lost writes") {
 		t.Errorf("exit code %d: %s", code, p.out)
 	}
-	wantValue(t, clientOf(t, nodes[1]), "hello", "world")
 
 	file, err := os.Open(record)
 	if err != nil {
@@ -45,15 +61,17 @@ func TestTortureSurvivesLeaderCrash(t *testing.T) {
 	}
 	defer file.Close()
 	h, err := history.Read(file)
-	if err != nil || len(h.Operations) < 100 || len(h.Events) == 0 {
-		t.Errorf("%d operations and %d events are recorded, error %v", len(h.Operations), len(h.Events), err)
+	if err != nil {
+		t.Fatal(err)
 	}
 	if v := history.Check(t.Context(), h, time.Minute); v.Result != history.Linearizable {
 		t.Errorf("the recording: %v", v)
 	}
+	return h
 }
 
 func TestTortureStopsAtViolation(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, 1, t.TempDir())
 	n.ready(t)
 	forgetful := httptest.NewServer(forgetfulProxy(n.api))
@@ -62,6 +80,7 @@ func TestTortureStopsAtViolation(t *testing.T) {
 
 	begun := time.Now()
 	out, code := runBalsa(t, "torture", "--endpoints", forgetful.URL, "--duration", "10m", "--workload", "registers",
+		"--seed", "1", "--keys", "1", // a key is checked after 500 operations on it
 		"--visualize", timeline, "--record", timeline+".jsonl")
 	if code != exitError || !strings.Contains(out, "the store violated its guarantees") || !strings.Contains(out, "cannot be explained") {
 		t.Errorf("exit code %d after %v: %s", code, time.Since(begun), out)

@@ -13,6 +13,7 @@ import (
 )
 
 func TestTxnSendsFlagsOrJSON(t *testing.T) {
+	t.Parallel()
 	const document = `{"if":[{"key":"a@b","revision":12},{"key":"c","revision":0}],` +
 		`"then":[{"op":"put","key":"d","value":"e=f"},{"op":"delete","key":"g"}]}`
 	var body string

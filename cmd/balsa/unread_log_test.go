@@ -63,11 +63,12 @@ func startLogging(t *testing.T) (*node, logPipe) {
 // fillLog makes the node log more than a pipe and its queue of log lines can hold.
 func (n *node) fillLog(t *testing.T) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
-	defer cancel()
 	for range 400 { // 8 kB each
+		ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 		var problem wire.Problem
-		if _, err := getJSON(ctx, "http://"+n.api+"/api/read/"+strings.Repeat("x", 8000), &problem); err != nil {
+		_, err := getJSON(ctx, "http://"+n.api+"/api/read/"+strings.Repeat("x", 8000), &problem)
+		cancel()
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -75,6 +76,7 @@ func (n *node) fillLog(t *testing.T) {
 
 // A node whose log is not read continues to work, and can be stopped.
 func TestNodeWorksWhileLogIsNotRead(t *testing.T) {
+	t.Parallel()
 	n, log := startLogging(t)
 	n.fillLog(t)
 	put(t, clientOf(t, n), "hello", "world")
@@ -101,6 +103,7 @@ func TestNodeWorksWhileLogIsNotRead(t *testing.T) {
 // Signals whose default is to end a process, or that a node gets when the reader of its log
 // ends, do not end it.
 func TestNodeSurvivesEndOfLogReaderAndSignals(t *testing.T) {
+	t.Parallel()
 	n, log := startLogging(t)
 	for _, s := range []syscall.Signal{syscall.SIGHUP, syscall.SIGPIPE, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGALRM} {
 		n.signal(s)
@@ -118,6 +121,7 @@ func TestNodeSurvivesEndOfLogReaderAndSignals(t *testing.T) {
 }
 
 func TestNodeEndsIfItsErrorIsNotRead(t *testing.T) {
+	t.Parallel()
 	_, unread := io.Pipe()
 	if code := run([]string{"serve"}, nil, io.Discard, unread); code != exitUsage {
 		t.Errorf("exit code %d, want %d", code, exitUsage)

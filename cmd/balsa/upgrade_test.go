@@ -53,6 +53,7 @@ func startPrograms(t *testing.T, programs ...string) []*node {
 //
 // Fault 60.
 func TestRollingUpgrade(t *testing.T) {
+	t.Parallel()
 	nodes := startPrograms(t, "balsa-old", "balsa-old", "balsa-old")
 	stop, written := make(chan struct{}), make(chan int)
 	writer := clientOf(t, nodes...)
@@ -107,6 +108,7 @@ func TestRollingUpgrade(t *testing.T) {
 //
 // Pitfall 77.
 func TestRemovingLastOldNodeRaisesVersion(t *testing.T) {
+	t.Parallel()
 	nodes := startPrograms(t, "balsa", "balsa", "balsa-old")
 	first := nodes[0]
 	first.waitForStateVersion(t, 1, "State version 1: node 3 knows only 1.")
@@ -123,6 +125,7 @@ func TestRemovingLastOldNodeRaisesVersion(t *testing.T) {
 //
 // Rules: version.join.
 func TestOldProgramDoesNotJoin(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	first := startNode(t, 1, filepath.Join(dir, "1"))
 	first.waitForStateVersion(t, 2, "")

@@ -14,6 +14,7 @@ var revisions = regexp.MustCompile("[0-9]+")
 // A watch through all nodes must print every change once, although one node after the other is
 // killed, among them the one that serves the watch.
 func TestWatchSurvivesNodeFailures(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t)
 	c := clientOf(t, nodes...)
 	put(t, c, "app/0", "before")
@@ -55,6 +56,7 @@ func TestWatchSurvivesNodeFailures(t *testing.T) {
 }
 
 func TestWatchRunsCommandForEachRevision(t *testing.T) {
+	t.Parallel()
 	n := aloneNode(t)
 	first := n.write(t, "", "put", "app/a", "one")
 	n.write(t, "", "put", "app/b", "two words")

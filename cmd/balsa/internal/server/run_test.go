@@ -36,7 +36,7 @@ func runWithHealthPort(t *testing.T) (api, health string) {
 	go func() {
 		ended <- Run(ctx, Config{
 			ID: 1, DataDir: t.TempDir(), RPCAddr: "127.0.0.1:0", APIAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0", HealthAddr: "127.0.0.1:0",
-			HeartbeatInterval: 50 * time.Millisecond, Election: 300 * time.Millisecond,
+			HeartbeatInterval: 10 * time.Millisecond, Election: 50 * time.Millisecond,
 			MaxVoters: 5, StabilizationTime: 10 * time.Second, LogRetention: 1000,
 			RequestTimeout: 20 * time.Second, ShutdownTimeout: 10 * time.Second, MaxValue: 1 << 20, MaxInFlight: 100, WatchHistory: 1 << 20, MaxConnections: 100,
 			Logger: slog.New(slog.NewJSONHandler(log, nil)), DroppedLogLines: func() uint64 { return 0 }, Fatal: func(message string) { panic(message) },
