@@ -35,11 +35,14 @@ import (
 //
 // Faults 16, 17 and 22.
 func TestDamagedFileIsNeverSilent(t *testing.T) {
+	if testing.Short() {
+		t.Skip("opens hundreds of data directories")
+	}
 	for _, mode := range []string{"strict", "lazy"} {
 		var run writtenDirectory
 		synctest.Test(t, func(t *testing.T) { run = writeDirectory(t, mode == "lazy") })
 		for end, files := range run.ends {
-			if testing.Short() && (mode != "strict" || end != "killed") {
+			if name := mode + ", " + end; !*full && name != "strict, killed" && name != "lazy, power failure" {
 				continue
 			}
 			t.Run(mode+", "+end, func(t *testing.T) {

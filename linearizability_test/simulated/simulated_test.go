@@ -19,7 +19,7 @@ import (
 var (
 	hostSeeds = flag.Int("hostseeds", 0, "number of random seeds to run; 0: a few fixed ones")
 	hostSeed  = flag.Uint64("hostseed", 0, "run only this seed, -hostseeds times; 0: use different seeds")
-	full      = flag.Bool("full", false, "run as many fixed seeds as CI does, and the planted bugs")
+	full      = flag.Bool("full", false, "run as CI does: more fixed seeds, the planted bugs, and damage after every way of stopping")
 )
 
 // outcome is the result of a run.
