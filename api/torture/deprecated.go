@@ -33,3 +33,6 @@ func formerFieldsOf(result string, inconclusive []string) formerFields {
 	}
 	return formerFields{result, inconclusive}
 }
+
+// formerWorkload is the workload registers with lease reads, which are ordinary reads now.
+const formerWorkload = "leases"

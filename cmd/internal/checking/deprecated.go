@@ -18,3 +18,6 @@ func (r checkReport) withFormerFields() any {
 	}
 	return report
 }
+
+// formerWorkload is a workload of release 743903b that package torture accepts, but does not list.
+const formerWorkload = "leases"
