@@ -5,6 +5,9 @@
 // Plain go test uses the files in testdata/COMMIT, which the released programs wrote. With
 // -releases, further tests build each release from the git history; .ci/compat runs them.
 //
+// The files accepted-*.txt list the incompatible changes that docs/upgrading.md describes. Any other
+// one fails a test.
+//
 // To add a release, add a line to the list in releases_test.go, and record its files:
 //
 //	go test ./linearizability_test/compat -run Record -record COMMIT

@@ -1,41 +1,117 @@
 package compat
 
 import (
+	"errors"
+	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
+	"strings"
 	"testing"
 	"time"
+
+	"balsa/api/client"
+	"balsa/api/wire"
+	"balsa/linearizability_test/testcluster"
 )
 
-type node struct {
-	t            *testing.T
-	program, api string
-	args         []string
-	cmd          *exec.Cmd
-}
+func TestMain(m *testing.M) { os.Exit(testcluster.Main(m)) }
 
-func startNode(t *testing.T, program, dir string, args ...string) *node {
-	n := &node{t: t, program: program, api: "127.0.77.1:13001"}
-	n.args = append([]string{"serve", "--id", "1", "--data-dir", dir, "--api-addr", n.api, "--rpc-addr", "127.0.77.1:13002", "--gossip-addr", "127.0.77.1:13003"}, args...)
-	n.start()
-	t.Cleanup(n.kill)
-	return n
-}
-
-func (n *node) start() {
-	n.cmd = exec.Command(n.program, n.args...)
-	n.cmd.Stderr = n.t.Output()
-	check(n.t, n.cmd.Start())
-	for range 600 {
-		if r, err := http.Get("http://" + n.api + "/readyz"); err == nil && r.Body.Close() == nil && r.StatusCode == http.StatusOK {
-			return
+// eventually waits until f returns nil. The limit is long because the machine may be busy.
+func eventually(t *testing.T, what string, f func() error) {
+	t.Helper()
+	deadline := time.Now().Add(time.Minute)
+	for err := f(); err != nil; err = f() {
+		if time.Now().After(deadline) {
+			t.Fatalf("waiting until %s: %v", what, err)
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
-	n.kill()
-	n.t.Fatal("the node is not ready")
 }
 
-func (n *node) stop() { _ = n.cmd.Process.Signal(os.Interrupt); check(n.t, n.cmd.Wait()) }
-func (n *node) kill() { _ = n.cmd.Process.Kill(); _ = n.cmd.Wait() }
+// startCluster bootstraps a cluster, and waits until it is ready.
+func startCluster(t *testing.T, program string, size int, flags ...string) []*testcluster.Node {
+	t.Helper()
+	nodes := testcluster.New(t, size, flags...)
+	for _, n := range nodes {
+		n.Program = program
+	}
+	testcluster.Bootstrap(nodes)
+	waitUntilReady(t, nodes...)
+	return nodes
+}
+
+// startAlone starts today's program with the directory of node 1, the only one of its cluster.
+func startAlone(t *testing.T, dir string) *testcluster.Node {
+	t.Helper()
+	n := testcluster.New(t, 1)[0]
+	n.Dir = dir
+	n.Start()
+	waitUntilReady(t, n)
+	return n
+}
+
+func waitUntilReady(t *testing.T, nodes ...*testcluster.Node) {
+	t.Helper()
+	web := http.Client{Timeout: 10 * time.Second}
+	for _, n := range nodes {
+		eventually(t, fmt.Sprintf("node %d is ready", n.ID), func() error {
+			if !n.Running() {
+				t.Fatalf("node %d has ended", n.ID)
+			}
+			r, err := web.Get("http://" + n.API + "/readyz")
+			if err != nil {
+				return err
+			}
+			defer r.Body.Close()
+			if r.StatusCode != http.StatusOK {
+				return errors.New(r.Status)
+			}
+			return nil
+		})
+	}
+}
+
+// waitForTransactions waits until the state version allows them.
+func waitForTransactions(t *testing.T, n *testcluster.Node) {
+	t.Helper()
+	c := clientOf(t, n)
+	eventually(t, "transactions work", func() error {
+		_, err := c.Txn(t.Context(), client.Txn{Then: []client.Op{client.DeleteOp([]byte("missing"))}})
+		return err
+	})
+}
+
+// endpoints returns the value of --endpoints for the nodes.
+func endpoints(nodes ...*testcluster.Node) string {
+	var addresses []string
+	for _, n := range nodes {
+		addresses = append(addresses, n.API)
+	}
+	return strings.Join(addresses, ",")
+}
+
+func clientOf(t *testing.T, nodes ...*testcluster.Node) *client.Client {
+	t.Helper()
+	c, err := client.New(client.Config{Addresses: strings.Split(endpoints(nodes...), ","), Timeout: time.Minute})
+	check(t, err)
+	t.Cleanup(c.Close)
+	return c
+}
+
+func statusOf(t *testing.T, n *testcluster.Node) wire.ClusterStatus {
+	t.Helper()
+	return decode[wire.ClusterStatus](t, send(t, n.API, "GET /api/cluster", "").body)
+}
+
+// hasCommand reports whether a release has a command that an earlier one lacks.
+func hasCommand(t *testing.T, program, command string) bool {
+	return strings.Contains(mustRun(t, "", program, "--help"), "\n  "+command+" ")
+}
+
+// shortLog returns the flags that make a node compact its log early.
+func shortLog(t *testing.T, program string) []string {
+	if strings.Contains(mustRun(t, "", program, "serve", "--help"), "--log-retention") {
+		return []string{"--log-retention", "32"}
+	}
+	return []string{"--log-tail", "32"}
+}

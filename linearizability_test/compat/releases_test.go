@@ -40,13 +40,19 @@ func forEachRelease(t *testing.T, test func(*testing.T, release)) {
 	}
 }
 
-// source returns a directory with the source code of the release. It is the same in every run, so
-// that Go's build cache applies.
-func (r release) source(t *testing.T) string {
+// needReleases skips a test that needs the git history or the network.
+func needReleases(t *testing.T) {
 	t.Helper()
 	if !*withReleases && *record == "" {
 		t.Skip("builds a release from the git history: add -releases, or run .ci/compat")
 	}
+}
+
+// source returns a directory with the source code of the release. It is the same in every run, so
+// that Go's build cache applies.
+func (r release) source(t *testing.T) string {
+	t.Helper()
+	needReleases(t)
 	if err := exec.Command("git", "cat-file", "-e", r.commit+"^{commit}").Run(); err != nil {
 		t.Skipf("commit %s is not in the git history (%v): use a full clone, or run git fetch --unshallow", r, err)
 	}
@@ -73,6 +79,8 @@ func (r release) source(t *testing.T) string {
 func (r release) program(t *testing.T) string {
 	t.Helper()
 	dir := r.source(t)
-	mustRun(t, dir, "go", "build", "-buildvcs=false", "-o", "balsa", "./cmd/balsa")
-	return filepath.Join(dir, "balsa")
+	mustRun(t, dir, "go", "build", "-buildvcs=false", "./cmd/balsa")
+	path, err := exec.LookPath(filepath.Join(dir, "balsa")) // adds .exe on Windows
+	check(t, err)
+	return path
 }

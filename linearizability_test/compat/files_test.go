@@ -1,0 +1,115 @@
+package compat
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"balsa/api/client"
+	"balsa/linearizability_test/testcluster"
+)
+
+func TestDataDirectoriesOpen(t *testing.T) {
+	forEachRelease(t, func(t *testing.T, r release) {
+		for _, name := range []string{"stopped", "killed"} {
+			t.Run(name, func(t *testing.T) {
+				dir, c := unpack(t, r.file(name+".zip"))
+				n := startAlone(t, filepath.Join(dir, "data"))
+				check(t, c.verify(t, n))
+				if output := n.Output().String(); strings.Contains(output, "damaged") || strings.Contains(output, "recovery_target") {
+					t.Error("the node reports a loss")
+				}
+
+				// The directory must also be sound after today's program has written to it.
+				c.write(t, n, "new/")
+				n.Kill()
+				n.Start()
+				waitUntilReady(t, n)
+				check(t, c.verify(t, n))
+			})
+		}
+	})
+}
+
+func TestLossOfDataIsNoticed(t *testing.T) {
+	n := startCluster(t, "", 1)[0]
+	var c contents
+	c.write(t, n, "")
+	check(t, c.verify(t, n))
+	session, _, _ := strings.Cut(strings.Trim(c.Request, `"`), "-")
+	for request, want := range map[string]string{
+		"DELETE /api/kv/key-7":            `key "key-7" is`,
+		"PUT /api/kv/empty":               `key "empty" is`, // only the revision changes
+		"PUT /api/kv/deleted":             `key "deleted" was deleted`,
+		"DELETE /api/sessions/" + session: "the repeated request",
+	} {
+		send(t, n.API, request, "")
+		if err := c.verify(t, n); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("after %s: %v, want an error with %q", request, err, want)
+		}
+	}
+}
+
+// forEachFile runs a test for the files of each release that match a pattern.
+func forEachFile(t *testing.T, pattern string, test func(t *testing.T, path string, c contents)) {
+	found := false
+	for _, r := range releases {
+		dir, c := unpack(t, r.file("files.zip"))
+		paths, err := filepath.Glob(filepath.Join(dir, pattern))
+		check(t, err)
+		for _, path := range paths {
+			found = true
+			t.Run(r.String()+"/"+filepath.Base(path), func(t *testing.T) { test(t, path, c) })
+		}
+	}
+	if !found {
+		t.Errorf("no release has a file %s", pattern)
+	}
+}
+
+func TestBackupsAreRestored(t *testing.T) {
+	forEachFile(t, "backup", func(t *testing.T, path string, c contents) {
+		dir := filepath.Join(t.TempDir(), "data")
+		mustRun(t, "", testcluster.Program(t), "inspect", path)
+		mustRun(t, "", testcluster.Program(t), "restore", path, "--id", "1", "--data-dir", dir)
+		// A restore ends all sessions.
+		c.Items = slices.DeleteFunc(c.Items, func(item client.Item) bool { return item.Session != 0 })
+		check(t, c.verifyKeys(t, startAlone(t, dir)))
+	})
+}
+
+func TestExportsAreImported(t *testing.T) {
+	forEachFile(t, "export.jsonl", func(t *testing.T, path string, c contents) {
+		n := startCluster(t, "", 1)[0]
+		waitForTransactions(t, n)
+		mustRun(t, "", testcluster.Program(t), "import", path, "--endpoints", n.API, "--timeout", "1m")
+		for i := range c.Items {
+			c.Items[i].Revision, c.Items[i].Session = 0, 0 // an export has neither
+		}
+		check(t, c.verifyKeys(t, n))
+	})
+}
+
+func TestHistoriesHaveTheSameResult(t *testing.T) {
+	type report struct {
+		Result           string
+		Recorded, Judged int
+	}
+	forEachFile(t, "history.jsonl", func(t *testing.T, path string, _ contents) {
+		want := decode[report](t, readFile(t, filepath.Join(filepath.Dir(path), "check.json")))
+		if got := decode[report](t, mustRun(t, "", testcluster.Program(t), "check", path, "--output", "json")); got != want {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	})
+}
+
+// The last line of a scenario has a hash of the final state. Any change to Raft changes it, so the
+// test omits that line.
+func TestScenariosAreReplayed(t *testing.T) {
+	forEachFile(t, "scenario-*.txt", func(t *testing.T, path string, _ contents) {
+		actions, _, _ := strings.Cut(readFile(t, path), "\nend ")
+		writeFile(t, path, actions)
+		mustRun(t, "", testcluster.Program(t), "sim", "--scenario", path)
+	})
+}
