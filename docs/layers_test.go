@@ -34,6 +34,7 @@ var layers = map[string]struct{ internal, external []string }{
 	"balsa/rpc/certs":            {},
 	"balsa/gossip":               {external: []string{"github.com/hashicorp/go-msgpack/v2", "github.com/hashicorp/memberlist"}},
 	"balsa/gossip/bootstrap":     {internal: []string{"balsa/gossip"}},
+	"balsa/gossip/founding":      {internal: []string{"balsa/gossip/bootstrap"}},
 	"balsa/gossip/autopilot":     {internal: []string{"balsa/gossip", "balsa/raft", "balsa/raft/node"}},
 	"balsa/kv":                   {internal: []string{"balsa/kv/backup", "balsa/kv/changes", "balsa/raft", "balsa/raft/node", "balsa/raft/pebblefs"}, external: []string{"github.com/cockroachdb/pebble/v2"}},
 	"balsa/kv/backup":            {},

@@ -52,7 +52,7 @@ func startPrograms(t *testing.T, programs ...string) []*node {
 // not know: transactions are refused until the last node is upgraded.
 //
 // Fault 60.
-func TestRollingUpgrade(t *testing.T) {
+func TestNewCommandsWaitForLastUpgradedNode(t *testing.T) {
 	t.Parallel()
 	nodes := startPrograms(t, "balsa-old", "balsa-old", "balsa-old")
 	stop, written := make(chan struct{}), make(chan int)
