@@ -73,6 +73,9 @@ var layers = map[string]struct{ internal, external []string }{
 	"balsa/linearizability_test/testcluster": {internal: []string{"balsa/api/client", "balsa/api/wire"}},
 }
 
+// modulePrefix ends with a slash, so that the command that renames the module changes it, too.
+const modulePrefix = "balsa/"
+
 // anyPackage lets a package import all balsa packages, because it connects them.
 var anyPackage = []string{"balsa/..."}
 
@@ -98,7 +101,7 @@ func listPackages(t *testing.T) map[string]listedPackage {
 		if err != nil {
 			t.Fatal(err)
 		}
-		importPath := path.Join("balsa", path.Dir(file))
+		importPath := path.Join(modulePrefix, path.Dir(file))
 		p := packages[importPath]
 		p.ImportPath = importPath
 		if p.Name != "main" { // a build constraint can hide a program in a library
@@ -134,7 +137,7 @@ func violations(p listedPackage) []string {
 		switch first, _, _ := strings.Cut(imported, "/"); {
 		case imported == "balsa/raft/platform":
 			allowed = owner != "balsa/raft"
-		case first == "balsa":
+		case strings.HasPrefix(imported, modulePrefix):
 			allowed = slices.Equal(layer.internal, anyPackage) || slices.Contains(layer.internal, imported) ||
 				imported == owner || contains(owner+"/internal")
 		case strings.Contains(first, "."):
