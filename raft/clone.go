@@ -20,15 +20,12 @@ func (c *Core) Clone() *Core {
 		d.peers = make(map[NodeID]*progress, len(c.peers))
 		for id, p := range c.peers {
 			q := *p
-			q.window = slices.Clone(p.window)
+			q.flow.window = slices.Clone(p.flow.window)
 			d.peers[id] = &q
 		}
 	}
 	d.votesReceived = maps.Clone(c.votesReceived)
-	d.reads = leaderReads{waiting: slices.Clone(c.reads.waiting), confirming: slices.Clone(c.reads.confirming)}
-	for i := range d.reads.confirming {
-		d.reads.confirming[i].reads = slices.Clone(d.reads.confirming[i].reads)
-	}
+	d.reads.waiting, d.reads.confirming = slices.Clone(c.reads.waiting), slices.Clone(c.reads.confirming)
 	d.forwardedReads = slices.Clone(c.forwardedReads)
 	d.out.Send = slices.Clone(c.out.Send)
 	d.out.SendAfterWrite = slices.Clone(c.out.SendAfterWrite)
@@ -62,8 +59,8 @@ type Renaming func(NodeID) NodeID
 // Two cores with the same encoding and the same Config behave identically, except for
 //
 //   - the time: ticks are not encoded, because the model checker can let any amount of
-//     time pass. The exception is whether the leader still waits before it requests
-//     another snapshot.
+//     time pass. The exceptions are whether the leader still waits before it requests
+//     another snapshot, and before it sends commitIndex again.
 //   - the content of log entries, and which of them are in memory. The terms and
 //     configurations of the log are encoded.
 //   - the numbers of writes.
@@ -162,18 +159,15 @@ func (e *stateEncoder) leader(c *Core) {
 	e.node(c.transfer.to)
 	e.number(c.round)
 	e.reads(c.reads.waiting)
-	e.number(uint64(len(c.reads.confirming)))
-	for _, batch := range c.reads.confirming {
-		e.number(batch.round, uint64(batch.index))
-		e.reads(batch.reads)
-	}
+	e.reads(c.reads.confirming)
+	e.number(c.reads.round, uint64(c.reads.index))
 	e.number(uint64(len(c.peers)))
 	for _, id := range e.sorted(slices.Collect(maps.Keys(c.peers))) {
 		p := c.peers[id]
 		e.node(id)
-		e.number(uint64(p.match), uint64(p.next), uint64(p.state), p.round, uint64(p.commitSent), uint64(p.room), uint64(len(p.window)))
-		e.flag(p.probeSent, p.sendingSnapshot, p.loading, p.heartbeatDue, c.now < p.snapshotRetryAt)
-		for _, sent := range p.window {
+		e.number(uint64(p.match), uint64(p.next), uint64(p.state), p.round, uint64(p.flow.commitSent), uint64(p.room), uint64(len(p.flow.window)))
+		e.flag(p.probeSent, p.sendingSnapshot, p.loading, p.heartbeatDue, c.now < p.snapshotRetryAt, p.flow.commitSentAt < c.now)
+		for _, sent := range p.flow.window {
 			e.number(uint64(sent.last))
 		}
 	}

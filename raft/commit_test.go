@@ -338,17 +338,17 @@ func TestWindowFitsSlowConnection(t *testing.T) {
 		for range 200 {
 			fill()
 			s.Core.now++
-			for arrived += c.bytesPerTick; len(p.window) > 0 && arrived >= p.window[0].bytes; {
-				arrived -= p.window[0].bytes
-				s.Core.Step(Message{From: 2, To: 1, Term: 2, Body: &AppendEntriesReply{Success: true, MatchIndex: p.window[0].last, Round: 1}})
+			for arrived += c.bytesPerTick; len(p.flow.window) > 0 && arrived >= p.flow.window[0].bytes; {
+				arrived -= p.flow.window[0].bytes
+				s.Core.Step(Message{From: 2, To: 1, Term: 2, Body: &AppendEntriesReply{Success: true, MatchIndex: p.flow.window[0].last, Round: 1}})
 			}
-			if len(p.window) == 0 {
+			if len(p.flow.window) == 0 {
 				arrived = 0
 			}
 		}
 		fill()
-		if p.windowBytes < c.least || p.windowBytes > c.most {
-			t.Errorf("%d bytes per tick: %d bytes are on their way, want %d to %d", c.bytesPerTick, p.windowBytes, c.least, c.most)
+		if p.flow.windowBytes < c.least || p.flow.windowBytes > c.most {
+			t.Errorf("%d bytes per tick: %d bytes are on their way, want %d to %d", c.bytesPerTick, p.flow.windowBytes, c.least, c.most)
 		}
 	}
 }

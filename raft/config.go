@@ -38,12 +38,12 @@ type Config struct {
 	// larger entry is sent nevertheless. Default 1 MiB.
 	MaxMessageBytes int
 	// SendAtOnce makes the leader send every entry and every new commitIndex at once. By
-	// default, it sends fewer messages: see Core.canWait and Core.commitIndexDue. Scripts
-	// and the model checker set it, so that each step can be seen.
+	// default, it sends fewer messages: see flow_control.go. Scripts set it, so that each
+	// step can be seen.
 	SendAtOnce bool
 	// MaxWindowMessages and MaxWindowBytes limit the entries that are sent to one
 	// follower and not acknowledged. Defaults 8 and 4 MiB. On a slow connection, the
-	// limit is lower: see progress.bytesOnWay.
+	// limit is lower: see flow_control.go.
 	MaxWindowMessages int
 	MaxWindowBytes    int
 	// MaxUnappliedBytes limits the size of the entries that the leader has accepted and

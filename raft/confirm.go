@@ -15,43 +15,24 @@ package raft
 // beginRound begins a new round: the next TakeOutput sends every member an AppendEntries,
 // with or without entries.
 func (c *Core) beginRound() {
-	c.beginRoundWith(func(*progress) bool { return true })
-}
-
-// beginReadRound begins a round that only confirms reads. It sends as few messages as possible,
-// because waking up an idle follower takes more CPU time than many reads: only the servers that were
-// the first quorum to reply to the latest round. Later replies to it did not count. If one of the
-// servers does not reply for a whole tick, a round with every member begins.
-func (c *Core) beginReadRound() {
-	latest := c.round
-	if c.confirmedRound() < latest {
-		c.beginRound()
-		return
-	}
-	c.beginRoundWith(func(p *progress) bool { return p.round == latest })
-}
-
-// readRoundIsSlow reports whether the latest round is one of beginReadRound, and has not been
-// confirmed for a whole tick.
-func (c *Core) readRoundIsSlow() bool {
-	n := len(c.reads.confirming)
-	return n > 0 && c.reads.confirming[n-1].round == c.round && c.now > c.reads.confirming[n-1].began+1
-}
-
-// beginRoundWith begins a new round with some of the members.
-func (c *Core) beginRoundWith(selected func(*progress) bool) {
-	c.round++
 	for _, p := range c.peers {
-		p.heartbeatDue = p.heartbeatDue || selected(p)
+		p.heartbeatDue = true
 	}
-	c.leadershipConfirmed() // a leader that is the only voter needs no replies
+	c.nextRound()
 }
 
-// leadershipConfirmed answers the reads that waited for a round to which a quorum has
-// replied by now.
-func (c *Core) leadershipConfirmed() {
-	if len(c.reads.confirming) > 0 {
-		c.readsConfirmed(c.confirmedRound())
+// nextRound numbers the messages from now on.
+func (c *Core) nextRound() {
+	c.round++
+	c.finishReads() // a leader that is the only voter needs no replies
+}
+
+// noteRound records that a follower has replied to a round. Replies to a round that is already
+// confirmed change nothing.
+func (c *Core) noteRound(p *progress, round uint64) {
+	if round > c.confirmedRound() {
+		p.round = max(p.round, round)
+		c.finishReads()
 	}
 }
 

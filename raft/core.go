@@ -148,10 +148,8 @@ var ErrStateBeyondLog = errors.New("raft: the state machine and the log do not f
 // Step panics if a message contradicts the state of this server. If the sender may be a
 // process that does not follow Raft, ask a [Guard] first.
 //
-// On a first reading, skip sticksToLeader, hasFutureTerm and isFromReplacedDisk. They
-// belong to extensions: the first two keep a server that cannot win an election from
-// disturbing the leader (thesis 4.2.3 and 9.6), the third ignores votes of a server
-// whose disk was replaced.
+// On a first reading, skip the extensions: sticksToLeader and hasFutureTerm (pre_vote.go),
+// and isFromReplacedDisk (instance.go).
 func (c *Core) Step(m Message) {
 	if m.To != c.id {
 		c.ignore(m, "addressed to another server")
@@ -216,44 +214,16 @@ func (c *Core) replyToOldTerm(m Message) {
 	}
 }
 
-// isFromReplacedDisk reports whether m is a vote or an acknowledgement from a server
-// that has the node ID of a member but a different data directory. The votes and
-// entries that the member had stored are gone.
-//
-// Other messages of such a server are handled as usual. It may have rejoined with the
-// new directory, and may even be the leader, while this server was down.
-func (c *Core) isFromReplacedDisk(m Message) bool {
-	switch m.Body.(type) {
-	case *RequestVoteReply, *AppendEntriesReply:
-		member, ok := c.log.configuration().Member(m.From)
-		return ok && m.Instance != InstanceID{} && m.Instance != member.Instance // rule:member.disk thesis 3.8
-	}
-	return false
-}
-
-// hasFutureTerm reports whether m carries a term that has not begun. A PreVote request
-// carries the term that the sender would start, and the reply that grants it carries
-// the same term (thesis 9.6).
-func hasFutureTerm(m Message) bool {
-	switch body := m.Body.(type) {
-	case *RequestVote:
-		return body.PreVote
-	case *RequestVoteReply:
-		return body.PreVote && body.Granted // rule:prevote.term thesis 9.6
-	}
-	return false
-}
-
 // Tick advances the core's time by one tick.
 func (c *Core) Tick() {
 	c.now++
-	c.expireForwardedReads()
+	c.expireForwardedReads() // follower_reads.go
 	if c.role == Leader {
 		c.tickLeader()
 		return
 	}
 	c.electionElapsed++
-	c.allowForSlowDisks()
+	c.allowForSlowDisks() // own_disk.go
 	switch {
 	case c.electionElapsed < c.electionTimeout:
 	case c.mayCampaign():
@@ -262,20 +232,6 @@ func (c *Core) Tick() {
 		// This server, for example a learner, cannot start an election. But it must
 		// not keep reporting a dead leader.
 		c.leaderLost("no message from the leader for an election timeout")
-	}
-}
-
-// allowForSlowDisks extends the election timeout while this server stores a new term. Candidate
-// and voters must store it one after the other (§5.2). If that took longer than the timeout,
-// each of them would start the next election before the current one has a result, and none would
-// ever win. Example: with syncs of half a second, the candidate sends its requests after that
-// time, and then waits as long for the voters, in addition to the usual timeout.
-//
-// A disk that hangs must not stop this server for long after it works again.
-func (c *Core) allowForSlowDisks() {
-	const longest = 5 // election timeouts
-	if c.durableTerm < c.currentTerm && c.electionElapsed < longest*c.cfg.ElectionTicks {
-		c.electionTimeout += 2
 	}
 }
 
@@ -301,19 +257,6 @@ func (c *Core) mayCampaign() bool {
 		c.installing == nil && slices.ContainsFunc(c.log.configurations, func(ic IndexedConfiguration) bool {
 		return c.isVoterIn(ic.Configuration) // rule:member.campaign thesis 4.2.2
 	})
-}
-
-// isVoterIn reports whether this server is a voter of a configuration.
-//
-// It compares the instance ID, too. Suppose that a server was once the only voter, lost
-// its disk, was removed, and was added again. While it receives the log from the
-// beginning, it meets that old configuration. By the node ID alone it would be a
-// majority of one, and could elect itself without the entries that it has not received
-// yet.
-func (c *Core) isVoterIn(configuration Configuration) bool {
-	m, ok := configuration.Member(c.id)
-	return ok && (m.Voter || m.OldVoter) &&
-		(m.Instance == c.cfg.Instance || c.cfg.Instance == InstanceID{}) // rule:member.instance thesis 3.8
 }
 
 // becomeFollower makes this server a follower in the given term, from any other role.

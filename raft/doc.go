@@ -33,9 +33,10 @@
 //     a non-voting member (thesis 4.2.1). It still answers vote requests, because the
 //     candidate may have a newer configuration.
 //   - An entry is durable on a server when its disk has it, after an fsync.
-//   - A round is a set of AppendEntries messages to all members. The leader numbers its
-//     rounds. Replies from a quorum prove that it was still the leader when the round
-//     began: see confirm.go.
+//   - A round is the AppendEntries messages that carry the same round number. The leader
+//     increments the number for each heartbeat and each group of reads, and then sends to
+//     at least a quorum. Replies from a quorum prove that it was still the leader when the
+//     round began: see confirm.go.
 //   - An instance ID identifies a data directory. A server whose disk was replaced
 //     comes back with the same node ID and a new instance ID.
 //   - The tail marker is a small file next to the log that records the last entry of
@@ -49,40 +50,51 @@
 //	entry.go          a log entry and its binary encoding
 //	message.go        the messages between servers
 //	configuration.go  the members of the cluster: voters and learners
-//	snapshot.go       snapshots, which replace the beginning of the log (§7)
 //	output.go         the work that a core requests from its host
 //	config.go         timeouts and limits
 //
 // The algorithm, in the order of the paper:
 //
-//	core.go           the state of Figure 2, and Step, which compares terms
-//	election.go       elections, votes, PreVote (§5.2, §5.4.1, thesis 9.6)
-//	follower.go       receiving AppendEntries (§5.3)
-//	leader.go         sending AppendEntries, and committing (§5.3, §5.4.2)
-//	quorum.go         majorities, and the two majorities of a joint configuration
-//	progress.go       the leader's view of each follower
-//	log.go            the log, and how much of it is durable (thesis 10.2.1)
-//	stored_by_all.go  which entries no follower will need (§7)
-//	recovering.go     recovery when a disk has lost the end of the log (thesis 3.8)
-//	confirm.go        how a leader checks that it still leads (thesis 6.2, 6.4)
-//	read.go           linearizable reads without a log entry (thesis 6.4)
-//	change.go         membership changes (§6, thesis ch. 4)
-//	transfer.go       leadership transfer (thesis 3.10)
-//	own_disk.go       a leader whose disk is slow transfers leadership
-//	room.go           servers whose disk is full
-//	connection.go     what broken and slow connections change
+//	core.go            the state of Figure 2, and Step, which compares terms
+//	election.go        elections and votes (§5.2, §5.4.1)
+//	follower.go        receiving AppendEntries (§5.3)
+//	leader.go          sending AppendEntries, and committing (§5.3, §5.4.2)
+//	quorum.go          majorities, and the two majorities of a joint configuration
+//	progress.go        nextIndex and matchIndex of each follower
+//	log.go             the log, and how much of it is durable (thesis 10.2.1)
+//	change.go          membership changes (§6, thesis ch. 4)
+//	snapshot.go        compaction, and installing snapshots (§7)
+//	read.go            linearizable reads without a log entry (§8, thesis 6.4)
+//	confirm.go         how a leader checks that it still leads (thesis 6.2, 6.4)
 //
-// The rest:
+// The extensions. The files above reach them through named calls, which you can skip on a
+// first reading:
 //
-//	host.go           TakeOutput, and the host's reports of completed work
-//	quiet.go          how long a host can sleep
-//	guard.go          refusing messages of processes that do not follow Raft
-//	diverged.go       detecting that committed entries conflict with the leader's log
-//	errors.go         errors that reach the clients
-//	encoding.go       the binary encoding of messages
-//	invariants.go     conditions that always hold, checked by tests
-//	trace.go          an event for each state change, for logs and tests
-//	clone.go          copying and comparing cores, for the model checker
+//	extra_fields.go    the fields of AppendEntries and its reply that the paper lacks
+//	pre_vote.go        servers that cannot win do not depose a leader (thesis 4.2.3, 9.6)
+//	transfer.go        leadership transfer (thesis 3.10)
+//	follower_reads.go  linearizable reads on followers (thesis 6.4)
+//	read_rounds.go     confirming reads with fewer messages
+//	flow_control.go    when a leader sends, and how much (thesis 10.2.2)
+//	old_entries.go     sending entries that are no longer in memory
+//	stored_by_all.go   which entries no follower will need
+//	connection.go      what broken and slow connections change
+//	own_disk.go        servers whose disk is slow
+//	room.go            servers whose disk is full
+//	recovering.go      servers whose disk has lost the end of the log (thesis 3.8)
+//	instance.go        servers whose disk was replaced (thesis 3.8)
+//
+// The interface to the host, and support for tests:
+//
+//	host.go            TakeOutput, and the host's reports of completed work
+//	quiet.go           how long a host can sleep
+//	guard.go           refusing messages of processes that do not follow Raft
+//	diverged.go        detecting that committed entries conflict with the leader's log
+//	errors.go          errors that reach the clients
+//	encoding.go        the binary encoding of messages
+//	invariants.go      conditions that always hold, checked by tests
+//	trace.go           an event for each state change, for logs and tests
+//	clone.go           copying and comparing cores, for the model checker
 //
 // To look up a line of the paper's Figure 2, see docs/figure-2.md. A line of code that
 // implements a rule is tagged with the rule's name, as in "rule:vote.once";
@@ -122,7 +134,8 @@
 //     cluster starts with this entry in its log: see [BootstrapEntry].
 //   - When a follower rejects AppendEntries, the leader skips back by whole terms, not
 //     by single entries. §5.3 mentions this optimization.
-//   - A server applies an entry when it is committed and on the server's own disk.
+//   - A server applies an entry when it is committed and on the server's own disk, and
+//     the current term is durable.
 //   - The hosts transfer a snapshot in chunks; the core receives one InstallSnapshot
 //     message when it is complete. It accepts a snapshot from any leader, even a
 //     deposed one.
@@ -133,6 +146,8 @@
 //     and votes only for candidates that have the lost entries.
 //   - AppendEntries repeats what the follower has acknowledged in this term (Match), so
 //     that a follower whose disk has lost entries notices it.
+//   - A follower serves a read only from entries that it has compared with those of the
+//     current leader. If its committed entries conflict with them, it stops (diverged.go).
 //   - Replies to AppendEntries report how much room a server has on its disk. A server
 //     without room stores no more data, but it still votes (room.go).
 //   - A follower can learn from the reply to a read that entries are committed: see

@@ -66,6 +66,30 @@ func NewEntry(id EntryID, kind EntryKind, data []byte) Entry {
 	return e
 }
 
+// checkCommands returns an [ErrTooLarge] if a command does not fit into an entry.
+func checkCommands(commands [][]byte) error {
+	for _, command := range commands {
+		if err := CheckSize("a command", len(command), MaxEntryData); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// commandEntries returns consecutive entries for the commands. They share one allocation.
+func commandEntries(first EntryID, commands [][]byte) []Entry {
+	size := 0
+	for _, command := range commands {
+		size += EntryOverhead + len(command)
+	}
+	entries, buf := make([]Entry, len(commands)), make([]byte, 0, size)
+	for i, command := range commands {
+		id := EntryID{Term: first.Term, Index: first.Index + Index(i)}
+		entries[i], buf = encodeEntry(buf, id, EntryCommand, command)
+	}
+	return entries
+}
+
 // encodeEntry appends the encoding of an entry to buf, which must have enough capacity.
 // It returns the entry, which shares the bytes of buf, and the extended buf.
 //

@@ -4,10 +4,8 @@ package raft
 // Figure 2. Step 1, the comparison of terms, has happened in [Core.Step].
 func (c *Core) handleAppendEntries(m Message, request *AppendEntries) {
 	c.followLeader(m.From)
-	if c.room == NoRoom {
-		request = request.withoutEntries() // this server stores none: see room.go
-	}
-	reply := c.beginReply(request)
+	request = c.withoutEntriesIfFull(request) // room.go
+	reply := c.beginReply(request)            // extra_fields.go
 
 	// Step 2: refuse if the entry before the new ones is missing.
 	if !c.log.matches(request.Prev) { // rule:append.consistency §5.3
@@ -25,15 +23,6 @@ func (c *Core) handleAppendEntries(m Message, request *AppendEntries) {
 	c.commitTo(min(request.LeaderCommit, c.verifiedIndex)) // rule:append.commit §5.3
 
 	c.accept(m.From, reply, lastNew, appended)
-}
-
-// beginReply handles the fields of an AppendEntries that the paper does not have,
-// and returns the reply, which accept or reject completes.
-func (c *Core) beginReply(request *AppendEntries) *AppendEntriesReply {
-	c.leaderRound = max(c.leaderRound, request.Round)
-	c.leaderCommit = max(c.leaderCommit, request.LeaderCommit) // for Status only
-	c.noteStored(request)
-	return &AppendEntriesReply{Round: request.Round, MatchLost: c.detectLoss(request.Match), Room: c.room}
 }
 
 // reject replies that this log lacks the leader's entry prev. The hint lets the

@@ -74,7 +74,7 @@ func (l *raftLog) checkInvariants() error {
 
 func (p *progress) checkInvariants(lastIndex Index) error {
 	bytes := 0
-	for _, sent := range p.window {
+	for _, sent := range p.flow.window {
 		bytes += sent.bytes
 	}
 	switch {
@@ -82,9 +82,9 @@ func (p *progress) checkInvariants(lastIndex Index) error {
 		return fmt.Errorf("broken invariant: match %d >= next %d", p.match, p.next)
 	case p.next > lastIndex+1:
 		return fmt.Errorf("broken invariant: next %d is beyond the last entry %d", p.next, lastIndex)
-	case bytes != p.windowBytes:
-		return fmt.Errorf("broken invariant: %d bytes in the window, counted %d", bytes, p.windowBytes)
-	case p.state != replicating && len(p.window) > 0:
+	case bytes != p.flow.windowBytes:
+		return fmt.Errorf("broken invariant: %d bytes in the window, counted %d", bytes, p.flow.windowBytes)
+	case p.state != replicating && len(p.flow.window) > 0:
 		return fmt.Errorf("broken invariant: messages in the window in state %s", p.state)
 	}
 	return nil

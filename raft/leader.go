@@ -1,5 +1,7 @@
 package raft
 
+import "cmp"
+
 // becomeLeader starts this server's leadership. It sets every nextIndex to just past
 // the end of its log (Figure 2) and appends a no-op entry. When the no-op is committed,
 // all entries of earlier terms are committed with it (§8). The first round of messages
@@ -30,16 +32,15 @@ func (c *Core) tickLeader() {
 		c.becomeFollower(c.currentTerm, None)
 		return
 	}
-	c.tickTransfer()
-	c.checkDisk()
-	c.leaveFullDisk()
+	c.tickTransfer()  // transfer.go
+	c.checkDisk()     // own_disk.go
+	c.leaveFullDisk() // room.go
 	c.heartbeatElapsed++
 	if c.heartbeatElapsed >= c.cfg.HeartbeatTicks {
 		c.heartbeatElapsed = 0
 		c.beginRound() // rule:append.heartbeat §5.2
-	} else if c.readRoundIsSlow() {
-		c.beginRound()
 	}
+	c.repeatSlowReadRound() // read_rounds.go
 }
 
 // Propose appends one or more commands to the leader's log and returns the ID of the
@@ -56,48 +57,29 @@ func (c *Core) Propose(commands ...[]byte) (EntryID, error) {
 	if c.role != Leader {
 		return EntryID{}, &NotLeaderError{c.leader}
 	}
-	if c.transfer.to != None {
-		return EntryID{}, ErrTransferring
-	}
-	if c.room == NoRoom {
-		return EntryID{}, ErrNoRoom
-	}
-	if c.log.tailBytes > c.cfg.MaxUnappliedBytes+c.cfg.CacheBytes {
-		return EntryID{}, ErrBusy
-	}
-	size := 0
-	for _, command := range commands {
-		if err := CheckSize("a command", len(command), MaxEntryData); err != nil {
-			return EntryID{}, err
-		}
-		size += EntryOverhead + len(command)
+	if err := cmp.Or(
+		c.checkNoTransfer(), // transfer.go
+		c.checkReserve(),    // room.go
+		c.checkBacklog(),    // flow_control.go
+		checkCommands(commands),
+	); err != nil {
+		return EntryID{}, err
 	}
 	first := EntryID{Term: c.currentTerm, Index: c.log.last + 1}
-	entries := make([]Entry, len(commands))
-	buf := make([]byte, 0, size) // one allocation for all of them
-	for i, command := range commands {
-		id := EntryID{Term: first.Term, Index: first.Index + Index(i)}
-		entries[i], buf = encodeEntry(buf, id, EntryCommand, command)
-	}
-	c.appendToLog(entries...)
-	c.startDiskCheck()
+	c.appendToLog(commandEntries(first, commands)...)
+	c.startDiskCheck() // own_disk.go
 	return first, nil
 }
 
-// replicate queues the AppendEntries messages for all followers. A follower gets new
-// entries as long as its window has room; the window is the set of messages that it has
-// not acknowledged. Without new entries, it gets an empty message if a heartbeat is due
-// or commitIndex has advanced.
+// replicate queues the AppendEntries messages for all followers: the entries from nextIndex on
+// (Figure 2). Without new entries, a follower gets an empty message if a heartbeat is due or
+// commitIndex has advanced.
 func (c *Core) replicate() {
 	for _, id := range c.members {
-		p, end := c.peers[id], c.lastIndexFor(id)
-		for p.next <= end && p.canSend(c.cfg.MaxWindowMessages, c.cfg.MaxWindowBytes) {
-			entries := c.log.upTo(p.next, end, c.cfg.MaxMessageBytes)
+		p, last := c.peers[id], c.lastIndexFor(id)
+		for p.next <= last {
+			entries := c.nextBatch(id, p, last) // flow_control.go
 			if entries == nil {
-				c.requestOldEntries(id, p, end)
-				break
-			}
-			if len(p.window) > 0 && c.canWait(entries, end) {
 				break
 			}
 			c.sendAppendEntries(id, p, entries)
@@ -106,33 +88,6 @@ func (c *Core) replicate() {
 			c.sendAppendEntries(id, p, nil)
 		}
 	}
-}
-
-// smallMessage is the size below which entries wait for others.
-const smallMessage = 64 << 10
-
-// canWait reports whether entries, up to the end of the log, are so few that they should
-// wait while another message is on its way to the follower. They are sent together with
-// those that arrive until its reply. So under load, the followers get few large messages
-// instead of many small ones, and write them to disk with fewer syncs.
-func (c *Core) canWait(entries []Entry, end Index) bool {
-	return !c.cfg.SendAtOnce && entries[len(entries)-1].Index == end && entriesSize(entries) < smallMessage
-}
-
-// commitIndexDue reports whether a follower must be told the new commitIndex, although
-// there are no new entries that would carry it.
-//
-// This happens at most once per tick. A single client can write ten times in a tick, and
-// an additional message to each follower for each write would slow it down. Hardly any
-// client of a follower notices the delay, and those that wait for an entry ask the leader:
-// see [Core.ReadIndex].
-func (c *Core) commitIndexDue(p *progress) bool {
-	due := c.commitIndex == c.log.last && p.state == replicating && p.commitSent < c.commitIndex &&
-		(p.commitSentAt < c.now || c.cfg.SendAtOnce)
-	if due {
-		p.commitSentAt = c.now
-	}
-	return due
 }
 
 // lastIndexFor returns the last entry that may be sent to a member. For a voter, this
@@ -154,7 +109,7 @@ func (c *Core) commitIndexDue(p *progress) bool {
 // The script testdata/scripts/learner-receives-only-committed-entries replays this.
 func (c *Core) lastIndexFor(id NodeID) Index {
 	switch p := c.peers[id]; {
-	case c.isSpared(p):
+	case c.isSpared(p): // room.go
 		return p.match
 	case c.log.configuration().IsVoter(id):
 		return c.log.last
@@ -181,54 +136,10 @@ func (c *Core) sendAppendEntries(to NodeID, p *progress, entries []Entry) {
 		Prev: prev, Entries: entries,
 		LeaderCommit: c.commitIndex, Round: c.round, Match: c.acknowledgedBy(p),
 	})
-	p.heartbeatDue, p.commitSent = false, c.commitIndex
+	p.heartbeatDue, p.flow.commitSent = false, c.commitIndex
 	if len(entries) > 0 {
 		p.sent(entries, c.round, c.now)
 	}
-}
-
-// acknowledgedBy returns the last entry that a follower has acknowledged, or zero if it is
-// compacted: a follower that lost even this entry needs a snapshot.
-func (c *Core) acknowledgedBy(p *progress) EntryID {
-	term, ok := c.log.term(p.match)
-	if !ok {
-		return EntryID{}
-	}
-	return EntryID{Term: term, Index: p.match}
-}
-
-// requestOldEntries asks the host to read entries from disk that are no longer in
-// memory, up to the given end at most. If the log no longer has them at all, the
-// follower needs a snapshot.
-func (c *Core) requestOldEntries(id NodeID, p *progress, end Index) {
-	if p.next <= c.log.start.Index {
-		p.becomeNeedsSnapshot()
-		return
-	}
-	p.loading = true
-	c.out.Load = append(c.out.Load, Load{
-		To: id, First: p.next, Last: min(end, c.log.tailFirst()-1), MaxBytes: c.cfg.MaxMessageBytes,
-	})
-}
-
-// Loaded delivers the entries that a [Load] requested. The state may have changed since
-// the request, so they are sent only if the follower still needs them and they still
-// are in this server's log.
-func (c *Core) Loaded(to NodeID, entries []Entry) {
-	p := c.peers[to]
-	if p == nil || !p.loading {
-		return
-	}
-	p.loading = false
-	if len(entries) == 0 || entries[0].Index != p.next {
-		return
-	}
-	for _, e := range entries {
-		if !c.log.matches(e.ID()) {
-			return
-		}
-	}
-	c.sendAppendEntries(to, p, entries)
 }
 
 // handleAppendEntriesReply updates the leader's view of a follower. After a success it
@@ -243,16 +154,7 @@ func (c *Core) handleAppendEntriesReply(m Message, reply *AppendEntriesReply) {
 		c.ignore(m, "acknowledges entries that were never sent")
 		return
 	}
-	p.lastReply, p.room = c.now, reply.Room
-	p.replied(reply.MatchIndex, reply.Round, c.now, uint64(c.cfg.ElectionTicks/2))
-	if reply.Round > c.confirmedRound() { // later replies do not count: see beginReadRound
-		p.round = max(p.round, reply.Round)
-		c.leadershipConfirmed()
-	}
-	if reply.MatchLost {
-		p.forgetMatch(min(reply.RejectedPrev, c.log.last)) // rule:recover.match thesis 3.8
-		c.trace(Event{Kind: EventTailLost, Peer: m.From})
-	}
+	c.noteReply(m.From, p, reply) // extra_fields.go
 	if !reply.Success {
 		if next := c.nextAfterRejection(reply); p.rejected(reply.RejectedPrev, next) {
 			c.trace(Event{Kind: EventNextIndexDecreased, Peer: m.From, Last: p.next})
@@ -261,9 +163,7 @@ func (c *Core) handleAppendEntriesReply(m Message, reply *AppendEntriesReply) {
 	}
 	p.acknowledged(reply.MatchIndex, c.log.start.Index)
 	c.maybeCommit()
-	if c.role == Leader && c.transfer.to == m.From {
-		c.continueTransfer()
-	}
+	c.continueTransferTo(m.From) // transfer.go
 }
 
 // nextAfterRejection returns the next value of nextIndex for a follower that has

@@ -46,7 +46,8 @@ type RequestVoteReply struct {
 // A heartbeat checks the log like any other AppendEntries.
 type AppendEntries struct {
 	// Prev is the entry immediately before the new ones (the paper's prevLogIndex and
-	// prevLogTerm).
+	// prevLogTerm). If it is before Match, it also announces that all members have stored
+	// this entry: see stored_by_all.go.
 	Prev EntryID
 	// Entries are contiguous and begin at Prev.Index+1. A heartbeat has none.
 	Entries []Entry

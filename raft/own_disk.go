@@ -1,12 +1,14 @@
 package raft
 
-// A leader with a slow disk.
+// Servers with slow disks.
 //
 // An entry is committed as soon as a majority of the voters has it on disk, with or
 // without the leader (thesis 10.2.1). But the leader applies an entry, and answers its
 // client, only when its own disk has the entry, too. So if only the leader's disk stalls,
 // its followers continue, and no client gets an answer. The heartbeats do not show it:
 // they need no disk. Therefore, such a leader transfers leadership to a faster server.
+//
+// Slow disks also lengthen elections: see allowForSlowDisks.
 
 // diskCheck measures how much slower the leader's disk is than those of a quorum. It does
 // this with one entry at a time.
@@ -45,5 +47,19 @@ func (c *Core) checkDisk() {
 	if c.TransferLeadership(None) == nil {
 		c.trace(Event{Kind: EventSlowDisk, Entry: EntryID{Index: check.entry}})
 		*check = diskCheck{} // if the transfer fails, do not repeat it at once
+	}
+}
+
+// allowForSlowDisks extends the election timeout while this server stores a new term. Candidate
+// and voters must store it one after the other (§5.2). If that took longer than the timeout,
+// each of them would start the next election before the current one has a result, and none would
+// ever win. Example: with syncs of half a second, the candidate sends its requests after that
+// time, and then waits as long for the voters, in addition to the usual timeout.
+//
+// A disk that hangs must not stop this server for long after it works again.
+func (c *Core) allowForSlowDisks() {
+	const longest = 5 // election timeouts
+	if c.durableTerm < c.currentTerm && c.electionElapsed < longest*c.cfg.ElectionTicks {
+		c.electionTimeout += 2
 	}
 }

@@ -1,7 +1,5 @@
 package raft
 
-import "slices"
-
 // progressState determines how the leader sends entries to a follower.
 type progressState uint8
 
@@ -47,16 +45,8 @@ type progress struct {
 
 	// probeSent reports whether a probe is in flight.
 	probeSent bool
-	// window lists the messages with entries that are sent and not acknowledged, oldest
-	// first.
-	window      []sentEntries
-	windowBytes int
-	// bytesOnWay is the part of windowBytes that has not reached the follower yet, and
-	// bytesOnWayLimit its limit: what the connection delivers in half an election
-	// timeout. Heartbeats wait behind these entries, so with more of them, a slow
-	// connection would look like a dead leader. See measure.
-	bytesOnWay      int
-	bytesOnWayLimit int
+	// flow limits the messages in flight: see flow_control.go.
+	flow flowControl
 	// sendingSnapshot reports whether the host is sending a snapshot to the follower.
 	// The core does not request another one before tick snapshotRetryAt.
 	sendingSnapshot bool
@@ -71,50 +61,16 @@ type progress struct {
 	// round is the latest round that the follower has replied to before a quorum had: see
 	// confirm.go.
 	round uint64
-	// commitSent is the last commitIndex that was sent to the follower, and commitSentAt
-	// the last tick in which a message was sent only for this purpose.
-	commitSent   Index
-	commitSentAt uint64
 	// lastReply is the tick of the follower's last reply, and room is how much more the
 	// follower can store, according to that reply.
 	lastReply uint64
 	room      Room
 }
 
-// sentEntries describes one message in the window.
-type sentEntries struct {
-	last  Index
-	bytes int
-	// round and tick are the latest round and the time when the message was sent, and
-	// ahead is bytesOnWay at that time, including the message.
-	round, tick uint64
-	ahead       int
-	// arrived reports whether the follower has received the message. It may still be
-	// writing the entries to disk.
-	arrived bool
-}
-
-// initialBytesOnWay is the limit for a connection whose speed is unknown.
-const initialBytesOnWay = 256 << 10
-
 // newProgress returns the initial state of Figure 2: nextIndex is just after the
 // leader's last entry, and matchIndex is zero.
 func newProgress(lastIndex Index, now uint64) *progress {
-	return &progress{next: lastIndex + 1, lastReply: now, bytesOnWayLimit: initialBytesOnWay}
-}
-
-// canSend reports whether the leader may send the follower another message with
-// entries.
-func (p *progress) canSend(maxMessages, maxBytes int) bool {
-	switch p.state {
-	case probing:
-		return !p.probeSent && !p.loading
-	case replicating:
-		room := len(p.window) < maxMessages && p.windowBytes < maxBytes && p.bytesOnWay < p.bytesOnWayLimit
-		return !p.loading && (len(p.window) == 0 || room)
-	default:
-		return false
-	}
+	return &progress{next: lastIndex + 1, lastReply: now, flow: flowControl{bytesOnWayLimit: initialBytesOnWay}}
 }
 
 // sent records that a message with entries was sent.
@@ -123,15 +79,8 @@ func (p *progress) sent(entries []Entry, round, now uint64) {
 		p.probeSent = true
 		return
 	}
-	if n := len(entries); n > 0 {
-		p.next = entries[n-1].Index + 1
-		size := entriesSize(entries)
-		p.windowBytes += size
-		p.bytesOnWay += size
-		p.window = append(p.window, sentEntries{
-			last: entries[n-1].Index, bytes: size, round: round, tick: now, ahead: p.bytesOnWay,
-		})
-	}
+	p.next = entries[len(entries)-1].Index + 1
+	p.flow.sent(entries, round, now)
 }
 
 // acknowledged records that the follower's log matches up to index i. The leader's log
@@ -140,50 +89,9 @@ func (p *progress) sent(entries []Entry, round, now uint64) {
 func (p *progress) acknowledged(i, logStart Index) {
 	p.match = max(p.match, i) // rule:match.monotonic §5.3
 	p.next = max(p.next, p.match+1)
-	n := 0
-	for ; n < len(p.window) && p.window[n].last <= p.match; n++ {
-		p.windowBytes -= p.window[n].bytes
-	}
-	p.window = slices.Delete(p.window, 0, n)
+	p.flow.acknowledged(p.match)
 	if p.state == probing || p.state == needsSnapshot && p.match >= logStart {
 		p.becomeReplicating()
-	}
-}
-
-// replied records which messages in the window a reply proves to have arrived: those that
-// it acknowledges, and those that were sent before its round began. The latter can be
-// known long before the follower's disk has the entries. The parameter target is half an
-// election timeout.
-func (p *progress) replied(match Index, round, now, target uint64) {
-	var newest *sentEntries
-	for i := range p.window {
-		s := &p.window[i]
-		if s.last > match && s.round >= round {
-			break
-		}
-		if !s.arrived {
-			s.arrived = true
-			p.bytesOnWay -= s.bytes
-			newest = s
-		}
-	}
-	if newest != nil {
-		p.measure(newest.ahead, max(now-newest.tick, 1), target)
-	}
-}
-
-// measure adapts bytesOnWayLimit when entries of the given size have arrived after some
-// time.
-//
-// A short time proves that the connection can carry more, but not that it can carry only
-// so much: there may have been little to send. So a short time only raises the limit, and
-// a long one sets it. Example for an election timeout of 30 ticks: 1 MiB that takes 5
-// ticks raises the limit to 3 MiB. Then other traffic slows the connection down, and 3 MiB
-// take 20 ticks. That sets the limit to 2.25 MiB.
-func (p *progress) measure(bytes int, ticks, target uint64) {
-	limit := int(uint64(bytes) * target / ticks)
-	if ticks > target || limit > p.bytesOnWayLimit {
-		p.bytesOnWayLimit = limit
 	}
 }
 
@@ -232,5 +140,5 @@ func (p *progress) becomeNeedsSnapshot() { p.reset(needsSnapshot) }
 
 func (p *progress) reset(s progressState) {
 	p.state, p.probeSent, p.loading = s, false, false
-	p.window, p.windowBytes, p.bytesOnWay = p.window[:0], 0, 0
+	p.flow.emptyWindow()
 }

@@ -86,3 +86,22 @@ func (c *Core) maybeRecovered() {
 		c.trace(Event{Kind: EventRecovered, Last: c.log.last})
 	}
 }
+
+// acknowledgedBy returns the last entry that a follower has acknowledged, or zero if it is
+// compacted: a follower that lost even this entry needs a snapshot.
+func (c *Core) acknowledgedBy(p *progress) EntryID {
+	term, ok := c.log.term(p.match)
+	if !ok {
+		return EntryID{}
+	}
+	return EntryID{Term: term, Index: p.match}
+}
+
+// noteLostMatch makes the leader search again for the end of a follower's log, if the follower
+// reports that it has lost acknowledged entries.
+func (c *Core) noteLostMatch(from NodeID, p *progress, reply *AppendEntriesReply) {
+	if reply.MatchLost {
+		p.forgetMatch(min(reply.RejectedPrev, c.log.last)) // rule:recover.match thesis 3.8
+		c.trace(Event{Kind: EventTailLost, Peer: from})
+	}
+}

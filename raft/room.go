@@ -45,12 +45,23 @@ var ErrNoRoom = errors.New("most voters have no room for more data: nothing was 
 // SetRoom tells the core how much room its server has. A core starts with [RoomForAll].
 func (c *Core) SetRoom(room Room) { c.room = room }
 
-// withoutEntries returns a copy of the message as a heartbeat. A server that cannot store
-// the entries then acknowledges only what it has.
-func (b *AppendEntries) withoutEntries() *AppendEntries {
-	heartbeat := *b
+// withoutEntriesIfFull returns the request as a heartbeat if this server has no room at all. It
+// then acknowledges only what it has.
+func (c *Core) withoutEntriesIfFull(request *AppendEntries) *AppendEntries {
+	if c.room != NoRoom {
+		return request
+	}
+	heartbeat := *request
 	heartbeat.Entries = nil
 	return &heartbeat
+}
+
+// checkReserve refuses all proposals if this leader has no room at all.
+func (c *Core) checkReserve() error {
+	if c.room == NoRoom {
+		return ErrNoRoom
+	}
+	return nil
 }
 
 // CheckRoom returns nil if a command that adds data may be proposed now. The host checks

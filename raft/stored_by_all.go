@@ -51,7 +51,7 @@ func (c *Core) AnnounceStored() {
 
 // noteStored records what AnnounceStored has sent.
 func (c *Core) noteStored(request *AppendEntries) {
-	if request.Prev.Index < request.Match.Index {
+	if request.Prev.Index < request.Match.Index { // rule:snap.stored balsa
 		c.storedByAll = max(c.storedByAll, request.Prev.Index)
 	}
 }

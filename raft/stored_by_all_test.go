@@ -19,6 +19,7 @@ func acknowledge(t *testing.T, second, third Index) *server {
 	return s
 }
 
+// Rules: snap.stored.
 func TestFollowersLearnWhatAllHaveStored(t *testing.T) {
 	leader := acknowledge(t, 10, 6)
 	if got := leader.StoredByAll(); got != 6 {

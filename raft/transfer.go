@@ -28,8 +28,8 @@ func (c *Core) TransferLeadership(to NodeID) error {
 	if c.role != Leader {
 		return &NotLeaderError{c.leader}
 	}
-	if c.transfer.to != None {
-		return ErrTransferring
+	if err := c.checkNoTransfer(); err != nil {
+		return err
 	}
 	if to == None {
 		to = c.bestTransferTarget()
@@ -39,7 +39,7 @@ func (c *Core) TransferLeadership(to NodeID) error {
 	}
 	c.transfer = transfer{to: to, started: c.now}
 	c.trace(Event{Kind: EventTransfer, Peer: to})
-	c.continueTransfer()
+	c.continueTransferTo(to)
 	return nil
 }
 
@@ -67,10 +67,19 @@ func (c *Core) isBetterTarget(p, q *progress) bool {
 	return p.room < q.room || p.room == q.room && p.match > q.match
 }
 
-// continueTransfer sends TimeoutNow as soon as the target has the complete log.
-func (c *Core) continueTransfer() {
-	p := c.peers[c.transfer.to]
-	if p == nil || p.match < c.log.last {
+// checkNoTransfer refuses proposals during a transfer, so that the target can catch up.
+func (c *Core) checkNoTransfer() error {
+	if c.transfer.to != None {
+		return ErrTransferring
+	}
+	return nil
+}
+
+// continueTransferTo sends TimeoutNow to a follower if it is the target of a transfer and has
+// the complete log.
+func (c *Core) continueTransferTo(id NodeID) {
+	p := c.peers[id]
+	if id != c.transfer.to || p == nil || p.match < c.log.last {
 		return
 	}
 	c.send(c.transfer.to, &TimeoutNow{}) // rule:transfer.order thesis 3.10

@@ -68,7 +68,7 @@ func (c *Checker) coreConfig(id raft.NodeID) raft.Config {
 		},
 		MaxMessageBytes:   1, // one entry per message
 		MaxWindowMessages: c.scope.Window,
-		SendAtOnce:        true,
+		SendAtOnce:        !c.scope.Batches,
 		Trace:             func(e raft.Event) { c.host.onEvent(e) },
 	}
 }

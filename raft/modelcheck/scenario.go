@@ -36,11 +36,15 @@ const (
 var ErrNoScenario = errors.New("modelcheck: the counterexample cannot be expressed as a scenario")
 
 // Scenario returns the counterexample as the text of a scenario. The scope must be the
-// one in which it was found. Scenario returns ErrNoScenario if the scope has learners, or
-// if the counterexample includes a snapshot, which the simulator sends in chunks.
+// one in which it was found. Scenario returns ErrNoScenario if the scope has learners or
+// batches, or if the counterexample includes a snapshot, which the simulator sends in
+// chunks.
 func (x *Counterexample) Scenario(scope Scope) (string, error) {
 	if scope.Learners > 0 {
 		return "", fmt.Errorf("%w: the scope has learners", ErrNoScenario)
+	}
+	if scope.Batches {
+		return "", fmt.Errorf("%w: in a scenario that is moved by hand, leaders send at once", ErrNoScenario)
 	}
 	scope.Unreduced.DeadMessages = true // so that no trials are recorded
 	c, err := New(scope)

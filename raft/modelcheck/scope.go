@@ -33,6 +33,9 @@ type Scope struct {
 	Writes int
 	// Window is how many messages with entries may be in flight to a follower.
 	Window int
+	// Batches makes leaders combine small messages, as those of servers do: see
+	// raft.Config.SendAtOnce.
+	Batches bool
 
 	// PreVotes sends PreVote messages over the network like all others. Without it,
 	// PreVotes are exchanged immediately when an election timeout elapses, and the

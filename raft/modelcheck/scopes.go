@@ -59,6 +59,14 @@ func Scopes() []Scope {
 		{Name: "two-reads", Effort: Nightly, Why: "two reads that could be confused",
 			Voters: 3, Terms: 2, Commands: 1, Reads: 2, Window: 1},
 
+		// Leaders that combine messages, as those of servers do.
+		{Name: "batched-log", Effort: Thorough, Why: "conflicting logs, while entries wait for replies",
+			Voters: 3, Terms: 2, Commands: 2, StepsDown: true, Window: 2, Batches: true},
+		{Name: "batched-copies", Why: "late and duplicate messages, while commitIndex waits for a tick",
+			Voters: 3, Terms: 1, Commands: 1, Heartbeats: 1, Duplicates: 1, Window: 2, Batches: true},
+		{Name: "batched-reads", Why: "a read on a follower that has not been sent commitIndex",
+			Voters: 3, Terms: 1, Commands: 1, Reads: 1, Window: 2, Batches: true},
+
 		// Snapshots.
 		{Name: "snapshots", Why: "late and reordered snapshots",
 			Voters: 3, Terms: 2, Commands: 1, Compactions: 2, Window: 1},

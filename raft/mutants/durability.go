@@ -171,7 +171,7 @@ var logLossMutants = []Mutant{
 	},
 	{
 		Name: "leader-does-not-report-loss", Rule: "recover.notice",
-		File:     "raft/leader.go",
+		File:     "raft/recovering.go",
 		Old:      `	return EntryID{Term: term, Index: p.match}`,
 		New:      `	return EntryID{Term: 0 * term}`,
 		Why:      "The leader does not tell a server what it has acknowledged, so a loss that its marker does not show stays unnoticed.",
@@ -180,7 +180,7 @@ var logLossMutants = []Mutant{
 	},
 	{
 		Name: "lost-entries-are-counted", Rule: "recover.match",
-		File:     "raft/leader.go",
+		File:     "raft/recovering.go",
 		Old:      `		p.forgetMatch(min(reply.RejectedPrev, c.log.last)) // rule:recover.match`,
 		New:      `		// rule:recover.match`,
 		Why:      "The leader keeps counting the entries that a follower has reported as lost.",

@@ -4,7 +4,7 @@ package mutants
 var electionMutants = []Mutant{
 	{
 		Name: "newer-term-in-reply-ignored", Rule: "term.adopt",
-		File: "raft/core.go",
+		File: "raft/pre_vote.go",
 		Old: `	switch body := m.Body.(type) {
 	case *RequestVote:
 		return body.PreVote
@@ -289,7 +289,7 @@ var electionMutants = []Mutant{
 	},
 	{
 		Name: "prevote-changes-term", Rule: "prevote.term",
-		File: "raft/core.go",
+		File: "raft/pre_vote.go",
 		Old: `	case *RequestVote:
 		return body.PreVote
 	case`,
@@ -309,7 +309,7 @@ var electionMutants = []Mutant{
 	},
 	{
 		Name: "votes-despite-live-leader", Rule: "member.disrupt", Source: "M39",
-		File:     "raft/election.go",
+		File:     "raft/pre_vote.go",
 		Old:      `		c.leader != None && c.electionElapsed < c.cfg.ElectionTicks // rule:member.disrupt`,
 		New:      `		false // rule:member.disrupt`,
 		Why:      "A server votes while it hears from a leader, so a removed or partly disconnected server can depose a healthy leader.",

@@ -20,6 +20,14 @@ var snapshotMutants = []Mutant{
 		KilledBy: tested("raft/node", "TestCompactionKeepsUnflushedEntries", "FAIL"),
 	},
 	{
+		Name: "heartbeat-taken-for-announcement", Rule: "snap.stored",
+		File:     "raft/stored_by_all.go",
+		Old:      `	if request.Prev.Index < request.Match.Index { // rule:snap.stored`,
+		New:      `	if request.Prev.Index <= request.Match.Index { // rule:snap.stored`,
+		Why:      "A follower takes a heartbeat for the announcement that all members have stored an entry. It deletes entries that others still need, so as a leader it must send them a snapshot.",
+		KilledBy: simulated("Compaction", 10, "any"),
+	},
+	{
 		Name: "compaction-forgets-last-term", Rule: "snap.applied",
 		File:     "raft/log.go",
 		Old:      `	l.start = EntryID{Term: term, Index: i}`,
@@ -107,7 +115,7 @@ var snapshotMutants = []Mutant{
 var memberMutants = []Mutant{
 	{
 		Name: "replaced-disk-still-counts", Rule: "member.disk", Source: "M2",
-		File:     "raft/core.go",
+		File:     "raft/instance.go",
 		Old:      `		return ok && m.Instance != InstanceID{} && m.Instance != member.Instance // rule:member.disk`,
 		New:      `		return ok && m.Instance != InstanceID{} && m.Instance == InstanceID{} && m.Instance != member.Instance // rule:member.disk`,
 		Why:      "Votes and acknowledgements count by server ID alone, so a server whose disk was wiped can vote a second time.",
@@ -116,7 +124,7 @@ var memberMutants = []Mutant{
 	},
 	{
 		Name: "wiped-server-campaigns-as-old-voter", Rule: "member.instance",
-		File:     "raft/core.go",
+		File:     "raft/instance.go",
 		Old:      `		(m.Instance == c.cfg.Instance || c.cfg.Instance == InstanceID{}) // rule:member.instance`,
 		New:      `		true // rule:member.instance`,
 		Why:      "A wiped server finds its own ID among the voters of an old configuration and starts an election with a log that lacks committed entries.",
@@ -281,8 +289,8 @@ var memberMutants = []Mutant{
 	{
 		Name: "transfer-before-target-caught-up", Rule: "transfer.order",
 		File:     "raft/transfer.go",
-		Old:      `	if p == nil || p.match < c.log.last {`,
-		New:      `	if p == nil {`,
+		Old:      `	if id != c.transfer.to || p == nil || p.match < c.log.last {`,
+		New:      `	if id != c.transfer.to || p == nil {`,
 		Why:      "The leader tells the target of a transfer to campaign before it has the whole log, so the target loses the election.",
 		Lab:      "transfer/4",
 		KilledBy: simulated("Transfer", 40, "any"),

@@ -16,15 +16,15 @@ var readMutants = []Mutant{
 	{
 		Name: "read-index-is-last-applied", Rule: "read.index",
 		File:     "raft/read.go",
-		Old:      `		index: c.commitIndex, // rule:read.index`,
-		New:      `		index: c.lastApplied, // rule:read.index`,
+		Old:      `		index:      c.commitIndex, // rule:read.index`,
+		New:      `		index:      c.lastApplied, // rule:read.index`,
 		Why:      "The leader uses lastApplied as the read index, so a read can miss entries that an earlier leader has committed and acknowledged.",
 		Lab:      "read-after-election/15",
 		KilledBy: simulated("Linearizable Reads", 10, "any"),
 	},
 	{
 		Name: "follower-reads-at-own-commit-index", Rule: "read.index", Source: "M42",
-		File:     "raft/read.go",
+		File:     "raft/follower_reads.go",
 		Old:      `	c.out.Reads = append(c.out.Reads, ReadResult{ID: reply.ID, Index: reply.Index})`,
 		New:      `	c.out.Reads = append(c.out.Reads, ReadResult{ID: reply.ID, Index: c.commitIndex})`,
 		Why:      "A follower asks the leader for a read index but then uses its own commitIndex, which may be older.",
@@ -34,12 +34,14 @@ var readMutants = []Mutant{
 	{
 		Name: "reads-without-quorum", Rule: "read.quorum", Source: "M27",
 		File: "raft/read.go",
-		Old:  `	c.reads.confirming = append(c.reads.confirming, readBatch{`,
+		Old: `	c.reads = leaderReads{
+		confirming:`,
 		New: `	for _, r := range c.reads.waiting {
 		c.answerRead(r, c.commitIndex)
 	}
 	c.reads.waiting = nil
-	c.reads.confirming = append(c.reads.confirming, readBatch{`,
+	c.reads = leaderReads{
+		confirming:`,
 		Why:      "A leader answers reads without confirming that it still leads, so a deposed leader misses writes that its successor has committed.",
 		Lab:      "read-on-deposed-leader/16",
 		KilledBy: and(simulated("Confirmation", 10, "any"), explored("reads", "Linearizable Reads")),
@@ -47,8 +49,8 @@ var readMutants = []Mutant{
 	{
 		Name: "earlier-round-confirms-read", Rule: "read.quorum", Source: "M28",
 		File:     "raft/read.go",
-		Old:      `		round: c.round + 1,   // rule:read.quorum`,
-		New:      `		round: c.round, // rule:read.quorum`,
+		Old:      `		round:      c.round + 1,   // rule:read.quorum`,
+		New:      `		round:      c.round, // rule:read.quorum`,
 		Why:      "A reply to a message that the leader sent before the read arrived confirms the read.",
 		Lab:      "read-on-deposed-leader/17",
 		KilledBy: and(simulated("Confirmation", 10, "any"), explored("reads-and-heartbeats", "Linearizable Reads")),
@@ -59,21 +61,15 @@ var readMutants = []Mutant{
 		Old:  `	c.round++`,
 		New: `	if c.round == 0 || len(c.reads.confirming) == 0 {
 		c.round++
-	}`,
-		Also: &Edit{
-			Old: `func (c *Core) beginRoundWith(selected func(*progress) bool) {`,
-			New: `func (c *Core) beginRoundWith(selected func(*progress) bool) {
-	for i := range c.reads.confirming {
-		c.reads.confirming[i].round = min(c.reads.confirming[i].round, max(1, c.round))
-	}`,
-		},
+	}
+	c.reads.round = min(c.reads.round, c.round)`,
 		Why:      "Two rounds have the same number, so a late reply to the first confirms a read that belongs to the second.",
 		Lab:      "read-on-deposed-leader/17",
 		KilledBy: explored("reads-and-heartbeats", "Linearizable Reads"),
 	},
 	{
 		Name: "follower-reads-from-unverified-log", Rule: "read.verified",
-		File:     "raft/read.go",
+		File:     "raft/follower_reads.go",
 		Old:      `	if c.verifiedIndex < reply.Index && reply.Index <= c.commitIndex { // rule:read.verified`,
 		New:      `	if false { // rule:read.verified`,
 		Why:      "A follower serves a read before it has compared its log with the leader's. If another server has forgotten committed entries, the read returns values that the cluster does not have.",

@@ -107,7 +107,7 @@ var logMutants = []Mutant{
 	},
 	{
 		Name: "read-reply-commits-unverified-entries", Rule: "append.commit",
-		File:     "raft/read.go",
+		File:     "raft/follower_reads.go",
 		Old:      `	c.commitTo(min(reply.Index, c.verifiedIndex))`,
 		New:      `	c.commitTo(min(reply.Index, c.log.last))`,
 		Why:      "A follower commits up to the index in a read reply without knowing whether its log matches the leader's.",
@@ -191,7 +191,7 @@ var logMutants = []Mutant{
 	},
 	{
 		Name: "stale-loaded-entries-are-sent", Rule: "append.only",
-		File: "raft/leader.go",
+		File: "raft/old_entries.go",
 		Old: `	for _, e := range entries {
 		if !c.log.matches(e.ID()) {
 			return

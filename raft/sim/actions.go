@@ -99,6 +99,8 @@ const (
 	CompactAll    Verb = "compact-all"    // compact a log as far as possible
 	ExtraSnapshot Verb = "extra-snapshot" // make a leader send a snapshot that was not requested
 
+	announce Verb = "announce" // make a leader tell its followers which entries all members have stored
+
 	Change   Verb = "change"   // request a membership change
 	Transfer Verb = "transfer" // request a transfer of leadership to Peer, or to any voter
 	Hint     Verb = "hint"     // notify a node that its connection to Peer is lost
@@ -230,6 +232,8 @@ func (n *node) perform(a Action) {
 		n.compact(raft.Index(a.Count))
 	case CompactAll:
 		n.compactAll()
+	case announce:
+		n.announceStored()
 	case ExtraSnapshot:
 		if to := w.node(a.Peer); to != n && n.core.Role() == raft.Leader {
 			n.sendExtraSnapshot(to)

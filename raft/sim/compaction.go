@@ -22,6 +22,18 @@ func (n *node) compactAll() {
 	})
 }
 
+// announceStored makes a leader announce the entries that all members have stored, as package node
+// does before each compaction.
+func (n *node) announceStored() {
+	n.receive(func() {
+		if n.core.Role() == raft.Leader {
+			n.w.oracle.announced = max(n.w.oracle.announced, n.core.StoredByAll())
+			n.w.note(n, "announces that all members have stored the entries up to %d", n.core.StoredByAll())
+		}
+		n.core.AnnounceStored()
+	})
+}
+
 func (n *node) compactUpTo(upTo raft.Index) {
 	if to := n.core.Compact(upTo); to.Index > n.view.log.Start.Index {
 		n.compacted = to

@@ -32,6 +32,9 @@ func (w *world) scheduleFaults() {
 		}
 	})
 	w.repeatedly(f.CompactEvery, func() {
+		if leader := w.leader(); leader != nil && w.options.announces {
+			w.act(Action{Verb: announce, Node: leader.id})
+		}
 		switch n := w.randomNode(); {
 		case !n.up:
 		case w.faultRandom.chance(f.FullCompaction):

@@ -27,8 +27,8 @@ type Options struct {
 	// hide each other's effects.
 	Faults *Faults
 	// Core sets the timeouts and limits of every core. If it is nil, the seed chooses,
-	// and prefers limits so small that every one of them is reached. The simulator sets
-	// ID, Instance, Random and Trace itself.
+	// and prefers limits so small that every one of them is reached. One seed in 16 has the
+	// defaults, which servers use. The simulator sets ID, Instance, Random and Trace itself.
 	Core *raft.Config
 	// Kinds switches some kinds of faults on or off, by name, if Faults is nil: see
 	// [ParseKinds]. The seed decides about the other kinds.
@@ -45,6 +45,9 @@ type Options struct {
 	Trace io.Writer
 	// TraceLength is the number of events that a [Violation] contains. Default 200.
 	TraceLength int
+
+	// announces reports whether leaders call AnnounceStored, which a host need not do.
+	announces bool
 }
 
 // MaxNodes is the largest number of servers in a simulation, MaxKeys that of keys.
@@ -192,6 +195,12 @@ func (o Options) withDefaults() (Options, error) {
 	// Draw everything first, so that setting one option does not change the others.
 	nodes, core, workload := pick(r, 1, 2, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 5, 5, 5, 7), randomCore(r), randomWorkload(r)
 	others := 1 + r.IntN(5)
+	host := newRandom(o.Seed, "host")
+	likeServer := host.IntN(16) == 0
+	if likeServer {
+		core = raft.Config{ElectionTicks: raft.DefaultElectionTicks, HeartbeatTicks: raft.DefaultHeartbeatTicks}
+	}
+	o.announces = likeServer || host.IntN(4) == 0
 	faults := randomFaults(r, o.Seed, core, o.Kinds)
 	if o.Nodes == 0 {
 		o.Nodes = nodes

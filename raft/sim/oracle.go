@@ -30,6 +30,8 @@ type oracle struct {
 	rounds map[raft.Term]uint64
 	// votes records whom each server has voted for in each term: normally one.
 	votes map[vote][]chosen
+	// announced is the highest index that a leader has announced as stored by all members.
+	announced raft.Index
 	// orders are the TimeoutNow messages that leaders have sent.
 	orders map[order]bool
 	// chains is the hash of the log up to each entry that was ever in a log.
@@ -229,6 +231,7 @@ func (o *oracle) checkOutput(n *node, out raft.Output) {
 		o.checkSubmitted(n, out.Write)
 	}
 	o.checkAllSubmitted(n)
+	o.checkStoredByAll(n)
 	for _, e := range v.newCommits {
 		o.checkCommit(n, e)
 	}

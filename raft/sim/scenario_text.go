@@ -116,6 +116,7 @@ var forms = map[Verb]form{
 	Clog:          {onLink, []field[Action]{fieldFor}, "the link holds back all messages"},
 	Throttle:      {onLink, []field[Action]{fieldCount("bytes"), fieldFor}, "the link carries at most this many bytes per tick, first in, first out"},
 	Compact:       {atNode, []field[Action]{fieldCount("keep")}, "the log is compacted up to the last entry whose effect is on disk, except for this many entries"},
+	announce:      {atNode, nil, "the leader tells its followers which entries all members have stored"},
 	CompactAll:    {atNode, nil, "the log is compacted as far as possible"},
 	ExtraSnapshot: {onLink, nil, "a leader sends a snapshot that was not requested"},
 	LoseWrites:    {atNode, []field[Action]{fieldCount("entries"), fieldUnsafe}, "the process crashes and its disk loses this many durable entries, unless the cluster could not recover from that; with `unsafe`, even then"},

@@ -128,6 +128,15 @@ func (o *oracle) checkCompaction(n *node, to raft.EntryID) {
 	n.view.log.Compact(to)
 }
 
+// checkStoredByAll checks that a follower takes no other message for an announcement of the entries
+// that all members have stored.
+func (o *oracle) checkStoredByAll(n *node) {
+	if n.core.Role() != raft.Leader && n.core.StoredByAll() > o.announced {
+		o.violated("Compaction", "%s may delete entries up to %d as stored by all members, but no leader has announced more than %d",
+			n.id, n.core.StoredByAll(), o.announced)
+	}
+}
+
 // checkDiskCompaction checks that the state machine has the effects of deleted log entries on disk.
 func (o *oracle) checkDiskCompaction(n *node, to raft.EntryID) {
 	flushed := n.machine.flushed.applied.Index

@@ -1,0 +1,41 @@
+package raft
+
+// PreVote (thesis 9.6) and leader stickiness (thesis 4.2.3). Both keep a server that cannot win
+// an election from deposing a healthy leader. Raft's guarantees hold without them.
+
+// startPreVote asks the other voters whether they would vote for this server, without
+// starting a new term (thesis 9.6). Without this step, a server that was disconnected
+// for a while would return with a high term and depose a healthy leader.
+func (c *Core) startPreVote() {
+	c.failReads()
+	c.role, c.leader = PreCandidate, None
+	c.votesReceived = map[NodeID]bool{c.id: true}
+	c.resetElectionTimer()
+	c.trace(Event{Kind: EventRole})
+	c.requestVotes(c.currentTerm+1, &RequestVote{PreVote: true, LastLog: c.log.lastID()})
+	c.tallyVotes()
+}
+
+// hasFutureTerm reports whether m carries a term that has not begun. A PreVote request
+// carries the term that the sender would start, and the reply that grants it carries
+// the same term (thesis 9.6).
+func hasFutureTerm(m Message) bool {
+	switch body := m.Body.(type) {
+	case *RequestVote:
+		return body.PreVote
+	case *RequestVoteReply:
+		return body.PreVote && body.Granted // rule:prevote.term thesis 9.6
+	}
+	return false
+}
+
+// sticksToLeader reports whether m is a vote request that must be ignored, because this
+// server heard from a leader within the minimum election timeout (thesis 4.2.3). So a
+// removed server, or one that no longer receives messages, cannot depose a leader that
+// the others still hear. A leader ignores such requests, too; CheckQuorum makes it step
+// down if it has lost contact with a quorum.
+func (c *Core) sticksToLeader(m Message) bool {
+	request, ok := m.Body.(*RequestVote)
+	return ok && !request.Transfer &&
+		c.leader != None && c.electionElapsed < c.cfg.ElectionTicks // rule:member.disrupt thesis 4.2.3
+}
