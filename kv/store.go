@@ -39,8 +39,8 @@ const (
 // called concurrently.
 //
 // A request waits for a leader if there is none, until its context ends. The context
-// must therefore have a deadline; [node.WithDeadline] gives it the cheapest one. That is the
-// only time limit of a request; a forwarded command carries it to the leader.
+// must therefore have a deadline. That is the only time limit of a request; a forwarded
+// command carries it to the leader.
 type Store struct {
 	state     *State
 	self      raft.NodeID

@@ -18,9 +18,7 @@ type inbox struct {
 
 	mu     sync.Mutex
 	closed bool
-	// readsWait is true while new reads do not wake the loop; see letReadsWait.
-	readsWait bool
-	next      inputs
+	next   inputs
 }
 
 // inputs is the input that has arrived since the loop last took it.
@@ -61,29 +59,18 @@ func newInbox(cfg Config) *inbox {
 // add changes the next inputs and wakes the loop. It returns ErrStopped if the node has
 // stopped.
 func (b *inbox) add(change func(*inputs)) error {
-	err := b.store(change)
-	if err == nil {
-		b.wakeLoop()
-	}
-	return err
-}
-
-// store changes the next inputs under the lock.
-func (b *inbox) store(change func(*inputs)) error {
 	b.mu.Lock()
-	defer b.mu.Unlock()
 	if b.closed {
+		b.mu.Unlock()
 		return ErrStopped
 	}
 	change(&b.next)
-	return nil
-}
-
-func (b *inbox) wakeLoop() {
+	b.mu.Unlock()
 	select {
 	case b.wake <- struct{}{}:
 	default: // the loop has already been woken
 	}
+	return nil
 }
 
 // take returns the input that has arrived, and collects the next input in spare, to
@@ -150,27 +137,9 @@ func (b *inbox) propose(proposals []*proposal) error {
 }
 
 func (b *inbox) read(r *readWaiter) error {
-	wait := false
-	err := b.store(func(next *inputs) {
+	return b.add(func(next *inputs) {
 		next.reads = append(next.reads, r)
-		wait = b.readsWait
 	})
-	if err == nil && !wait {
-		b.wakeLoop()
-	}
-	return err
-}
-
-// letReadsWait decides whether new reads wait until something else wakes the loop. The loop must end
-// the wait itself.
-func (b *inbox) letReadsWait(wait bool) {
-	b.mu.Lock()
-	late := !wait && b.readsWait && len(b.next.reads) > 0
-	b.readsWait = wait
-	b.mu.Unlock()
-	if late {
-		b.wakeLoop()
-	}
 }
 
 func (b *inbox) askStatus(reply chan<- raft.Status) error {

@@ -64,7 +64,8 @@ func (l *loop) run() error {
 		}
 		l.publish()
 		l.processOutput(l.core.TakeOutput())
-		l.endTurn()
+		l.settleChanges()
+		l.settleTransfers()
 		clock.set(1 + l.quietTicks())
 	}
 }
@@ -100,16 +101,6 @@ func (l *loop) advance(clock *clock, in inputs) {
 	}
 }
 
-// endTurn reports the results of membership changes and transfers, and decides whether new
-// reads wake the loop.
-func (l *loop) endTurn() {
-	// A leader begins the next round for reads when it has the replies to the last one, and
-	// these wake the loop. New reads need not do that as well.
-	l.node.inbox.letReadsWait(l.core.Role() == raft.Leader && len(l.reads.requested) > 0)
-	l.settleChanges()
-	l.settleTransfers()
-}
-
 // quietTicks returns how many of the next ticks have no effect, so that the loop can sleep
 // until the one after them.
 //
@@ -119,7 +110,7 @@ func (l *loop) endTurn() {
 func (l *loop) quietTicks() int {
 	switch quiet := l.core.QuietTicks(); {
 	case l.clientsWait():
-		return 0 // their contexts need not have timers: see WithDeadline
+		return 0 // each tick ends those whose contexts have ended
 	case l.core.Role() == raft.Leader:
 		return quiet
 	default:

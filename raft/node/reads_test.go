@@ -106,17 +106,3 @@ func (p *pausableTransport) pause() (resume func()) {
 	p.gate.Store(&gate)
 	return func() { close(gate) }
 }
-
-// A read that arrives while the leader confirms earlier ones does not wake the loop. It must not miss the
-// end of that round.
-func TestReadWakesLoopAfterRound(t *testing.T) {
-	b := newInbox(Config{})
-	b.letReadsWait(true)
-	if err := b.read(&readWaiter{}); err != nil || len(b.wake) > 0 {
-		t.Errorf("error %v, and %d wake-ups during the round; want none", err, len(b.wake))
-	}
-	b.letReadsWait(false)
-	if len(b.wake) == 0 {
-		t.Error("the round is over, but the loop sleeps")
-	}
-}
