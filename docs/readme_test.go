@@ -190,7 +190,7 @@ func TestReadmeNodesStart(t *testing.T) {
 	}
 	for _, s := range blocks[2] {
 		args := strings.Fields(strings.NewReplacer(replace...).Replace(s.command))
-		start(t, dir, args[1:]...)
+		start(t, dir, append(args[1:], "--stabilization-time", "1s")...) // so that they vote sooner
 	}
 	env := []string{"BALSA_ENDPOINTS=" + strings.Join(api, ",")}
 	shown{command: "./balsa put --timeout 20s key value"}.run(t, dir, strings.NewReplacer(), env)
