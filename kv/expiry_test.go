@@ -274,6 +274,9 @@ func TestMassExpiryIsDivided(t *testing.T) {
 }
 
 func TestTooManySessionsAreRejected(t *testing.T) {
+	if testing.Short() {
+		t.Skip("opens the largest number of sessions")
+	}
 	s := openMem(t)
 	l := logBuilder{term: 1}
 	open := func(n int) {

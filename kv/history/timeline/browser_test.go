@@ -29,9 +29,6 @@ const measure = `(() => {
 })()`
 
 func TestPageInBrowser(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a browser")
-	}
 	for _, c := range []struct {
 		name  string
 		steps int // for each of 4 clients
