@@ -163,11 +163,16 @@ func TestForgedRemovalIsIgnored(t *testing.T) {
 	l := tls.NewListener(listenLoopback(t), ca.node(3))
 	defer l.Close()
 	go func() {
-		if nc, err := l.Accept(); err == nil {
-			defer nc.Close()
+		// Forward connects again if it is scheduled only after the pause between two attempts.
+		for {
+			nc, err := l.Accept()
+			if err != nil {
+				return
+			}
 			receiveHello(nc)
 			nc.Write(answer{code: Removed, from: identityOf(2)}.encode())
 			io.Copy(io.Discard, nc)
+			nc.Close()
 		}
 	}()
 	d.set(2, l.Addr().String())
