@@ -113,8 +113,7 @@ func (h *handler) status(ctx context.Context) (wire.ClusterStatus, error) {
 	if err != nil {
 		return status, h.readFailed(err)
 	}
-	//lint:ignore SA1019 older clients read it
-	status.LostIndex = status.RecoveryTargetIndex
+	status.LostIndex = status.RecoveryTargetIndex // its former name
 	status.Voters = emptyIfNil(status.Voters)
 	status.Learners = emptyIfNil(status.Learners)
 	status.Members = emptyIfNil(status.Members)

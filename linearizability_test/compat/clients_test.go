@@ -18,6 +18,7 @@ func runUserProgram(t *testing.T, module string, n *testcluster.Node) {
 }
 
 func TestProgramOfUserWorks(t *testing.T) {
+	t.Parallel()
 	runUserProgram(t, repository, startCluster(t, "", 1)[0])
 }
 

@@ -11,6 +11,7 @@ import (
 )
 
 func TestDataDirectoriesOpen(t *testing.T) {
+	t.Parallel()
 	forEachRelease(t, func(t *testing.T, r release) {
 		for _, name := range []string{"stopped", "killed"} {
 			t.Run(name, func(t *testing.T) {
@@ -33,6 +34,7 @@ func TestDataDirectoriesOpen(t *testing.T) {
 }
 
 func TestLossOfDataIsNoticed(t *testing.T) {
+	t.Parallel()
 	n := startCluster(t, "", 1)[0]
 	var c contents
 	c.write(t, n, "")
@@ -69,6 +71,7 @@ func forEachFile(t *testing.T, pattern string, test func(t *testing.T, path stri
 }
 
 func TestBackupsAreRestored(t *testing.T) {
+	t.Parallel()
 	forEachFile(t, "backup", func(t *testing.T, path string, c contents) {
 		dir := filepath.Join(t.TempDir(), "data")
 		mustRun(t, "", testcluster.Program(t), "inspect", path)
@@ -80,6 +83,7 @@ func TestBackupsAreRestored(t *testing.T) {
 }
 
 func TestExportsAreImported(t *testing.T) {
+	t.Parallel()
 	forEachFile(t, "export.jsonl", func(t *testing.T, path string, c contents) {
 		n := startCluster(t, "", 1)[0]
 		waitForTransactions(t, n)
@@ -92,6 +96,7 @@ func TestExportsAreImported(t *testing.T) {
 }
 
 func TestHistoriesHaveTheSameResult(t *testing.T) {
+	t.Parallel()
 	type report struct {
 		Result           string
 		Recorded, Judged int
@@ -107,6 +112,7 @@ func TestHistoriesHaveTheSameResult(t *testing.T) {
 // The last line of a scenario has a hash of the final state. Any change to Raft changes it, so the
 // test omits that line.
 func TestScenariosAreReplayed(t *testing.T) {
+	t.Parallel()
 	forEachFile(t, "scenario-*.txt", func(t *testing.T, path string, _ contents) {
 		actions, _, _ := strings.Cut(readFile(t, path), "\nend ")
 		writeFile(t, path, actions)

@@ -14,6 +14,7 @@ import (
 )
 
 func TestNamesOfReleasesRemain(t *testing.T) {
+	t.Parallel()
 	program := testcluster.Program(t)
 	today := collectNames(t, program)
 	missing := func(t *testing.T, released []string) []string {

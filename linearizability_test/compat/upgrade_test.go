@@ -167,12 +167,12 @@ func (l *torture) compareReplicas() {
 				return fmt.Errorf("node 1 is at %d, node %d at %d (error: %v)", revision, n.ID, other, err)
 			}
 			if !bytes.Equal(got, want) {
-				i := 0
-				for i < min(len(got), len(want)) && got[i] == want[i] {
-					i++
+				// The first difference is in the checksum of a chunk. The last one follows a key.
+				for len(got) > 0 && len(want) > 0 && got[len(got)-1] == want[len(want)-1] {
+					got, want = got[:len(got)-1], want[:len(want)-1]
 				}
-				i = max(0, i-60)
-				t.Fatalf("the states differ at revision %d:\nnode 1: %.100q\nnode %d: %.100q", revision, want[i:], n.ID, got[i:])
+				t.Fatalf("the states differ at revision %d; up to their last difference:\nnode 1: %q\nnode %d: %q",
+					revision, want[max(0, len(want)-80):], n.ID, got[max(0, len(got)-80):])
 			}
 		}
 		return nil
