@@ -242,6 +242,9 @@ func TestRestoreFailsCleanlyOnFullDisk(t *testing.T) {
 // A backup of a million keys is verified while it is being written. It never exists as a
 // whole, and only a few chunks may be in memory.
 func TestVerifyNeedsLittleMemory(t *testing.T) {
+	if testing.Short() {
+		t.Skip("writes a million keys")
+	}
 	const keys = 1_000_000
 	in, out := io.Pipe()
 	go func() { out.CloseWithError(writeLargeBackup(out, keys)) }()

@@ -251,6 +251,9 @@ func TestCrashDuringBeginCluster(t *testing.T) {
 // The expiring keys can be larger than the memory, so they are renewed in several steps. The first start
 // after a crash takes the remaining ones.
 func TestCrashWhileKeysAreRenewed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("opens hundreds of stores")
+	}
 	const keys = 20
 	l := logBuilder{term: 1}
 	l.configuration(1)
