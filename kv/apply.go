@@ -66,7 +66,7 @@ func (s *State) Apply(entries []raft.Entry) (results []any, err error) {
 	outcomes, results := make([]outcome, len(entries)), make([]any, len(entries))
 	for begin := 0; begin < len(entries); {
 		end := begin + 1
-		for end < len(entries) && !searches(&entries[end]) { // rule:expiry.committed §2
+		for end < len(entries) && !searches(&entries[end]) { // rule:expiry.committed balsa
 			end++
 		}
 		if err := s.applyBatch(entries[begin:end], outcomes[begin:end], results[begin:end]); err != nil {
@@ -114,7 +114,7 @@ func (s *State) applyBatch(entries []raft.Entry, outcomes []outcome, results []a
 		s.opened.Store(int64(len(s.sessions.byID)))
 		s.expiring.Store(int64(len(s.sessions.byDeadline)))
 	}
-	s.publish(entries) // rule:watch.order §2
+	s.publish(entries) // rule:watch.order balsa
 	s.setApplied(last)
 	return nil
 }
@@ -184,7 +184,7 @@ func (s *State) executeOne(batch *pebble.Batch, e *raft.Entry, o *outcome) error
 	if err == nil && c.kind.version() > s.newest {
 		err = fmt.Errorf("%w: kind %d", errUnknownCommand, c.kind)
 	}
-	if err != nil { // rule:apply.known §2
+	if err != nil { // rule:apply.known balsa
 		return fmt.Errorf("entry %d needs a newer version of balsa: install it and start this node again; no data is lost (%w)", e.Index, err)
 	}
 	switch {
@@ -197,7 +197,7 @@ func (s *State) executeOne(batch *pebble.Batch, e *raft.Entry, o *outcome) error
 	case c.kind == commandAdvanceClock:
 		return s.applyClock(batch, e.Index, c.elapsed, o)
 	case c.kind == commandAdvanceInTerm:
-		if c.term != e.Term { // rule:expiry.term thesis 6.3
+		if c.term != e.Term { // rule:expiry.term balsa
 			c.elapsed = 0 // another leader may have counted since
 		}
 		return s.applyClock(batch, e.Index, c.elapsed, o)

@@ -56,7 +56,7 @@ type stopwatch struct {
 // that is due. It reports whether the entry has left sessions that are due.
 func (s *Store) advanceClock(ctx context.Context, c *stopwatch, leadsIn func(context.Context) raft.Term) (more bool) {
 	if term := leadsIn(ctx); term == 0 || term != c.term {
-		*c = stopwatch{term: term, counted: time.Now()} // rule:expiry.clock thesis 6.3
+		*c = stopwatch{term: term, counted: time.Now()} // rule:expiry.clock balsa
 		return false
 	}
 	longest := maxStep.duration()

@@ -47,7 +47,7 @@ func (s *session) deadline() milliseconds {
 	if s.closed {
 		return 0
 	}
-	return s.usedAt + s.lifetime + maxStep // rule:expiry.margin thesis 6.3
+	return s.usedAt + s.lifetime + maxStep // rule:expiry.margin balsa
 }
 
 // hasEnded reports whether the session is due, at a time on the replicated clock. Its requests are
@@ -61,7 +61,7 @@ type deadlines []*session
 
 func (d deadlines) Len() int { return len(d) }
 
-func (d deadlines) Less(i, j int) bool { // rule:expiry.order §2
+func (d deadlines) Less(i, j int) bool { // rule:expiry.order balsa
 	if a, b := d[i].deadline(), d[j].deadline(); a != b {
 		return a < b
 	}
@@ -192,7 +192,7 @@ func (s *State) deleteOwnedKey(batch *pebble.Batch, i, session raft.Index, store
 	if err != nil {
 		return err
 	}
-	if current.owner == session { // rule:expiry.owner thesis 6.3
+	if current.owner == session { // rule:expiry.owner balsa
 		s.batch.record(key, keyVersion{})
 		s.batch.changes = append(s.batch.changes, changes.Change{Revision: uint64(i), Key: key, Deleted: true, Expired: true})
 		s.batch.expired += len(key)

@@ -138,7 +138,7 @@ func (t *transaction) sets() bool {
 // before the transaction.
 func (s *State) transact(batch *pebble.Batch, i raft.Index, t *transaction, o *outcome) error {
 	branch, succeeded := t.then, true
-	for n, c := range t.conditions { // rule:txn.compare §2
+	for n, c := range t.conditions { // rule:txn.compare balsa
 		s.batch.key = storedKey(s.batch.key[:0], c.key)
 		current, err := s.currentVersion(c.key)
 		if err != nil {
@@ -160,7 +160,7 @@ func (s *State) transact(batch *pebble.Batch, i raft.Index, t *transaction, o *o
 			return nil
 		}
 	}
-	for _, w := range branch { // rule:txn.atomic §2
+	for _, w := range branch { // rule:txn.atomic balsa
 		if err := s.write(batch, i, w, o); err != nil {
 			return err
 		}

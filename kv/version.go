@@ -49,7 +49,7 @@ type raising struct {
 
 // raiseVersion raises the state version, unless the configuration has changed since the leader
 // asked all members: the new one may include a server with an older program.
-func (s *State) raiseVersion(batch *pebble.Batch, i raft.Index, r raising, o *outcome) error { // rule:version.members §6
+func (s *State) raiseVersion(batch *pebble.Batch, i raft.Index, r raising, o *outcome) error { // rule:version.members balsa
 	latest := s.batch.configuration
 	if latest == 0 {
 		state, err := readAppliedState(s.db)

@@ -80,7 +80,7 @@ func (c *Core) ChangeMembers(change Change) (EntryID, error) {
 	if latest.Index > c.commitIndex || latest.Configuration.Joint() { // rule:member.one thesis 4.1
 		return EntryID{}, ErrChangePending
 	}
-	if term, _ := c.log.term(c.commitIndex); term != c.currentTerm { // rule:member.ownterm thesis 4.1
+	if term, _ := c.log.term(c.commitIndex); term != c.currentTerm { // rule:member.ownterm raft-dev
 		return EntryID{}, ErrLeaderNotReady
 	}
 	if change.BaseIndex != 0 && change.BaseIndex != latest.Index {
@@ -147,7 +147,7 @@ func (c Configuration) after(change Change) (Configuration, error) {
 // set adds a server or updates a member.
 func (c *Configuration) set(m Member) error {
 	m = Member{ID: m.ID, Instance: m.Instance, Address: m.Address, Voter: m.Voter, StayLearner: m.StayLearner}
-	if c.WasRemoved(m.ID, m.Instance) { // rule:member.removed thesis 4.4
+	if c.WasRemoved(m.ID, m.Instance) { // rule:member.removed balsa
 		return fmt.Errorf("%s was removed with this data directory and stays out; start it with an empty one to bring it back", m.ID)
 	}
 	i, found := slices.BinarySearchFunc(c.Members, m.ID, compareMember)

@@ -253,7 +253,7 @@ func (c *Core) leaderLost(cause string) {
 // election. This server must then start one, although it is not a voter in the latest
 // configuration of its log.
 func (c *Core) mayCampaign() bool {
-	return !c.recovering() && // rule:recover.campaign thesis 3.8
+	return !c.recovering() && // rule:recover.campaign balsa
 		c.installing == nil && slices.ContainsFunc(c.log.configurations, func(ic IndexedConfiguration) bool {
 		return c.isVoterIn(ic.Configuration) // rule:member.campaign thesis 4.2.2
 	})

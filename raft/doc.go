@@ -81,7 +81,7 @@
 //	connection.go      what broken and slow connections change
 //	own_disk.go        servers whose disk is slow
 //	room.go            servers whose disk is full
-//	recovering.go      servers whose disk has lost the end of the log (thesis 3.8)
+//	recovering.go      servers whose disk has lost the end of the log
 //	instance.go        servers whose disk was replaced (thesis 3.8)
 //
 // The interface to the host, and support for tests:

@@ -65,7 +65,7 @@ func (c *Core) handleRequestVote(m Message, request *RequestVote) {
 // has every committed entry, so a candidate that lacks one cannot get a majority of the
 // votes.
 func (c *Core) upToDate(lastLog EntryID) bool {
-	mine := moreUpToDate(c.log.lastID(), c.recoverTo) // rule:recover.vote thesis 3.8
+	mine := moreUpToDate(c.log.lastID(), c.recoverTo) // rule:recover.vote balsa
 	return lastLog.Term > mine.Term ||                // rule:vote.uptodate §5.4.1
 		lastLog.Term == mine.Term && lastLog.Index >= mine.Index
 }

@@ -13,7 +13,7 @@ func (c *Core) isFromReplacedDisk(m Message) bool {
 	switch m.Body.(type) {
 	case *RequestVoteReply, *AppendEntriesReply:
 		member, ok := c.log.configuration().Member(m.From)
-		return ok && m.Instance != InstanceID{} && m.Instance != member.Instance // rule:member.disk thesis 3.8
+		return ok && m.Instance != InstanceID{} && m.Instance != member.Instance // rule:member.disk balsa
 	}
 	return false
 }
@@ -28,5 +28,5 @@ func (c *Core) isFromReplacedDisk(m Message) bool {
 func (c *Core) isVoterIn(configuration Configuration) bool {
 	m, ok := configuration.Member(c.id)
 	return ok && (m.Voter || m.OldVoter) &&
-		(m.Instance == c.cfg.Instance || c.cfg.Instance == InstanceID{}) // rule:member.instance thesis 3.8
+		(m.Instance == c.cfg.Instance || c.cfg.Instance == InstanceID{}) // rule:member.instance balsa
 }

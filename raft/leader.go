@@ -114,7 +114,7 @@ func (c *Core) lastIndexFor(id NodeID) Index {
 	case c.log.configuration().IsVoter(id):
 		return c.log.last
 	}
-	return c.commitIndex // rule:member.learner thesis 4.2.1
+	return c.commitIndex // rule:member.learner balsa
 }
 
 // sendAppendEntries sends entries that begin at p.next, or a heartbeat if there are

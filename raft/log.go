@@ -157,7 +157,7 @@ func (l *raftLog) truncateFrom(i Index) {
 	}
 	l.last = kept
 	l.durable = min(l.durable, kept)
-	for k := range l.inFlight { // rule:persist.aba thesis 3.8
+	for k := range l.inFlight { // rule:persist.aba balsa
 		l.inFlight[k].last = min(l.inFlight[k].last, kept)
 	}
 }

@@ -41,7 +41,7 @@ func (c *Core) checkDisk() {
 		check.committed = c.now
 	}
 	quorumNeeded := check.committed - check.appended
-	if c.now-check.committed < uint64(c.cfg.ElectionTicks)+quorumNeeded { // rule:transfer.slow-disk thesis 3.10
+	if c.now-check.committed < uint64(c.cfg.ElectionTicks)+quorumNeeded { // rule:transfer.slow-disk balsa
 		return
 	}
 	if c.TransferLeadership(None) == nil {

@@ -1,6 +1,9 @@
 package raft
 
-// Recovery from lost log entries (thesis 3.8). Raft is safe only if servers never lose
+// Recovery from lost log entries. This is balsa's own: in the thesis (3.8), such a server
+// must rejoin under a new identity.
+//
+// Raft is safe only if servers never lose
 // an entry that they have acknowledged. Real disks, file systems and databases
 // sometimes lose them. A block of the newest write-ahead log becomes unreadable, or an
 // operator restores a directory from an older copy. The database assumes that a crash
@@ -66,7 +69,7 @@ func (c *Core) detectLoss(acknowledged EntryID) bool {
 		return false
 	}
 	if moreUpToDate(c.recoverTo, acknowledged) != c.recoverTo {
-		c.recoverTo = acknowledged // rule:recover.notice thesis 3.8
+		c.recoverTo = acknowledged // rule:recover.notice balsa
 		c.hardStateDirty = true    // so that the next write updates the marker
 		c.trace(Event{Kind: EventTailLost, Entry: acknowledged, Last: c.log.last})
 		c.maybeRecovered()
@@ -81,7 +84,7 @@ func (c *Core) detectLoss(acknowledged EntryID) bool {
 // from a leader of that term, whose log had all committed entries. If it has the same
 // term, the log has the same entries (Log Matching).
 func (c *Core) maybeRecovered() {
-	if c.recovering() && lostTail(c.log.lastID(), c.recoverTo) == (EntryID{}) { // rule:recover.complete §5.4.1
+	if c.recovering() && lostTail(c.log.lastID(), c.recoverTo) == (EntryID{}) { // rule:recover.complete balsa
 		c.recoverTo = EntryID{}
 		c.trace(Event{Kind: EventRecovered, Last: c.log.last})
 	}
@@ -101,7 +104,7 @@ func (c *Core) acknowledgedBy(p *progress) EntryID {
 // reports that it has lost acknowledged entries.
 func (c *Core) noteLostMatch(from NodeID, p *progress, reply *AppendEntriesReply) {
 	if reply.MatchLost {
-		p.forgetMatch(min(reply.RejectedPrev, c.log.last)) // rule:recover.match thesis 3.8
+		p.forgetMatch(min(reply.RejectedPrev, c.log.last)) // rule:recover.match balsa
 		c.trace(Event{Kind: EventTailLost, Peer: from})
 	}
 }

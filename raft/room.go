@@ -109,7 +109,7 @@ func (c *Core) quorumLacksRoom() bool {
 
 // isSpared reports whether a follower gets no entries, because its disk is full.
 func (c *Core) isSpared(p *progress) bool {
-	return p.room == NoRoom || p.room == OnlyReserve && !c.quorumLacksRoom() // rule:append.full-disk §5.3
+	return p.room == NoRoom || p.room == OnlyReserve && !c.quorumLacksRoom() // rule:append.full-disk balsa
 }
 
 // leaveFullDisk transfers leadership if another voter has more room than this leader. It
@@ -120,7 +120,7 @@ func (c *Core) leaveFullDisk() {
 		return
 	}
 	to := c.bestTransferTarget()
-	if p := c.peers[to]; c.hasCaughtUp(p) && p.room < c.room { // rule:transfer.full-disk thesis 3.10
+	if p := c.peers[to]; c.hasCaughtUp(p) && p.room < c.room { // rule:transfer.full-disk balsa
 		_ = c.TransferLeadership(to) // the target is a voter, and no transfer is in progress
 	}
 }

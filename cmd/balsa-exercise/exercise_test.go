@@ -64,7 +64,7 @@ func TestEachRuleOfPaperHasExercise(t *testing.T) {
 	}
 	for _, rule := range rules {
 		inCore := slices.ContainsFunc(mutants.All(), func(m mutants.Mutant) bool { return m.Rule == rule[1] && filepath.Dir(m.File) == "raft" })
-		if _, err := find(rule[1]); err != nil && inCore && rule[1] != "recover.complete" { // not in the paper
+		if _, err := find(rule[1]); err != nil && inCore {
 			t.Errorf("rule %s has no exercise", rule[1])
 		}
 	}

@@ -169,7 +169,7 @@ const maxVisited = 1000
 func (h *History) visit(after uint64, f func(*Change) bool) (uint64, error) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	if after < h.oldest { // rule:watch.complete §7
+	if after < h.oldest { // rule:watch.complete balsa
 		return after, &CompactedError{Oldest: h.oldest}
 	}
 	begin := sort.Search(h.batches.length, func(i int) bool { return h.batches.at(i).last() > after })

@@ -90,7 +90,7 @@ var durabilityMutants = []Mutant{
 	{
 		Name: "stale-write-marks-new-entries-durable", Rule: "persist.aba",
 		File: "raft/log.go",
-		Old: `	for k := range l.inFlight { // rule:persist.aba thesis 3.8
+		Old: `	for k := range l.inFlight { // rule:persist.aba balsa
 		l.inFlight[k].last = min(l.inFlight[k].last, kept)
 	}`,
 		New:      ``,

@@ -161,7 +161,7 @@ var hostMutants = []Mutant{
 	{
 		Name: "unknown-command-skipped", Rule: "apply.known", Source: "logcabin/logcabin#125",
 		File: "kv/apply.go",
-		Old:  `	if err != nil { // rule:apply.known §2`,
+		Old:  `	if err != nil { // rule:apply.known balsa`,
 		New: `	if err != nil {
 		o.code = outcomeUnknownCommand
 		return nil

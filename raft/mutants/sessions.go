@@ -98,7 +98,7 @@ var sessionMutants = []Mutant{
 		KilledBy: tested("kv", "TestReplicatedTimeNeverRunsFast", "FAIL"),
 	},
 	{
-		Name: "session-time-repeated", Rule: "expiry.clock", Source: "thesis 6.3",
+		Name: "session-time-repeated", Rule: "expiry.clock",
 		File: "kv/clock.go",
 		Old: `	c.elapsed = 0
 	return advance`,
@@ -110,7 +110,7 @@ var sessionMutants = []Mutant{
 		KilledBy: tested("kv", "TestReplicatedTimeNeverRunsFast", "FAIL"),
 	},
 	{
-		Name: "session-time-of-old-term", Rule: "expiry.term", Source: "thesis 6.3",
+		Name: "session-time-of-old-term", Rule: "expiry.term",
 		File:     "kv/apply.go",
 		Old:      `		if c.term != e.Term { //`,
 		New:      `		if c.term > e.Term { //`,
@@ -118,7 +118,7 @@ var sessionMutants = []Mutant{
 		KilledBy: tested("kv", "TestReplicatedTimeNeverRunsFast", "FAIL"),
 	},
 	{
-		Name: "session-without-margin", Rule: "expiry.margin", Source: "thesis 6.3",
+		Name: "session-without-margin", Rule: "expiry.margin",
 		File:     "kv/expiry.go",
 		Old:      `	return s.usedAt + s.lifetime + maxStep //`,
 		New:      `	return s.usedAt + s.lifetime //`,
@@ -126,7 +126,7 @@ var sessionMutants = []Mutant{
 		KilledBy: and(tested("kv", "TestReplicatedTimeNeverRunsFast", "FAIL"), tested("linearizability_test/simulated", "TestServers", "expired at least .* too early")),
 	},
 	{
-		Name: "sessions-end-in-any-order", Rule: "expiry.order", Source: "§2",
+		Name: "sessions-end-in-any-order", Rule: "expiry.order",
 		File:     "kv/expiry.go",
 		Old:      `	return d[i].id < d[j].id`,
 		New:      `	return false`,
@@ -134,7 +134,7 @@ var sessionMutants = []Mutant{
 		KilledBy: tested("kv", "TestSessionsEndInSameOrderOnAllReplicas", "FAIL"),
 	},
 	{
-		Name: "session-deletes-keys-of-others", Rule: "expiry.owner", Source: "thesis 6.3",
+		Name: "session-deletes-keys-of-others", Rule: "expiry.owner",
 		File:     "kv/expiry.go",
 		Old:      `	if current.owner == session { //`,
 		New:      `	if current.revision != 0 { //`,
@@ -142,7 +142,7 @@ var sessionMutants = []Mutant{
 		KilledBy: tested("kv", "TestSessionDeletesOnlyItsOwnKeys", "FAIL"),
 	},
 	{
-		Name: "keys-searched-before-commit", Rule: "expiry.committed", Source: "§2",
+		Name: "keys-searched-before-commit", Rule: "expiry.committed",
 		File:     "kv/apply.go",
 		Old:      `end < len(entries) && !searches(&entries[end])`,
 		New:      `end < len(entries)`,

@@ -133,7 +133,7 @@ func (o *oracle) checkNewConfiguration(n *node, i raft.Index) {
 }
 
 // checkAcceptedChange checks that a leader accepts a change only after committing an entry of
-// its own term, and while no other change is in progress (thesis 4.1).
+// its own term (a later correction of thesis 4.1), and while no other change is in progress.
 func (o *oracle) checkAcceptedChange(n *node) {
 	v := &n.view
 	if v.commit == 0 || v.commit < v.log.Start.Index || v.log.ID(v.commit).Term != v.leads {

@@ -56,7 +56,7 @@ func (s *server) tryRaiseVersion(ctx context.Context, m *member) bool {
 // checkVersion returns an error if a node that wants to join does not know the newest state
 // version. The state may still have an older one. But this node may already have proposed to
 // raise it, and then the new node would stop at the first command that it does not know.
-func (s *server) checkVersion(ctx context.Context, candidate raft.Member) error { // rule:version.join §6
+func (s *server) checkVersion(ctx context.Context, candidate raft.Member) error { // rule:version.join balsa
 	known, err := s.askVersion(ctx, candidate)
 	switch {
 	case err != nil:
