@@ -21,8 +21,8 @@ var planted = []struct {
 		combination: combination{workload: "registers", nemesis: leaderDisconnected},
 		bug: mutants.Mutant{
 			Name: "leader-reads-without-quorum", File: "raft/read.go",
-			Old: `		c.reads.waiting = append(c.reads.waiting, read{id, c.id})`,
-			New: `		c.answerRead(read{id, c.id}, c.commitIndex)`,
+			Old: `	c.reads.waiting = append(c.reads.waiting, read{id, c.id})`,
+			New: `	c.answerRead(read{id, c.id}, c.commitIndex)`,
 		},
 		expected: "not linearizable",
 		quick:    true,
@@ -102,6 +102,15 @@ var onePowerFailure = func() nemesis {
 func mutantNamed(name string) mutants.Mutant {
 	all := mutants.All()
 	return all[slices.IndexFunc(all, func(m mutants.Mutant) bool { return m.Name == name })]
+}
+
+// Most of the bugs are built only with -full, long after a change has outdated them.
+func TestPlantedBugsMatchTheCode(t *testing.T) {
+	for _, p := range planted {
+		if _, err := p.bug.Apply(moduleRoot(t)); err != nil {
+			t.Error(err)
+		}
+	}
 }
 
 // The suite must detect deliberate bugs. Otherwise its success on the real program proves little.
