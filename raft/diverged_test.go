@@ -53,9 +53,9 @@ func TestConflictWithCommittedEntryIsDetected(t *testing.T) {
 			if err := g.Check(m); !isDiverged(err) {
 				t.Errorf("the conflict is not detected: error %v", err)
 			}
-			otherDisk, unknown := m, m
-			otherDisk.Instance, unknown.From = InstanceID{7}, unknown
-			for _, m := range []Message{otherDisk, unknown} {
+			otherDisk, nonMember := m, m
+			otherDisk.Instance, nonMember.From = InstanceID{7}, unknown
+			for _, m := range []Message{otherDisk, nonMember} {
 				if err := g.Check(m); isDiverged(err) || !errors.Is(err, ErrImpossibleMessage) {
 					t.Errorf("from %s, which is not a member: error %v", m.From, err)
 				}
