@@ -235,14 +235,14 @@ func (s *testRun) waitUntilAchieved(ctx context.Context, p requirement) {
 // waitForWrites waits until n more writes have succeeded. The time limit is for 50 of them.
 func (s *testRun) waitForWrites(n int) {
 	s.t.Helper()
-	for ; n > 50; n -= 50 {
-		s.waitForWrites(50)
-	}
-	ctx, cancel := context.WithTimeout(s.t.Context(), readyTimeout)
-	defer cancel()
-	for before := s.run.Load().Writes; s.run.Load().Writes < before+n; load.Pause(ctx, 20*time.Millisecond) {
-		if ctx.Err() != nil {
-			s.t.Fatalf("%d of %d writes succeeded within %v", s.run.Load().Writes-before, n, readyTimeout)
+	before := s.run.Load().Writes
+	for done := 0; done < n; done += 50 {
+		ctx, cancel := context.WithTimeout(s.t.Context(), readyTimeout)
+		defer cancel()
+		for ; s.run.Load().Writes < before+min(done+50, n); load.Pause(ctx, 20*time.Millisecond) {
+			if ctx.Err() != nil {
+				s.t.Fatalf("%d of %d writes succeeded, and the next ones not within %v", s.run.Load().Writes-before, n, readyTimeout)
+			}
 		}
 	}
 }
