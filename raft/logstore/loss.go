@@ -49,7 +49,7 @@ func (s *Store) verify(format uint32, o Options) error {
 	if err != nil {
 		return err
 	}
-	if err := s.upgradeLayout(format, stored); err != nil {
+	if err := s.upgradeLayout(format, stored, o.ForRecovery); err != nil {
 		return err
 	}
 	if err := s.removeDamaged(lostFrom, o.ForRecovery); err != nil {

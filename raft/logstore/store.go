@@ -70,6 +70,8 @@ type Store struct {
 	// damagedFrom is the index from which Recover will truncate the log. It is set only
 	// in a store that was opened with ForRecovery.
 	damagedFrom raft.Index
+	// keptOldLayout is set in such a store if Recover will upgrade its layout: see upgrade.go.
+	keptOldLayout bool
 
 	identity atomic.Pointer[Identity]
 

@@ -30,11 +30,14 @@ import (
 //  3. log.witness is removed.
 //
 // Open accepts each kind of marker with each layout, so it continues after a crash between two steps.
+//
+// With ForRecovery, Open only appends the entries, as ce76c38 would. The release can still open the
+// store until [Store.Recover] raises the layout version.
 
 const previousFormatVersion = 3
 
 // upgradeLayout is the first step.
-func (s *Store) upgradeLayout(format uint32, stored storedMarker) error {
+func (s *Store) upgradeLayout(format uint32, stored storedMarker, recovery bool) error {
 	last, err := s.lastID()
 	if _, damaged := errors.AsType[*CorruptError](err); damaged {
 		stored.copied = nil // the log will be truncated before them
@@ -42,12 +45,17 @@ func (s *Store) upgradeLayout(format uint32, stored storedMarker) error {
 		return err
 	}
 	missing := missingAfter(last, stored.copied)
-	if format == formatVersion && len(missing) == 0 {
+	s.keptOldLayout = recovery && format != formatVersion
+	if len(missing) == 0 && (format == formatVersion || s.keptOldLayout) {
 		return nil
 	}
 	staged := stagedState{last: raft.Index(s.last.Load())}
 	s.batch.Reset()
 	s.stageEntries(missing, &staged)
+	if s.keptOldLayout {
+		s.last.Store(uint64(staged.last))
+		return s.failed(s.batch.Commit(pebble.Sync)) // that layout has no sequence records
+	}
 	s.stageRecord(hardStateKey, encodeHardState(s.hard))
 	s.stageRecord(formatKey, encodeFormat(formatVersion))
 	if len(missing) > 0 {

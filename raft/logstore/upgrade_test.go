@@ -104,6 +104,7 @@ func TestCrashAtEveryWriteOfUpgrade(t *testing.T) {
 	}
 }
 
+// An operator who only looks at a store can still start the release with it.
 func TestReleasedStoreOpensForRecovery(t *testing.T) {
 	for _, release := range previousReleases {
 		s, disk, err := openImage(t, releasedImage(t, release), true)
@@ -111,10 +112,28 @@ func TestReleasedStoreOpensForRecovery(t *testing.T) {
 			t.Fatal(err)
 		}
 		mustEqual(t, s, releasedContents())
-		if err := s.Close(); err != nil {
-			t.Fatal(err)
+		format, err := mustReadRecord(s, formatKey, decodeFormat)
+		if err := errors.Join(err, s.Close()); err != nil || format != previousFormatVersion {
+			t.Fatalf("%s: layout %d, %v", release, format, err)
 		}
 		mustBeUpgraded(t, disk)
+	}
+}
+
+func TestRecoverUpgradesReleasedStore(t *testing.T) {
+	for _, release := range previousReleases {
+		s, disk, err := openImage(t, releasedImage(t, release), true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(s.Recover(clusterB, raft.Snapshot{}, false), s.Close()); err != nil {
+			t.Fatal(err)
+		}
+		s = mustOpen(t, disk)
+		hard, log, err := s.State()
+		if err := errors.Join(err, s.Close()); err != nil || hard.CurrentTerm != 3 || log.Last != 46 || s.Identity().ClusterID != clusterB {
+			t.Fatalf("%s: %+v, last entry %d, %+v, %v", release, hard, log.Last, s.Identity(), err)
+		}
 	}
 }
 
