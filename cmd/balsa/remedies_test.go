@@ -4,7 +4,9 @@ package main
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -14,6 +16,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"balsa/api/wire"
 )
 
 // These tests damage a data directory, and do what the message of the node says. The remedies
@@ -62,6 +66,18 @@ func (n *node) damageLastEntry(t *testing.T) {
 	entry := bytes.Clone(entries.Value())
 	entry[len(entry)-1] ^= 1
 	noErrors(t, db.Set(entries.Key(), entry, pebble.Sync), entries.Close(), db.Close())
+}
+
+// damageRecord changes a record of the state so that only its own checksum reveals it.
+func (n *node) damageRecord(t *testing.T, key string) {
+	t.Helper()
+	db, err := pebble.Open(filepath.Join(n.dir, "state"), &pebble.Options{})
+	noErrors(t, err)
+	stored, closer, err := db.Get([]byte(key))
+	noErrors(t, err)
+	record := bytes.Clone(stored)
+	record[len(record)-1] ^= 1
+	noErrors(t, closer.Close(), db.Set([]byte(key), record, pebble.Sync), db.Close())
 }
 
 // refusal starts a node that must end with an error that contains the text, and returns its output.
@@ -153,6 +169,29 @@ func TestRemediesForSingleNode(t *testing.T) {
 	run("damaged state", func(t *testing.T, n *node) {
 		n.damage(t, "rm state/*.sst")
 		n.follow(t, commandIn(t, n.refusal(t, "The log still has every write"), "mv"))
+	})
+	run("damaged configuration in the state", func(t *testing.T, n *node) {
+		n.damageRecord(t, "mconfiguration")
+		n.follow(t, commandIn(t, n.refusal(t, "The log still has every write"), "mv"))
+	})
+	run("damaged state during a recovery", func(t *testing.T, n *node) {
+		n.damageRecord(t, "mconfiguration")
+		n.recoverAsAdvised(t, "`balsa recover`")
+	})
+	run("damaged key", func(t *testing.T, n *node) {
+		n.damageRecord(t, "kkey-3")
+		n.restart(t)
+		n.ready(t)
+		var remedy string
+		for _, path := range []string{"kv?prefix=key-", "kv/key-3", "kv/key-3?consistency=stale", "kv/key-3?consistency=stale&min_revision=1"} {
+			response, err := http.Get("http://" + n.api + "/api/" + path)
+			noErrors(t, err)
+			var problem wire.Problem
+			noErrors(t, json.NewDecoder(response.Body).Decode(&problem), response.Body.Close())
+			remedy = commandIn(t, problem.Detail, "mv")
+		}
+		n.stopCleanly(t)
+		n.follow(t, remedy)
 	})
 	run("damaged state and short log", func(t *testing.T, n *node) {
 		n.recoverAsAdvised(t, "`balsa recover`") // the log of a new cluster begins after its state

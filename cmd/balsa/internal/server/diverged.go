@@ -47,7 +47,7 @@ func (s *server) hasDiverged() bool {
 func (s *server) nodeFailed(err error) {
 	conflict, diverged := errors.AsType[*raft.DivergedError](err)
 	if !diverged {
-		s.fail(err)
+		s.fail(s.explainLateDamage(err, s.logStore))
 		return
 	}
 	s.diverged.Store(new(conflict.Error()))

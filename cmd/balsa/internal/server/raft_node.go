@@ -53,7 +53,7 @@ func (s *server) startMember() error {
 		IgnoreConnectionLoss: !s.cfg.FastFailover,
 	})
 	if err != nil {
-		return errors.Join(err, recorded.Close())
+		return errors.Join(s.explainLateDamage(err, s.logStore), recorded.Close())
 	}
 	changed := make(chan struct{}, 1)
 	pilot, err := autopilot.Start(autopilot.Config{
@@ -169,7 +169,7 @@ func (s *server) store() (api.Store, error) {
 	if problem := s.describeMissingFile(); problem != "" {
 		return newReadOnlyStore(m.store, problem), nil
 	}
-	return m.store, nil
+	return explainingStore{m.store, s}, nil
 }
 
 // leader returns the leader that this node knows, or 0.

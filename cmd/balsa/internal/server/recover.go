@@ -167,7 +167,7 @@ func describeStoredState(s *server, store *logstore.Store, r Recovery) (_ Recove
 		err = errors.New("the log is gone, and the state contains nothing: use another node, or create a new cluster from a backup with balsa restore")
 	}
 	r.WithoutLog, r.Last, r.Term, r.Voters = true, held.Last, held.Last.Term, held.Configuration.Configuration.Voters()
-	return r, errors.Join(err, state.Close())
+	return r, errors.Join(s.explainDamage(err, &raft.Status{}), state.Close())
 }
 
 // recoverFrom applies all entries of the log, and makes the result the first state of the new
@@ -193,7 +193,7 @@ func recoverFrom(s *server, store *logstore.Store, r Recovery, now time.Time, ab
 	if err == nil {
 		err = beginCluster(store, state, r.NewCluster)
 	}
-	return errors.Join(err, state.Close())
+	return errors.Join(s.explainLateDamage(err, store), state.Close())
 }
 
 // beginCluster makes this node the only member of a new cluster, whose log begins after the

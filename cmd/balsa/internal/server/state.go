@@ -14,24 +14,20 @@ import (
 // openState opens the state store, which must belong to this node and the given cluster, or be
 // empty. The log must be open.
 func (s *server) openState(store *logstore.Store, cluster [16]byte) (*kv.State, error) {
-	_, log, err := store.State()
+	opened, err := describeLog(store)
 	if err != nil {
 		return nil, err
-	}
-	opened := raft.Status{FirstIndex: log.Start.Index + 1}
-	if n := len(log.Configurations); n > 0 {
-		opened.Configuration = log.Configurations[n-1].Configuration
 	}
 	state, err := kv.OpenState(s.stateDir(), kv.Options{
 		Identity: kv.Identity{Cluster: cluster, Node: s.cfg.ID},
 		Instance: store.Identity().InstanceID,
-		LogStart: log.Start.Index,
+		LogStart: opened.FirstIndex - 1,
 		FS:       s.disk,
 		Logger:   s.log,
 		Fatal: func(err error) {
 			status := s.lastStatus.Load()
 			if status == nil || status.FirstIndex == 0 {
-				status = &opened
+				status = opened
 			}
 			s.cfg.Fatal(s.explainDamage(err, status).Error())
 		},
@@ -39,7 +35,32 @@ func (s *server) openState(store *logstore.Store, cluster [16]byte) (*kv.State, 
 		MaxOpenFiles:  s.descriptors.stateFiles,
 		NewestVersion: s.cfg.StateVersion,
 	})
-	return state, s.explainDamage(err, &opened)
+	return state, s.explainDamage(err, opened)
+}
+
+// describeLog returns what explainDamage needs to know about a log.
+func describeLog(store *logstore.Store) (*raft.Status, error) {
+	_, log, err := store.State()
+	if err != nil {
+		return nil, err
+	}
+	status := &raft.Status{FirstIndex: log.Start.Index + 1}
+	if n := len(log.Configurations); n > 0 {
+		status.Configuration = log.Configurations[n-1].Configuration
+	}
+	return status, nil
+}
+
+// explainLateDamage is like explainDamage, for an error of a state that has opened without one.
+func (s *server) explainLateDamage(err error, store *logstore.Store) error {
+	if !errors.Is(err, kv.ErrCorrupt) {
+		return err
+	}
+	log, logErr := describeLog(store)
+	if logErr != nil {
+		return errors.Join(err, logErr)
+	}
+	return s.explainDamage(err, log)
 }
 
 // explainDamage adds a remedy to an error of the state store if its data is damaged. The
