@@ -48,19 +48,19 @@ var syncs atomic.Int64`,
 	{
 		// Connections break while a follower forwards a request to the leader, so clients
 		// retry.
-		combination: combination{workload: "registers", nemesis: throughProxies(connectionsReset)},
+		combination: combination{workload: "registers", nemesis: throughProxies(connectionsReset), untilViolated: true},
 		bug:         mutantNamed("store-executes-retries"),
 		expected:    "not linearizable",
 	},
 	{
 		// A transaction that took effect is repeated, and then reports a conflict.
-		combination: combination{workload: "transfers", nemesis: throughProxies(connectionsReset)},
+		combination: combination{workload: "transfers", nemesis: throughProxies(connectionsReset), untilViolated: true},
 		bug:         mutantNamed("store-executes-retries"),
 		expected:    "not linearizable|no client made the change",
 	},
 	{
 		// The replicated clock counts time from before a session was opened. New leaders would hide it.
-		combination: combination{workload: "expiry", nemesis: followerPaused},
+		combination: combination{workload: "expiry", nemesis: followerPaused, untilViolated: true},
 		bug: mutants.Mutant{
 			Name: "session-without-margin", File: "kv/expiry.go",
 			Old: `	return s.usedAt + s.lifetime + maxStep`,

@@ -26,6 +26,8 @@ type combination struct {
 	workload string
 	quick    bool // needs no privileges and also runs without -full
 	costly   bool // needs much CPU time: a quick one then runs only with -duration
+	// untilViolated continues the faults until the clients find a violation, for up to extraTime.
+	untilViolated bool
 }
 
 // suite contains all combinations.
@@ -211,7 +213,7 @@ func (s *testRun) execute(c combination, seed uint64) (report torture.Report, lo
 	defer cancel()
 	clock.Go(func() {
 		defer cancel()
-		s.waitUntilAchieved(ctx, c.required)
+		s.waitUntilAchieved(ctx, c)
 	})
 	began, before := time.Now(), s.run.Load().Writes
 	c.inject(ctx, s)
@@ -223,11 +225,11 @@ func (s *testRun) execute(c combination, seed uint64) (report torture.Report, lo
 }
 
 // waitUntilAchieved returns when the nemesis may stop.
-func (s *testRun) waitUntilAchieved(ctx context.Context, p requirement) {
+func (s *testRun) waitUntilAchieved(ctx context.Context, c combination) {
 	load.Pause(ctx, *duration)
 	ctx, cancel := context.WithTimeout(ctx, extraTime)
 	defer cancel()
-	for ctx.Err() == nil && !p.metBy(s.achieved()) {
+	for ctx.Err() == nil && (!c.required.metBy(s.achieved()) || c.untilViolated && !errors.Is(s.run.Progress().Err(), torture.ErrViolated)) {
 		load.Pause(ctx, 200*time.Millisecond)
 	}
 }
