@@ -14,8 +14,8 @@ import (
 // AppendEntries is checked against, and the configuration in force there. If the log
 // already begins after that entry, Compact does nothing.
 //
-// Compact moves the start of the log, and deletes a range, so it takes the same time for any
-// number of entries. The removed entries are never read again. Those that are in table files
+// Compact moves the start of the log, and deletes a range, so its time depends only on the
+// number of terms. The removed entries are never read again. Those that are in table files
 // keep their space until reclaim frees it.
 // Compact does not wait for the disk: until the next sync of the log, a crash may undo the
 // compaction, but only as a whole.
@@ -46,6 +46,7 @@ func (s *Store) Compact(last raft.EntryID) error {
 
 	s.batch.Reset()
 	s.stageRecord(startKey, encodeEntryID(last))
+	terms := s.stageTerms(start, last)
 	if oldest < inForce {
 		s.stageRangeDeletion(configurationPrefix, oldest, inForce)
 	}
@@ -59,6 +60,7 @@ func (s *Store) Compact(last raft.EntryID) error {
 	if err := s.commit(pebble.NoSync); err != nil {
 		return err
 	}
+	s.terms.Store(terms)
 	s.triggerReclaim()
 	return nil
 }

@@ -17,13 +17,14 @@ import (
 //	m/hardstate  currentTerm and votedFor, in one record
 //	m/identity   the IDs of the node, the instance and the cluster
 //	m/start      the entry just before the first stored one
+//	m/terms      the first index of each of the last terms up to m/start: see terms.go
 //	s<number>    the sequence number of the last batch, and the last entry then
 //
 // Indexes are 8 bytes big-endian, so that the keys sort in the order of the log. An
 // entry is stored as the leader encoded it and as it was sent over the network, with
 // its checksum. Entries at or before m/start no longer belong to the log; they remain
-// until their space is freed. The records under m/ are written when the store is
-// created and always exist.
+// until their space is freed. The records under m/, except m/terms, are written when
+// the store is created and always exist.
 //
 // Configurations are stored twice because a server needs all of them when it starts,
 // and must not search a long log for them. The copy also outlives its entry: after a
@@ -40,6 +41,7 @@ var (
 	hardStateKey = []byte("m/hardstate")
 	identityKey  = []byte("m/identity")
 	startKey     = []byte("m/start")
+	termsKey     = []byte("m/terms")
 )
 
 // formatVersion is the version of this layout, including the tail marker. Raise it with every

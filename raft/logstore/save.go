@@ -124,6 +124,7 @@ func (s *Store) commitLog(before, after stagedState, kept raft.Index) error {
 	if after.start != before.start {
 		start := after.start // allocated only here, not in every Save
 		s.start.Store(&start)
+		s.terms.Store(onlyTermOf(start))
 		s.triggerReclaim()
 	}
 	return nil
@@ -153,6 +154,7 @@ func (s *Store) stageReset(snapshot *raft.Snapshot, hs raft.HardState, x *staged
 	}
 	s.stageRangeDeletion(configurationPrefix, 0, x.last+1)
 	s.stageRecord(startKey, encodeEntryID(start))
+	s.stageRecord(termsKey, nil) // the snapshot may belong to another history
 	s.stageRecord(indexKey(configurationPrefix, c.Index), c.Configuration.Encode())
 	x.start, x.last = start, start.Index
 }

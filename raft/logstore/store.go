@@ -92,6 +92,8 @@ type Store struct {
 	// read, unless a compaction advances start.
 	start atomic.Pointer[raft.EntryID]
 	last  atomic.Uint64
+	// terms are those of the compacted entries, or nil if there are none.
+	terms atomic.Pointer[compactedTerms]
 
 	// flushed is the index up to which the entries are in table files, and no longer in
 	// memtables.
@@ -289,6 +291,7 @@ func (s *Store) load(o Options) error {
 		return err
 	}
 	s.start.Store(&start)
+	s.terms.Store(s.loadTerms(start))
 	return s.verify(format, o)
 }
 
