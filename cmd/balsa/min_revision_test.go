@@ -27,7 +27,7 @@ func TestMinRevisionRaisesRevisions(t *testing.T) {
 		above  uint64
 		behind bool // the clock is behind the revisions in the data
 	}{
-		{append(restore, "7000000000000000"), 7e15, false},
+		{append(restore, "07000000000000000"), 7e15, false},
 		{append(recovery, "8000000000000000"), 8e15, true},
 	} {
 		if out, code := runBalsa(t, c.args...); code != exitOK || strings.Contains(out, "the clock of this machine") != c.behind {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -28,15 +29,27 @@ to the highest revision that a client may have seen.`
 type offlineNode struct {
 	id          uint64
 	dir         string
-	minRevision uint64
+	minRevision decimal
 	log         logSettings
+}
+
+// decimal is a flag for a number. Unlike pflag's own, it does not take 010 for 8.
+type decimal uint64
+
+func (d *decimal) String() string { return strconv.FormatUint(uint64(*d), 10) }
+func (d *decimal) Type() string   { return "uint64" }
+
+func (d *decimal) Set(text string) error {
+	n, err := strconv.ParseUint(text, 10, 64)
+	*d = decimal(n)
+	return err
 }
 
 func (n *offlineNode) addFlags(flags *pflag.FlagSet) {
 	flags.SortFlags = false
 	flags.Uint64Var(&n.id, "id", 0, "`number` of the node (required)")
 	flags.StringVar(&n.dir, "data-dir", "", "data `directory` of the node (default balsa-data/n1 for node 1)")
-	flags.Uint64Var(&n.minRevision, "min-revision", 0, "make all new revisions and lock tokens higher than this `revision`")
+	flags.Var(&n.minRevision, "min-revision", "make all new revisions and lock tokens higher than this `revision`")
 	n.log.addFlags(flags)
 }
 
