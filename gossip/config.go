@@ -91,6 +91,16 @@ type Resolver interface {
 	LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error)
 }
 
+// FieldError is an error of [Start] that one field of the [Config] has caused.
+type FieldError struct {
+	// Field is the name of the field, such as "RPCAddr".
+	Field string
+	Err   error
+}
+
+func (e *FieldError) Error() string { return e.Err.Error() }
+func (e *FieldError) Unwrap() error { return e.Err }
+
 // withDefaults fills in default values and rejects an invalid configuration.
 func (c Config) withDefaults() (Config, error) {
 	if c.Name == "" {
@@ -106,10 +116,10 @@ func (c Config) withDefaults() (Config, error) {
 		return c, errors.New("gossip: Logger is required")
 	}
 	if err := checkName(c.Name); err != nil {
-		return c, fmt.Errorf("gossip: %w", err)
+		return c, &FieldError{"Name", fmt.Errorf("gossip: %w", err)}
 	}
 	if n := len(c.Cluster); n > memberlist.LabelMaxSize {
-		return c, fmt.Errorf("gossip: the cluster name has %d bytes: use at most %d", n, memberlist.LabelMaxSize)
+		return c, &FieldError{"Cluster", fmt.Errorf("gossip: the cluster name has %d bytes: use at most %d", n, memberlist.LabelMaxSize)}
 	}
 	if c.Expect < 0 || c.Expect > 255 {
 		return c, fmt.Errorf("gossip: cannot bootstrap a cluster of %d nodes: use 1 to 255, or 0 to join an existing cluster", c.Expect)
@@ -119,7 +129,7 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	for _, seed := range c.Seeds {
 		if err := checkDialable(seed); err != nil {
-			return c, fmt.Errorf("gossip: seed address: %w", err)
+			return c, &FieldError{"Seeds", fmt.Errorf("gossip: seed address: %w", err)}
 		}
 	}
 	return c, nil
@@ -141,7 +151,7 @@ func (c Config) resolve(ctx context.Context) (bind, advertise netip.AddrPort, er
 	}
 	if advertise = bind; c.Advertise != "" {
 		if advertise, err = c.listenAddress(ctx, c.Advertise); err != nil {
-			return bind, advertise, fmt.Errorf("gossip: the advertised address: %w", err)
+			return bind, advertise, &FieldError{"Advertise", fmt.Errorf("gossip: the advertised address: %w", err)}
 		}
 	}
 	switch ip := advertise.Addr(); {
@@ -152,6 +162,9 @@ func (c Config) resolve(ctx context.Context) (bind, advertise netip.AddrPort, er
 		err = fmt.Errorf("gossip: cannot advertise %s: no node can send to it; use the address at which the other nodes reach this one", advertise)
 	case ip.IsLoopback() && !bind.Addr().IsLoopback() && !bind.Addr().IsUnspecified():
 		err = fmt.Errorf("gossip: cannot advertise the loopback address %s: the port is open only on %s; advertise that address", advertise, bind.Addr())
+	}
+	if err != nil && c.Advertise != "" {
+		err = &FieldError{"Advertise", err}
 	}
 	return bind, advertise, err
 }

@@ -114,13 +114,13 @@ func (m meta) validate() error {
 		return fmt.Errorf("the generation is %d, want at most %d", m.generation, uint64(maxGeneration))
 	}
 	if err := checkDialable(m.rpcAddr); err != nil {
-		return fmt.Errorf("the RPC address: %w", err)
+		return &FieldError{"RPCAddr", fmt.Errorf("the RPC address: %w", err)}
 	}
 	if m.apiAddr == "" {
 		return nil
 	}
 	if err := checkDialable(m.apiAddr); err != nil {
-		return fmt.Errorf("the API address: %w", err)
+		return &FieldError{"APIAddr", fmt.Errorf("the API address: %w", err)}
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package kv
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -126,6 +127,9 @@ func (src *source) Next() (node.Chunk, error) {
 		return node.Chunk{}, errors.New("kv: the snapshot was closed")
 	}
 	last, err := src.fill()
+	if report := src.state.onSnapshotDamage; report != nil && errors.Is(err, ErrCorrupt) {
+		report(err)
+	}
 	if err != nil {
 		return node.Chunk{}, fmt.Errorf("kv: reading the snapshot: %w", err)
 	}
@@ -155,11 +159,11 @@ func (src *source) fill() (last bool, err error) {
 			break
 		}
 		_, err = verifyChecksum(key, record)
-		err = errors.Join(readErr, err)
+		err = cmp.Or(readErr, err)
 		src.chunk = appendRecord(src.chunk, key, record)
 		src.after = append(src.after[:0], key...)
 	}
-	return !more, errors.Join(err, readError(iter.Close()))
+	return !more, cmp.Or(err, readError(iter.Close()))
 }
 
 // Close releases the files of the snapshot. Calling it again does nothing.

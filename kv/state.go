@@ -42,6 +42,9 @@ type Options struct {
 	// keeps retrying. Fatal must not call the State, whose locks may be held. Nil means
 	// to log the error (or print it if there is no Logger) and exit with status 1.
 	Fatal func(error)
+	// OnSnapshotDamage, if set, is called when a snapshot or a backup finds a damaged record. The
+	// store continues. The function must not call the State.
+	OnSnapshotDamage func(error)
 	// CacheBytes is the size of the block cache, which includes the memtables. Zero
 	// means 64 MiB.
 	CacheBytes int64
@@ -103,6 +106,8 @@ type State struct {
 	// chunkBytes is the size that a chunk should not exceed. A larger record gets its
 	// own chunk.
 	chunkBytes int
+	// onSnapshotDamage may be nil.
+	onSnapshotDamage func(error)
 
 	// inUse is held for reading while db is in use. It is locked for writing to close
 	// db, because Pebble panics when it is used after Close, and to install a snapshot:
@@ -180,6 +185,7 @@ func openStore(dir string, opts Options) (*State, error) {
 		dir: dir, identity: opts.Identity, instance: opts.Instance, failure: newFailure(opts.Fatal),
 		newest:     cmp.Or(opts.NewestVersion, NewestVersion),
 		chunkBytes: node.ChunkSize, sources: make(map[*source]struct{}),
+		onSnapshotDamage: opts.OnSnapshotDamage,
 	}
 	s.complete.Store(opts.Instance == raft.InstanceID{})
 	s.forgetSessions()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"balsa/api/client"
 	"balsa/cmd/balsa/internal/server"
 	"balsa/cmd/internal/shell"
 	"balsa/kv"
@@ -54,6 +55,9 @@ Use it if the cluster has no leader.`,
 					return err
 				})
 			})
+			if e, ok := errors.AsType[*client.Error](err); ok && (errors.Is(e.Cause, io.EOF) || errors.Is(e.Cause, io.ErrUnexpectedEOF)) {
+				return fmt.Errorf("%w; the node has stopped, or cannot read its data: %s shows the cause", err, k.connection.command("status"))
+			}
 			if err != nil {
 				return k.connection.withAdvice(err)
 			}

@@ -80,6 +80,20 @@ func (n *node) damageRecord(t *testing.T, key string) {
 	noErrors(t, closer.Close(), db.Set([]byte(key), record, pebble.Sync), db.Close())
 }
 
+// reportedDamage checks that the log, the status and balsa status show damage, and returns the remedy.
+func (n *node) reportedDamage(t *testing.T) string {
+	t.Helper()
+	const warning = "cannot read some of its data"
+	n.waitForMessage(t, warning)
+	status, err := n.status(t.Context())
+	noErrors(t, err)
+	out, _ := runBalsa(t, "status", "--endpoints", n.api)
+	if !strings.Contains(status.Message, warning) || !strings.Contains(strings.Join(strings.Fields(out), " "), warning) {
+		t.Fatalf("the status is %q, and balsa status prints:\n%s", status.Message, out)
+	}
+	return commandIn(t, status.Message, "mv")
+}
+
 // refusal starts a node that must end with an error that contains the text, and returns its output.
 func (n *node) refusal(t *testing.T, text string) string {
 	t.Helper()
@@ -190,6 +204,19 @@ func TestRemediesForSingleNode(t *testing.T) {
 			noErrors(t, json.NewDecoder(response.Body).Decode(&problem), response.Body.Close())
 			remedy = commandIn(t, problem.Detail, "mv")
 		}
+		n.reportedDamage(t)
+		n.stopCleanly(t)
+		n.follow(t, remedy)
+	})
+	run("damaged key in a backup", func(t *testing.T, n *node) {
+		n.damageRecord(t, "kkey-3")
+		n.restart(t)
+		n.ready(t)
+		out, code := runBalsa(t, "backup", filepath.Join(t.TempDir(), "file"), "--endpoints", n.api)
+		if code == exitOK || !strings.Contains(out, "balsa status") || strings.Contains(out, "Start these nodes") {
+			t.Errorf("balsa backup ends with code %d: %s", code, out)
+		}
+		remedy := n.reportedDamage(t)
 		n.stopCleanly(t)
 		n.follow(t, remedy)
 	})

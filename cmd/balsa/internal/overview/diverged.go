@@ -13,12 +13,12 @@ const StateDiverged = "diverged"
 // DivergedAdvice returns the steps for a node whose log has diverged from the leader's. Each side
 // may have acknowledged writes that the other lacks, so both are saved before anything else. The
 // endpoints and seeds are addresses of other members, separated by commas.
-func DivergedAdvice(id uint64, dataDir, endpoints, seeds string) []wire.Advice {
+func DivergedAdvice(id uint64, dataDir, savedDir, endpoints, seeds string) []wire.Advice {
 	return []wire.Advice{{
 		Title:   "Save the history of the other nodes",
 		Text:    "This needs a majority of the voters without " + name(id) + ".",
 		Command: shell.Command("balsa", "backup", fmt.Sprintf("without-node-%d.backup", id), "--endpoints", endpoints),
-	}, saveDiverged(id, dataDir), {
+	}, saveDiverged(id, dataDir, savedDir), {
 		Title:   "Remove " + name(id),
 		Text:    fmt.Sprintf("Then start it with --seed-gossip-addrs %s. It receives the history of the other nodes.", seeds),
 		Command: shell.Command("balsa", "remove", fmt.Sprint(id), "--endpoints", endpoints),
@@ -26,25 +26,23 @@ func DivergedAdvice(id uint64, dataDir, endpoints, seeds string) []wire.Advice {
 		Title: "Turn the saved directory into a separate cluster",
 		Text: "Ignore what the command prints about other nodes: keep them running, with their data. " +
 			"Start the new cluster with other ports and no seeds, compare the keys of the two, and repeat the writes that are missing.",
-		Command: shell.Command("balsa", "recover", "--id", fmt.Sprint(id), "--data-dir", dataDir+savedSuffix,
+		Command: shell.Command("balsa", "recover", "--id", fmt.Sprint(id), "--data-dir", savedDir,
 			"--i-know-data-may-be-lost"),
 	}}
 }
 
-const savedSuffix = ".diverged"
-
-func saveDiverged(id uint64, dataDir string) wire.Advice {
+func saveDiverged(id uint64, dataDir, savedDir string) wire.Advice {
 	return wire.Advice{
 		Title:   fmt.Sprintf("Stop %s, and save its history", name(id)),
 		Text:    "Do not delete its data: it may be the only copy of acknowledged writes.",
-		Command: shell.Command("mv", dataDir, dataDir+savedSuffix),
+		Command: shell.Command("mv", dataDir, savedDir),
 	}
 }
 
 // replaceDiverged returns the steps for a member whose log has diverged.
 func (c *cluster) replaceDiverged(n *node) []wire.Advice {
 	if !c.canChange() {
-		return []wire.Advice{saveDiverged(n.ID, n.report.DataDir)}
+		return []wire.Advice{saveDiverged(n.ID, n.report.DataDir, n.report.SavedDir)}
 	}
-	return DivergedAdvice(n.ID, n.report.DataDir, c.leader.APIAddr, c.leader.GossipAddr)
+	return DivergedAdvice(n.ID, n.report.DataDir, n.report.SavedDir, c.leader.APIAddr, c.leader.GossipAddr)
 }

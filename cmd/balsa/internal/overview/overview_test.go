@@ -73,7 +73,10 @@ func situations() []situation {
 	otherCluster := func(r *Report) { r.OtherCluster = []string{"10.0.3.18:20001", "10.0.3.19:20001"} }
 	stalled := func(r *Report) { r.DiskWriteMS = 12 * second }
 	recovering := func(r *Report) { r.LastIndex -= 900; r.RecoveryTargetIndex = lastIndex }
-	hasDiverged := func(r *Report) { r.State, r.LeaderID, r.Term, r.LastIndex = StateDiverged, 0, 0, 0 }
+	hasDiverged := func(r *Report) {
+		r.State, r.LeaderID, r.Term, r.LastIndex = StateDiverged, 0, 0, 0
+		r.SavedDir = r.DataDir + ".diverged"
+	}
 	leaderless := func(f *fakeCluster, since int64) *fakeCluster { f.terms[0].until = now - since; return f }
 	slow := voters(2)
 	slow.node(1).behind = 500_000

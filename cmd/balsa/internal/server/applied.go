@@ -33,12 +33,17 @@ func recordApplied(state *kv.State, dataDir string) (recordedState, raft.EntryID
 		return recordedState{}, raft.EntryID{}, errors.Join(
 			fmt.Errorf("%w: delete the file, which contains no data, and start the node again", err), state.Close())
 	}
-	var last raft.EntryID
+	s := recordedState{state, file}
+	return s, s.recorded(), nil
+}
+
+// recorded returns the entry in the file, or zero.
+func (s recordedState) recorded() (last raft.EntryID) {
 	var b [appliedSize]byte
-	if _, err := file.ReadAt(b[:], 0); err == nil && binary.LittleEndian.Uint32(b[16:]) == crc32.ChecksumIEEE(b[:16]) {
+	if _, err := s.file.ReadAt(b[:], 0); err == nil && binary.LittleEndian.Uint32(b[16:]) == crc32.ChecksumIEEE(b[:16]) {
 		last = raft.EntryID{Term: raft.Term(binary.LittleEndian.Uint64(b[:])), Index: raft.Index(binary.LittleEndian.Uint64(b[8:]))}
 	}
-	return recordedState{state, file}, last, nil
+	return last
 }
 
 // Apply records the last of the entries, and applies them.

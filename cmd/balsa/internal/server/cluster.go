@@ -120,6 +120,9 @@ func (s clusterView) Status(ctx context.Context) (wire.ClusterStatus, error) {
 	if out.Full != "" {
 		out.Message += "; no room for more data: " + out.Full
 	}
+	if damage := s.damage.Load(); damage != nil {
+		out.Message += "; warning: " + *damage
+	}
 	out.Message += s.conflicts()
 	return out, nil
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"balsa/gossip"
 	"balsa/gossip/bootstrap"
 	"balsa/kv"
 	"balsa/raft"
@@ -196,6 +197,29 @@ func (c Config) validate(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// rpcFlag returns the flag that sets the RPC address that other nodes use.
+func (c Config) rpcFlag() string {
+	if c.AdvertiseRPC != "" {
+		return "--advertise-rpc-addr"
+	}
+	return "--rpc-addr"
+}
+
+// gossipFlag returns the flag that has caused an error of gossip.Start.
+func (c Config) gossipFlag(err error) string {
+	flags := map[string]string{
+		"Name": "--node-name", "Cluster": "--cluster-name", "Seeds": "--seed-gossip-addrs",
+		"Advertise": "--advertise-gossip-addr", "RPCAddr": c.rpcFlag(), "APIAddr": "--api-addr",
+	}
+	if c.AdvertiseAPI != "" {
+		flags["APIAddr"] = "--advertise-api-addr"
+	}
+	if e, ok := errors.AsType[*gossip.FieldError](err); ok {
+		return flags[e.Field]
+	}
+	return "--gossip-addr"
 }
 
 // snapshotRate returns the rate for rpc.Config, where 0 means the default and a negative

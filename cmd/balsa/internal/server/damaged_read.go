@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"balsa/kv"
+	"balsa/raft/logstore"
 )
 
 // explainingStore adds a remedy to the error of a read that finds damage. The node continues after
@@ -19,8 +20,19 @@ func (s explainingStore) explain(err error) error {
 	if !errors.Is(err, kv.ErrCorrupt) {
 		return err
 	}
-	err = fmt.Errorf("%w. Other keys may still be readable. To repair node %d, stop it first", err, s.server.cfg.ID)
-	return s.server.explainLateDamage(err, s.server.logStore)
+	return s.server.foundDamage(err, s.server.logStore)
+}
+
+// foundDamage adds a remedy to the error of a read that has found damage. The first one is logged,
+// and remains in the status of this node.
+func (s *server) foundDamage(err error, log *logstore.Store) error {
+	err = fmt.Errorf("%w. Other keys may still be readable. To repair node %d, stop it first", err, s.cfg.ID)
+	err = s.explainLateDamage(err, log)
+	warning := fmt.Sprintf("node %d cannot read some of its data: %v", s.cfg.ID, err)
+	if s.damage.CompareAndSwap(nil, &warning) {
+		s.log.Error(warning)
+	}
+	return err
 }
 
 func (s explainingStore) Get(key []byte) (kv.Item, bool, error) {

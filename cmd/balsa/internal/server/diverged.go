@@ -96,9 +96,21 @@ func (s *server) addDiverged(out *wire.ClusterStatus, reason string) {
 	out.State = stateDiverged
 	out.Message = "diverged: " + reason + ", so this node neither serves requests nor votes. " +
 		"The usual cause is an old copy of a data directory on another node."
-	steps := overview.DivergedAdvice(out.NodeID, dir,
+	steps := overview.DivergedAdvice(out.NodeID, dir, savedDir(dir),
 		cmp.Or(strings.Join(endpoints, ","), "OTHER_NODES"), cmp.Or(strings.Join(seeds, ","), "OTHER_NODES"))
 	for i, step := range steps {
 		out.Message += fmt.Sprintf(" %d. %s: `%s`. %s", i+1, step.Title, step.Command, step.Text)
+	}
+}
+
+// savedDir returns an unused name for a diverged data directory. With the name of an existing
+// directory, mv would move it into that one.
+func savedDir(dir string) string {
+	name := dir + ".diverged"
+	for i := 2; ; i++ {
+		if _, err := os.Lstat(name); err != nil {
+			return name
+		}
+		name = fmt.Sprintf("%s.diverged-%d", dir, i)
 	}
 }

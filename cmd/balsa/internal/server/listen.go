@@ -7,6 +7,7 @@ import (
 	"net"
 	"syscall"
 
+	"balsa/gossip"
 	"balsa/raft/platform"
 	"balsa/rpc"
 )
@@ -42,6 +43,10 @@ func openPorts(ctx context.Context, cfg Config) (p ports, err error) {
 	}
 	p.rpcAddr = advertised(cfg.AdvertiseRPC, cfg.RPCAddr, p.rpc)
 	p.apiAddr = advertised(cfg.AdvertiseAPI, cfg.APIAddr, p.api)
+	// Gossip checks this too late: a new cluster has stored the address by then.
+	if n := len(p.rpcAddr); n > gossip.MaxAddress {
+		return p, fmt.Errorf("%s: the address has %d bytes: use at most %d", cfg.rpcFlag(), n, gossip.MaxAddress)
+	}
 	return p, nil
 }
 

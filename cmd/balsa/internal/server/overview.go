@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"balsa/cmd/balsa/internal/overview"
 	"balsa/gossip"
 	"balsa/raft"
+	"balsa/raft/node"
 	"balsa/raft/platform"
 	"balsa/raft/view"
 	"balsa/rpc"
@@ -59,6 +61,9 @@ func (s *server) report(ctx context.Context) (overview.Report, error) {
 	if dir, err := filepath.Abs(r.DataDir); err == nil {
 		r.DataDir = dir
 	}
+	if r.State == stateDiverged {
+		r.SavedDir = savedDir(r.DataDir)
+	}
 	r.MissingFile, _ = s.missingFile.Load().(string)
 	s.history.addTo(&r)
 	for _, c := range s.gossip.Conflicts() {
@@ -70,6 +75,9 @@ func (s *server) report(ctx context.Context) (overview.Report, error) {
 	}
 	if problem := s.expiryProblem(time.Now()); problem != "" {
 		r.Conflicts = append(r.Conflicts, problem)
+	}
+	if damage := s.damage.Load(); damage != nil {
+		r.Conflicts = append(r.Conflicts, *damage)
 	}
 	if awaited := s.waitingFor.Load(); awaited != nil && !s.joined.Load() {
 		r.ReplacesMember = *awaited == wrongInstance(s.cfg.ID) // a member has answered with this text
@@ -93,17 +101,20 @@ func (s *server) report(ctx context.Context) (overview.Report, error) {
 	tick := m.node.TickInterval()
 	r.DiskWriteMS = (time.Duration(raftStatus.TicksWriting) * tick).Milliseconds()
 	r.LeaderContactMS = (time.Duration(raftStatus.TicksSinceLeader) * tick).Milliseconds()
-	r.Terms = runs(raftStatus)
+	r.Terms = runs(raftStatus.Terms, raftStatus.LastIndex)
+	if slices.ContainsFunc(m.node.Snapshots(), func(p node.SnapshotProgress) bool { return p.To != raft.None }) {
+		r.CompactedTerms = s.compactedTerms()
+	}
 	return r, nil
 }
 
-// runs returns the terms of the last log entries.
-func runs(status raft.Status) []view.Run {
+// runs returns the terms of log entries that end with entry end.
+func runs(spans []raft.TermSpan, end raft.Index) []view.Run {
 	var all []view.Run
-	for i, span := range status.Terms {
-		last := status.LastIndex
-		if i+1 < len(status.Terms) {
-			last = status.Terms[i+1].First - 1
+	for i, span := range spans {
+		last := end
+		if i+1 < len(spans) {
+			last = spans[i+1].First - 1
 		}
 		all = append(all, view.Run{Term: uint64(span.Term), First: uint64(span.First), Last: uint64(last)})
 	}

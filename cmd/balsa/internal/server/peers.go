@@ -38,6 +38,9 @@ func (s inbound) Execute(ctx context.Context, command []byte) []byte {
 // OfferSnapshot passes the offer of a snapshot to the Raft node.
 func (s inbound) OfferSnapshot(ctx context.Context, offer node.SnapshotOffer) (node.Position, error) {
 	if m := s.member.Load(); m != nil {
+		if err := s.compareSnapshot(ctx, m, offer); err != nil {
+			return node.Position{}, err
+		}
 		return m.node.OfferSnapshot(ctx, offer)
 	}
 	return node.Position{}, node.ErrSnapshotRefused

@@ -16,7 +16,7 @@ import (
 // member is what a server runs once it belongs to a cluster.
 type member struct {
 	state     recordedState
-	node      *node.Node
+	node      *comparingNode
 	store     *kv.Store
 	autopilot *autopilot.Autopilot
 	tasks     *background // the goroutines that use the parts above
@@ -77,7 +77,7 @@ func (s *server) startMember() error {
 		MaxValue:    s.cfg.MaxValue,
 		MaxRequests: s.cfg.MaxInFlight,
 	})
-	m := &member{state: recorded, node: n, store: store, autopilot: pilot, tasks: newBackground(s.background.ctx)}
+	m := &member{state: recorded, node: &comparingNode{Node: n}, store: store, autopilot: pilot, tasks: newBackground(s.background.ctx)}
 	s.member.Store(m)
 	m.tasks.run(func(ctx context.Context) { s.watchRoom(ctx, n, state) })
 	m.tasks.run(func(ctx context.Context) { s.freeSpace(ctx, state) })
@@ -93,7 +93,7 @@ func (s *server) startMember() error {
 		})
 	})
 	m.tasks.run(state.RunFlusher)
-	s.background.run(func(ctx context.Context) { s.watch(ctx, n, events, changed) })
+	s.background.run(func(ctx context.Context) { s.watch(ctx, m.node, events, changed) })
 	return nil
 }
 

@@ -48,6 +48,8 @@ type server struct {
 	full atomic.Value
 	// missingFile is a file of the data directory that was deleted, or "": see deleted_dir.go.
 	missingFile atomic.Value
+	// damage describes damage that a read has found in the state, or is nil: see damaged_read.go.
+	damage atomic.Pointer[string]
 	// lastStatus is a recent status of the Raft node; see statusInterval.
 	lastStatus atomic.Pointer[raft.Status]
 	// heardLeader is true once this server has known a leader; see heardFromLeader.
@@ -205,7 +207,7 @@ func (s *server) startGossip(ctx context.Context, identity logstore.Identity) (*
 		Logger:     s.log,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("--gossip-addr: %w", err)
+		return nil, fmt.Errorf("%s: %w", s.cfg.gossipFlag(err), err)
 	}
 	return g, nil
 }

@@ -31,9 +31,10 @@ func (s *server) openState(store *logstore.Store, cluster [16]byte) (*kv.State, 
 			}
 			s.cfg.Fatal(s.explainDamage(err, status).Error())
 		},
-		HistoryBytes:  s.cfg.WatchHistory,
-		MaxOpenFiles:  s.descriptors.stateFiles,
-		NewestVersion: s.cfg.StateVersion,
+		OnSnapshotDamage: func(err error) { _ = s.foundDamage(err, store) },
+		HistoryBytes:     s.cfg.WatchHistory,
+		MaxOpenFiles:     s.descriptors.stateFiles,
+		NewestVersion:    s.cfg.StateVersion,
 	})
 	return state, s.explainDamage(err, opened)
 }

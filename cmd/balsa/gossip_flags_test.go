@@ -1,0 +1,22 @@
+package main
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestInvalidGossipSettingNamesItsFlag(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts node processes")
+	}
+	t.Parallel()
+	long := strings.Repeat("x", 300)
+	for flag, value := range map[string]string{
+		"--node-name": long, "--cluster-name": long, "--seed-gossip-addrs": long + ":1",
+		"--advertise-rpc-addr": long + ":1", "--advertise-api-addr": long + ":1", "--advertise-gossip-addr": "0.0.0.0:1",
+	} {
+		n := &node{id: 1, dir: filepath.Join(t.TempDir(), "n1"), api: anyPort, rpc: anyPort, gossip: anyPort}
+		wantRejected(t, append(n.serve(), flag, value), "balsa: "+flag+": ")
+	}
+}
