@@ -19,9 +19,10 @@ import (
 // with another history. And it must not take the leader's log, because it has the only copy of
 // writes that were acknowledged. So its [Guard] reports the conflict, and the host stops it.
 //
-// Not every case shows. A server cannot compare a snapshot with its log, so it installs one that
-// ends after its committed entries. And if B has also forgotten a term, that term can have two
-// leaders, whose entries differ only in their data. This shows only if A is sent such an entry.
+// Not every case shows. The core cannot compare a snapshot with its log, so the host must ask the
+// leader for the terms of its compacted entries, which it may not know any more. And if B has also
+// forgotten a term, that term can have two leaders, whose entries differ only in their data. This
+// shows only if A is sent such an entry.
 
 // DivergedError means that the log of this server conflicts with that of a leader which is a
 // member of its cluster. The host must stop the server, keep its data, and not start it again.
