@@ -166,7 +166,7 @@ func (e *stateEncoder) leader(c *Core) {
 		p := c.peers[id]
 		e.node(id)
 		e.number(uint64(p.match), uint64(p.next), uint64(p.state), p.round, uint64(p.flow.commitSent), uint64(p.room), uint64(len(p.flow.window)))
-		e.flag(p.probeSent, p.sendingSnapshot, p.loading, p.heartbeatDue, c.now < p.snapshotRetryAt, p.flow.commitSentAt < c.now)
+		e.flag(p.probeSent, p.sendingSnapshot, p.loading, p.heartbeatDue, c.now < p.snapshotRetryAt, c.now < p.flow.nextCommitAt)
 		for _, sent := range p.flow.window {
 			e.number(uint64(sent.last))
 		}

@@ -38,7 +38,7 @@ var excludedFromState = map[string]string{
 	`electionTimeout`:               "time is not encoded",
 	`heartbeatElapsed`:              "time is not encoded",
 	`transfer\.started`:             "time is not encoded",
-	`peers\[\]\.flow\.commitSentAt`: "only whether it has passed is encoded",
+	`peers\[\]\.flow\.nextCommitAt`: "only whether it has passed is encoded",
 	`peers\[\]\.flow\.window\[\]\.(round|tick|ahead|arrived)`: "only limits large entries",
 	`peers\[\]\.flow\.bytesOnWay.*`:                           "only limits large entries",
 	`diskCheck\..*`:                                           "only decides when leadership is transferred",

@@ -18,10 +18,10 @@ type flowControl struct {
 	// connection would look like a dead leader. See measure.
 	bytesOnWay      int
 	bytesOnWayLimit int
-	// commitSent is the last commitIndex that was sent to the follower, and commitSentAt
-	// the last tick in which a message was sent only for this purpose.
+	// commitSent is the last commitIndex that was sent to the follower, and nextCommitAt
+	// the first tick in which another message may be sent only for this purpose.
 	commitSent   Index
-	commitSentAt uint64
+	nextCommitAt uint64
 }
 
 // sentEntries describes one message in the window.
@@ -105,8 +105,8 @@ func (c *Core) commitIndexDue(p *progress) bool {
 	if c.cfg.SendAtOnce {
 		return true
 	}
-	due := f.commitSentAt < c.now
-	f.commitSentAt = c.now
+	due := c.now >= f.nextCommitAt
+	f.nextCommitAt = c.now + 1
 	return due
 }
 
