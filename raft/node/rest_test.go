@@ -1,6 +1,7 @@
 package node
 
 import (
+	"math"
 	"runtime/metrics"
 	"testing"
 	"testing/synctest"
@@ -14,10 +15,14 @@ func TestNodesAtRestWakeUpOnlyForHeartbeats(t *testing.T) {
 		c := newCluster(t, 3).start(nil)
 		c.propose(c.leader(), 10, "x")
 		time.Sleep(time.Second)
-		const heartbeats = 10_000
-		before := wakeUps()
-		time.Sleep(heartbeats * DefaultHeartbeat)
-		perHeartbeat := float64(wakeUps()-before) / heartbeats
+		// On a busy machine, preemptions count as wake-ups, too. They only add, so the lowest count is valid.
+		const heartbeats = 2500
+		perHeartbeat := math.Inf(1)
+		for range 4 {
+			before := wakeUps()
+			time.Sleep(heartbeats * DefaultHeartbeat)
+			perHeartbeat = min(perHeartbeat, float64(wakeUps()-before)/heartbeats)
+		}
 		t.Logf("%.1f wake-ups per heartbeat", perHeartbeat)
 		// The leader wakes up for the timer and for each reply, the followers for the heartbeat
 		// and a few times per second. If the loops also yielded, it would be twice as much.
