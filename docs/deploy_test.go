@@ -39,7 +39,12 @@ func promtool(t *testing.T, args ...string) {
 	}
 }
 
-func TestAlerts(t *testing.T) { promtool(t, "test", "rules", "alerts_test.yml") }
+func TestAlerts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("evaluates days of metrics")
+	}
+	promtool(t, "test", "rules", "alerts_test.yml")
+}
 
 // TestDashboardQueries checks the syntax of the queries. promtool checks only files of rules, so it
 // gets the queries as such.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -62,6 +63,10 @@ func TestPrivateWordsStayOut(t *testing.T) {
 			return err
 		}
 		read++
+		lower := strings.ToLower(string(text)) // much faster than the pattern
+		if !slices.ContainsFunc(words, func(word string) bool { return strings.Contains(lower, word) }) {
+			return nil
+		}
 		for i, line := range strings.Split(string(text), "\n") {
 			for _, word := range pattern.FindAllString(line, -1) {
 				t.Errorf("%s:%d: %q is a private word; write %s", name, i+1, word, privateWords[strings.ToLower(word)])

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -185,10 +186,12 @@ func TestWorkingNodeIsReused(t *testing.T) {
 // happened, the client must report an unknown outcome and not repeat it. It must retry
 // temporary errors on another node, and return all others.
 func TestProblemsMapToErrors(t *testing.T) {
-	healthy := startHealthy(t)
+	shared := startHealthy(t)
+	var pausing sync.WaitGroup
+	defer pausing.Wait()
 	for _, problem := range wire.ProblemTypes {
 		for name, operation := range operations {
-			t.Run(strings.TrimPrefix(problem.URI, "/problems/")+"/"+name, func(t *testing.T) {
+			check := func(t *testing.T, healthy *healthyNode) {
 				healthy.reset(t)
 				failing := startScripted(t, answerProblem(problem.URI))
 				err := operation.call(t.Context(), plainClient(t, failing.URL, healthy.URL))
@@ -212,7 +215,13 @@ func TestProblemsMapToErrors(t *testing.T) {
 				if e, ok := errors.AsType[*client.Error](err); err != nil && (!ok || e.Problem == nil || e.Problem.Type != problem.URI || e.Address != failing.URL) {
 					t.Errorf("%#v does not carry the problem", err)
 				}
-			})
+			}
+			name = strings.TrimPrefix(problem.URI, "/problems/") + "/" + name
+			if problem.URI == wire.Busy { // the client pauses for about a second, so these run at the same time
+				pausing.Go(func() { t.Run(name, func(t *testing.T) { check(t, startHealthy(t)) }) })
+			} else {
+				t.Run(name, func(t *testing.T) { check(t, shared) })
+			}
 		}
 	}
 }
