@@ -8,6 +8,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"net"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -59,6 +60,7 @@ func sendForeignTraffic(maxMemory int, send ...func(*foreignProcess)) func(conte
 		before := s.waitForMembers("a leader", anyMembers)
 		memory := map[*process]int{}
 		for _, p := range s.nodes {
+			p.fillHeap()
 			memory[p] = p.memory("VmHWM")
 		}
 		recovered := s.fault("foreign traffic", s.nodes...)
@@ -122,6 +124,38 @@ func (s *testRun) checkMemory(before map[*process]int, limit int) {
 		if peak > before[p]+limit {
 			s.t.Errorf("n%d needs %d MiB more than before, want at most %d MiB", p.ID, peak-before[p], limit)
 		}
+	}
+}
+
+// fillHeap requests the metrics of a node until its garbage collector has run. Before that, the node
+// has not used the 32 MiB of garbage that it allows under any load, and they would count for the traffic.
+func (p *process) fillHeap() {
+	p.t.Helper()
+	web := &http.Client{Transport: &http.Transport{TLSClientConfig: secrets.client}, Timeout: readyTimeout}
+	defer web.CloseIdleConnections()
+	url := "https://" + p.API + "/metrics"
+	if *plain {
+		url = "http://" + p.API + "/metrics"
+	}
+	collections := func() string {
+		request, _ := http.NewRequestWithContext(p.t.Context(), http.MethodGet, url, nil) // the URL is valid
+		if !*plain {
+			request.Header.Set("Authorization", "Bearer "+secrets.token)
+		}
+		response, err := web.Do(request)
+		if err != nil {
+			p.t.Fatal(err)
+		}
+		defer response.Body.Close()
+		page, _ := io.ReadAll(response.Body)
+		_, rest, found := strings.Cut(string(page), "\ngo_gc_duration_seconds_count ")
+		if !found {
+			p.t.Fatalf("n%d does not count its garbage collections: %.200s", p.ID, page)
+		}
+		count, _, _ := strings.Cut(rest, "\n")
+		return count
+	}
+	for before := collections(); collections() == before; {
 	}
 }
 
