@@ -68,13 +68,6 @@ func (n *node) startEmpty(t *testing.T, seed *node, voters int) {
 	n.ready(t)
 }
 
-func noErrors(t *testing.T, errs ...error) {
-	t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // wantNoAcknowledgement sends one write, and gives the node more time than a sync takes.
 func (n *node) wantNoAcknowledgement(t *testing.T) {
 	t.Helper()

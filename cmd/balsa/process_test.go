@@ -234,3 +234,19 @@ func getJSON(ctx context.Context, url string, into any) (code int, err error) {
 	defer response.Body.Close()
 	return response.StatusCode, json.NewDecoder(response.Body).Decode(into)
 }
+
+// stopCleanly stops the node, which writes its whole state to disk.
+func (n *node) stopCleanly(t *testing.T) {
+	t.Helper()
+	n.signal(syscall.SIGTERM)
+	if code := n.exitCode(); code != exitOK {
+		t.Fatalf("node %d has stopped with code %d", n.id, code)
+	}
+}
+
+func noErrors(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -12,7 +12,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -29,15 +28,6 @@ import (
 //	recovering_test.go   the end of the log is lost
 //	overview_test.go     the majority is lost; a node has created a new cluster by mistake
 //	growth_test.go       a member returns with an empty directory; a removed one with its old one
-
-// stopCleanly stops the node, which writes its whole state to disk.
-func (n *node) stopCleanly(t *testing.T) {
-	t.Helper()
-	n.signal(syscall.SIGTERM)
-	if code := n.exitCode(); code != exitOK {
-		t.Fatalf("node %d has stopped with code %d", n.id, code)
-	}
-}
 
 // copied returns a node that is not running, with a copy of the data directory of a stopped one.
 func (n *node) copied(t *testing.T) *node {
