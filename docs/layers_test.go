@@ -2,11 +2,13 @@ package docs_test
 
 import (
 	"fmt"
+	"go/ast"
 	"go/parser"
 	"go/token"
 	"os"
 	"os/exec"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -221,6 +223,41 @@ func TestLayerCheckFindsViolations(t *testing.T) {
 			t.Errorf("%s may import %v, want a violation", p.ImportPath, p.Imports)
 		}
 	}
+}
+
+// forTests matches the names that libraries export only for their own tests, and may change or
+// remove in any release.
+var forTests = regexp.MustCompile(`ForTest(s|ing)?($|[^a-z])|^Testing[A-Z]`)
+
+// usesForTests returns the functions, methods and fields in a file that match forTests.
+func usesForTests(t *testing.T, file, text string) (names []string) {
+	t.Helper()
+	parsed, err := parser.ParseFile(token.NewFileSet(), file, text, parser.SkipObjectResolution)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for node := range ast.Preorder(parsed) {
+		if name, ok := node.(*ast.Ident); ok && name.IsExported() && forTests.MatchString(name.Name) {
+			names = append(names, name.Name)
+		}
+	}
+	return names
+}
+
+func TestOnlyTestsUseWhatIsMeantForTests(t *testing.T) {
+	const bad = "package p; var _ = lib.Options{ClockForTesting: lib.NewForTest().TestingNow, A: lib.ForTestimony}"
+	if names := usesForTests(t, "bad.go", bad); len(names) != 3 {
+		t.Fatalf("found %v in %q, want three names", names, bad)
+	}
+	goFiles(t, func(file string, lines []string) {
+		text := strings.Join(lines, "\n")
+		if strings.HasSuffix(file, "_test.go") || strings.Contains(file, "/testdata/") || !strings.Contains(text, "Test") {
+			return
+		}
+		for _, name := range usesForTests(t, file, text) {
+			t.Errorf("%s uses %s, which is meant for tests: use a supported function", file, name)
+		}
+	})
 }
 
 func TestCoreCompilesForBrowser(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"balsa/raft"
+	"balsa/raft/pebblefs"
 )
 
 // open opens the Pebble store. It returns [ErrCorrupt] if a file is damaged or missing.
@@ -32,10 +33,8 @@ func (s *State) openPebble(po *pebble.Options) (db *pebble.DB, err error) {
 			err = fmt.Errorf("%w (Pebble panicked: %v)", ErrCorrupt, p)
 		}
 	}()
-	// Without this, Pebble wakes up ten times per second to see whether more compactions may
-	// run at the same time. It never allows more than one here. Each store needs its own.
 	po = po.Clone()
-	po.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
+	po.Experimental.CompactionScheduler = pebblefs.NewScheduler()
 	db, err = pebble.Open(s.dir, po)
 	return db, s.openError(err)
 }

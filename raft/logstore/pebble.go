@@ -62,9 +62,7 @@ func pebbleOptions(fs vfs.FS, lock *pebble.Lock, log *slog.Logger, f *failure) *
 	// other file, and Pebble would merge them all the time.
 	entries := pebble.KeyRange{Start: []byte{entryPrefix}, End: prefixEnd(entryPrefix)}
 	o.Experimental.SpanPolicyFunc = pebble.MakeStaticSpanPolicyFunc(bytes.Compare, entries, pebble.SpanPolicy{})
-	// Without this, Pebble wakes up ten times per second to see whether more compactions may
-	// run at the same time. It never allows more than one here.
-	o.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
+	o.Experimental.CompactionScheduler = pebblefs.NewScheduler()
 	// Pebble uses table statistics to free space, which reclaim does here.
 	// Collecting them would read the files in the background.
 	o.DisableTableStats = true
