@@ -44,14 +44,14 @@ var servers = map[string]func(node) error{
 // cluster is a system with three running processes.
 type cluster struct {
 	addresses
-	system    string
+	subject
 	directory string
 	processes []*exec.Cmd
 	leader    int // position of the leader
 }
 
 // startCluster starts a system with empty disks, and waits until it has a leader.
-func startCluster(ctx context.Context, o options, system string) (*cluster, error) {
+func startCluster(ctx context.Context, o options, s subject) (*cluster, error) {
 	selected, err := selectAddresses()
 	if err != nil {
 		return nil, err
@@ -60,15 +60,15 @@ func startCluster(ctx context.Context, o options, system string) (*cluster, erro
 	if err != nil {
 		return nil, err
 	}
-	cl := &cluster{addresses: selected, system: system, directory: directory}
+	cl := &cluster{addresses: selected, subject: s, directory: directory}
 	for id := 1; id <= nodes; id++ {
-		if err := cl.startNode(ctx, o, node{id, filepath.Join(directory, strconv.Itoa(id)), selected}); err != nil {
+		if err := cl.startNode(ctx, node{id, filepath.Join(directory, strconv.Itoa(id)), selected}); err != nil {
 			cl.stop()
 			return nil, err
 		}
 	}
 	if err := cl.findLeader(ctx); err != nil {
-		err = fmt.Errorf("%s: %w\n%s", system, err, cl.logs())
+		err = fmt.Errorf("%s: %w\n%s", s.name, err, cl.logs())
 		cl.stop()
 		return nil, err
 	}
@@ -91,7 +91,7 @@ func selectAddresses() (a addresses, err error) {
 	return a, nil
 }
 
-func (cl *cluster) startNode(ctx context.Context, o options, n node) error {
+func (cl *cluster) startNode(ctx context.Context, n node) error {
 	if err := os.Mkdir(n.Directory, 0o755); err != nil {
 		return err
 	}
@@ -101,9 +101,10 @@ func (cl *cluster) startNode(ctx context.Context, o options, n node) error {
 	}
 	command := exec.CommandContext(ctx, "/proc/self/exe", "node", cl.system, string(encoded))
 	if cl.system == "balsa" {
-		command = exec.CommandContext(ctx, o.balsa, "serve", "--id", strconv.Itoa(n.ID), "--data-dir", n.Directory,
+		command = exec.CommandContext(ctx, cl.program, "serve", "--id", strconv.Itoa(n.ID), "--data-dir", n.Directory,
 			"--api-addr", n.API[n.ID-1], "--rpc-addr", n.Peer[n.ID-1], "--gossip-addr", n.Gossip[n.ID-1],
 			"--seed-gossip-addrs", strings.Join(n.Gossip[:], ","), "--bootstrap-expect", strconv.Itoa(nodes), "--log-level", "warn")
+		command.Args = append(command.Args, cl.flags...)
 	}
 	log, err := os.Create(n.Directory + ".log")
 	if err != nil {

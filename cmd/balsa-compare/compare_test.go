@@ -17,15 +17,18 @@ func TestMain(m *testing.M) {
 
 func TestEachSystemExecutesReadsAndWrites(t *testing.T) {
 	o := options{duration: 300 * time.Millisecond, keys: 100, etcdClients: 1, data: t.TempDir()}
-	o.balsa = filepath.Join(o.data, "balsa")
-	if err := buildBalsa(t.Context(), o.balsa); err != nil {
+	program := filepath.Join(o.data, "balsa")
+	if err := buildBalsa(t.Context(), program); err != nil {
 		t.Fatal(err)
 	}
-	for _, s := range []subject{
-		overHTTP("balsa"), overHTTP("hashicorp/raft"), overHTTP("dragonboat"), overHTTP("ceiling"), goClient("balsa"), goClient("etcd"),
+	balsa := variants([]string{program}, []string{"strict", "lazy"}, nil)
+	for i, s := range []subject{
+		balsa[0], {system: "etcd"}, balsa[1], {system: "hashicorp/raft"}, {system: "dragonboat"}, {system: "ceiling"},
 	} {
-		t.Run(fmt.Sprintf("%s,goClient=%t", s.system, s.goClient), func(t *testing.T) {
-			for _, l := range []load{{clients: 4, size: 128}, {clients: 4, size: 4096, reads: true}} {
+		goClient := i < 2
+		t.Run(fmt.Sprintf("%s,goClient=%t", s.system, goClient), func(t *testing.T) {
+			for _, l := range []load{{clients: 1, size: 128}, {clients: 4, size: 4096, reads: true}} {
+				l.goClient = goClient
 				c, err := start(t.Context(), o, s, l)
 				if err != nil {
 					t.Fatal(err)
@@ -35,7 +38,7 @@ func TestEachSystemExecutesReadsAndWrites(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if r.perSecond <= 0 || r.median <= 0 || r.allCPU < r.leaderCPU {
+				if r.perSecond <= 0 || r.median <= 0 || r.p99 < r.median || r.memory < 1<<20 || r.allCPU < r.leaderCPU {
 					t.Errorf("%+v: result %+v", l, r)
 				}
 			}

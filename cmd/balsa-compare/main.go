@@ -16,6 +16,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -28,8 +29,8 @@ type options struct {
 	keys     int
 	// etcdClients is the number of etcd's Go clients, each with one connection.
 	etcdClients int
-	data        string // directory for the data of all nodes
-	balsa       string // program
+	data        string    // directory for the data of all nodes
+	variants    []subject // of balsa
 }
 
 func main() {
@@ -68,8 +69,10 @@ func compareFromFlags(ctx context.Context) error {
 	flag.IntVar(&o.keys, "keys", 10_000, "`number` of keys")
 	flag.IntVar(&o.etcdClients, "etcd-clients", 1, "`number` of etcd's Go clients that the 64 goroutines share, from 1 to 64")
 	flag.StringVar(&o.data, "data", os.TempDir(), "`directory` on a disk, for temporary data")
-	flag.StringVar(&o.balsa, "balsa", "", "balsa `program` to measure (default: build it from this repository)")
-	selected := flag.String("rows", "1-8", "`rows` of the table, such as 1,3-5")
+	programs := flag.String("balsa", "", "balsa `programs` to measure, separated by commas (default: build it from this repository)")
+	modes := flag.String("modes", "strict,lazy", "`values` of balsa's --log-loss-detection to measure, separated by commas")
+	nodeFlags := flag.String("balsa-flags", "", "further `flags` for balsa's nodes, separated by spaces")
+	selected := flag.String("rows", fmt.Sprintf("1-%d", len(table)), "`rows` of the table, such as 1,3-5")
 	flag.Parse()
 	rows, err := selectRows(*selected)
 	if err != nil {
@@ -78,6 +81,14 @@ func compareFromFlags(ctx context.Context) error {
 	if o.etcdClients < 1 || o.etcdClients > 64 {
 		return fmt.Errorf("invalid -etcd-clients %d: want 1 to 64", o.etcdClients)
 	}
+	if o.rounds < 1 || o.keys < 64 || o.duration <= 0 {
+		return errors.New("want at least 1 for -rounds, at least 64 for -keys, and more than 0 for -duration")
+	}
+	for mode := range strings.SplitSeq(*modes, ",") {
+		if mode != "strict" && mode != "lazy" {
+			return fmt.Errorf("invalid -modes %q: want strict, lazy or strict,lazy", *modes)
+		}
+	}
 	if o.data, err = os.MkdirTemp(o.data, "balsa-compare-"); err != nil {
 		return err
 	}
@@ -85,13 +96,32 @@ func compareFromFlags(ctx context.Context) error {
 	if err := checkDisk(o.data); err != nil {
 		return err
 	}
-	if o.balsa == "" {
-		o.balsa = filepath.Join(o.data, "balsa")
-		if err := buildBalsa(ctx, o.balsa); err != nil {
+	if *programs == "" {
+		*programs = filepath.Join(o.data, "balsa")
+		if err := buildBalsa(ctx, *programs); err != nil {
 			return err
 		}
 	}
-	return compare(ctx, o, rows)
+	o.variants = variants(strings.Split(*programs, ","), strings.Split(*modes, ","), strings.Fields(*nodeFlags))
+	all, err := compare(ctx, o, rows)
+	if all != nil {
+		writeTable(os.Stdout, o.variants, all)
+	}
+	return err
+}
+
+// variants returns each program in each mode.
+func variants(programs, modes, flags []string) (all []subject) {
+	for _, program := range programs {
+		for _, mode := range modes {
+			name := mode
+			if len(programs) > 1 {
+				name = program + " " + mode
+			}
+			all = append(all, subject{name, "balsa", program, append([]string{"--log-loss-detection", mode}, flags...)})
+		}
+	}
+	return all
 }
 
 // checkDisk returns an error if fsync does nothing in a directory.
@@ -107,9 +137,11 @@ func checkDisk(directory string) error {
 	return nil
 }
 
-// buildBalsa builds balsa in its own module, with the versions of its dependencies in go.mod.
+// buildBalsa builds balsa in its own module, with the versions of its dependencies in go.mod, and
+// as .ci/release does. It leaves out only the version, which needs Git.
 func buildBalsa(ctx context.Context, program string) error {
-	build := exec.CommandContext(ctx, "go", "-C", "../..", "build", "-o", program, "./cmd/balsa")
+	build := exec.CommandContext(ctx, "go", "-C", "../..", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s", "-o", program, "./cmd/balsa")
+	build.Env = append(os.Environ(), "GOFLAGS=", "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		return errors.Join(fmt.Errorf("cannot build balsa; run this program in cmd/balsa-compare: %w", err), errors.New(string(out)))
 	}

@@ -13,24 +13,26 @@ import (
 // load is what the clients do. Each client sends its next request when it has the
 // response to the last one.
 type load struct {
-	clients int // 0: the nodes are at rest
-	size    int // of values, in bytes
-	reads   bool
-}
-
-// subject is a system with the interface over which it is measured.
-type subject struct {
-	system   string
+	name     string
 	goClient bool // otherwise HTTP
+	clients  int  // 0: the nodes are at rest
+	size     int  // of values, in bytes
+	reads    bool
 }
 
-func overHTTP(system string) subject { return subject{system, false} }
-func goClient(system string) subject { return subject{system, true} }
+// subject is a system, or a variant of balsa.
+type subject struct {
+	name, system string
+	// program and flags start a node of balsa.
+	program string
+	flags   []string
+}
 
 // result is one measurement.
 type result struct {
-	perSecond float64       // successful operations
-	median    time.Duration // latency
+	perSecond   float64       // successful operations
+	median, p99 time.Duration // latency
+	memory      int           // the most bytes that a node has had in memory since its start
 	// leaderCPU and allCPU are the CPU times per operation of the leader and of all nodes.
 	leaderCPU, allCPU time.Duration
 	// atRest is the CPU time of a node per second, the mean of all nodes, and others that of
@@ -38,16 +40,21 @@ type result struct {
 	atRest, others float64
 }
 
+func (r result) String() string {
+	return fmt.Sprintf("%s/s, median %s ms, p99 %s ms, %.0f MiB; %.1f cores used by other processes",
+		number(r.perSecond), number(latency.value(r)), number(p99.value(r)), memory.value(r), r.others)
+}
+
 // text is a source of values that cannot be compressed. Two values are the same only by
-// chance.
-var text = func() string {
+// chance. Nodes do not need it, and their memory is measured.
+var text = sync.OnceValue(func() string {
 	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 	b := make([]byte, 1<<20)
 	for i := range b {
 		b[i] = letters[rand.IntN(len(letters))]
 	}
 	return string(b)
-}()
+})
 
 // worker is one client. It writes and reads its own keys, so that it knows their values.
 type worker struct {
@@ -58,8 +65,8 @@ type worker struct {
 }
 
 func (w *worker) write(ctx context.Context, key, size int) error {
-	start := rand.IntN(len(text) - size)
-	w.values[key] = text[start : start+size]
+	start := rand.IntN(len(text()) - size)
+	w.values[key] = text()[start : start+size]
 	if err := w.store.put(ctx, w.keys[key], w.values[key]); err != nil {
 		return fmt.Errorf("write: %w", err)
 	}
@@ -90,23 +97,29 @@ type contestant struct {
 
 // start starts a cluster, and writes the keys that the clients will read.
 func start(ctx context.Context, o options, s subject, l load) (*contestant, error) {
-	cl, err := startCluster(ctx, o, s.system)
+	cl, err := startCluster(ctx, o, s)
 	if err != nil {
 		return nil, err
 	}
-	stores, closeStores, err := openStores(o, cl, s.goClient, l.clients)
+	c := &contestant{cluster: cl, load: l}
+	// A single client would take long to write all keys, so others help it.
+	writers := l.clients
+	if writers == 1 {
+		writers = 64
+	}
+	stores, closeStores, err := openStores(o, cl, l.goClient, writers)
 	if err != nil {
 		cl.stop()
 		return nil, err
 	}
-	c := &contestant{cluster: cl, load: l, workers: make([]*worker, l.clients), closeStores: closeStores}
-	for i := range c.workers {
-		w := &worker{store: stores[i]}
-		for key := i; key < o.keys; key += l.clients {
+	c.closeStores = closeStores
+	for i, s := range stores {
+		w := &worker{store: s}
+		for key := i; key < o.keys; key += writers {
 			w.keys = append(w.keys, fmt.Sprintf("key%07d", key))
 		}
 		w.values = make([]string, len(w.keys))
-		c.workers[i] = w
+		c.workers = append(c.workers, w)
 	}
 	err = each(c.workers, func(w *worker) error {
 		return repeat(len(w.keys), func(key int) error { return w.write(ctx, key, l.size) })
@@ -115,6 +128,11 @@ func start(ctx context.Context, o options, s subject, l load) (*contestant, erro
 		c.stop()
 		return nil, err
 	}
+	for _, helper := range c.workers[l.clients:] {
+		first := c.workers[0]
+		first.keys, first.values = append(first.keys, helper.keys...), append(first.values, helper.values...)
+	}
+	c.workers = c.workers[:l.clients]
 	return c, nil
 }
 
@@ -130,8 +148,11 @@ func (c *contestant) measure(ctx context.Context, o options) (result, error) {
 	if err != nil {
 		return result{}, err
 	}
+	if r.memory, err = c.peakMemory(); err != nil {
+		return result{}, err
+	}
 	return r, each(c.workers, func(w *worker) error {
-		return repeat(checkedKeys, func(key int) error { return w.read(ctx, key) })
+		return repeat(min(checkedKeys, len(w.keys)), func(key int) error { return w.read(ctx, key) })
 	})
 }
 
@@ -213,6 +234,7 @@ func newResult(workers []*worker, duration time.Duration, before, after cpuTimes
 	}
 	if n := len(latencies); n > 0 {
 		r.perSecond, r.median = float64(n)/duration.Seconds(), median(latencies)
+		r.p99 = latencies[n*99/100] // median has sorted them
 		r.leaderCPU, r.allCPU = (after.nodes[leader]-before.nodes[leader])/time.Duration(n), all/time.Duration(n)
 	}
 	return r

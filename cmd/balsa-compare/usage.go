@@ -36,6 +36,24 @@ func (cl *cluster) cpu() (times cpuTimes, err error) {
 	return times, nil
 }
 
+// peakMemory returns the most bytes that one of the nodes has had in memory. That includes the
+// parts of files that it has mapped and used, such as its program.
+func (cl *cluster) peakMemory() (peak int, err error) {
+	for i, p := range cl.processes {
+		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Process.Pid))
+		if err != nil {
+			return 0, err
+		}
+		_, rest, _ := strings.Cut(string(status), "VmHWM:")
+		var kiB int
+		if _, err := fmt.Sscan(rest, &kiB); err != nil {
+			return 0, fmt.Errorf("node %d has stopped:\n%s", i+1, cl.logs())
+		}
+		peak = max(peak, kiB<<10)
+	}
+	return peak, nil
+}
+
 // readCPU returns the sum of some fields of a file. It skips the text up to the last marker of
 // the first line, and some fields.
 func readCPU(file, marker string, skip, count int) (sum time.Duration, err error) {
