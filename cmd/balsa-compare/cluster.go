@@ -27,9 +27,21 @@ type addresses struct {
 
 // node is one server of a cluster.
 type node struct {
-	ID        int // 1, 2 or 3
+	ID        int // 1, 2 or 3, unless it joins later
 	Directory string
 	addresses
+	// Joins contains the addresses of a node that joins the running cluster, or is nil.
+	Joins *endpoints
+}
+
+// endpoints are the addresses of one node.
+type endpoints struct{ API, Peer, Gossip string }
+
+func (n node) own() endpoints {
+	if n.Joins != nil {
+		return *n.Joins
+	}
+	return endpoints{n.API[n.ID-1], n.Peer[n.ID-1], n.Gossip[n.ID-1]}
 }
 
 // servers contains the function that runs a node of each system in this process. balsa is a
@@ -62,7 +74,7 @@ func startCluster(ctx context.Context, o options, s subject) (*cluster, error) {
 	}
 	cl := &cluster{addresses: selected, subject: s, directory: directory}
 	for id := 1; id <= nodes; id++ {
-		if err := cl.startNode(ctx, node{id, filepath.Join(directory, strconv.Itoa(id)), selected}); err != nil {
+		if err := cl.startNode(ctx, cl.node(id)); err != nil {
 			cl.stop()
 			return nil, err
 		}
@@ -75,20 +87,33 @@ func startCluster(ctx context.Context, o options, s subject) (*cluster, error) {
 	return cl, nil
 }
 
-// selectAddresses selects free ports. Each node has an IP address of its own, because
-// outgoing connections could otherwise take a port before the node listens on it.
+func (cl *cluster) node(id int) node {
+	return node{ID: id, Directory: filepath.Join(cl.directory, strconv.Itoa(id)), addresses: cl.addresses}
+}
+
 func selectAddresses() (a addresses, err error) {
 	for i := range nodes {
-		for _, address := range []*string{&a.API[i], &a.Peer[i], &a.Gossip[i]} {
-			l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.%d:0", i+2))
-			if err != nil {
-				return a, err
-			}
-			defer l.Close() // when all are selected, so that they differ
-			*address = l.Addr().String()
+		e, err := selectEndpoints(i)
+		if err != nil {
+			return a, err
 		}
+		a.API[i], a.Peer[i], a.Gossip[i] = e.API, e.Peer, e.Gossip
 	}
 	return a, nil
+}
+
+// selectEndpoints selects free ports. Each node has an IP address of its own, because
+// outgoing connections could otherwise take a port before the node listens on it.
+func selectEndpoints(position int) (e endpoints, err error) {
+	for _, address := range []*string{&e.API, &e.Peer, &e.Gossip} {
+		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.%d:0", position+2))
+		if err != nil {
+			return e, err
+		}
+		defer l.Close() // when all are selected, so that they differ
+		*address = l.Addr().String()
+	}
+	return e, nil
 }
 
 func (cl *cluster) startNode(ctx context.Context, n node) error {
@@ -102,8 +127,11 @@ func (cl *cluster) startNode(ctx context.Context, n node) error {
 	command := exec.CommandContext(ctx, "/proc/self/exe", "node", cl.system, string(encoded))
 	if cl.system == "balsa" {
 		command = exec.CommandContext(ctx, cl.program, "serve", "--id", strconv.Itoa(n.ID), "--data-dir", n.Directory,
-			"--api-addr", n.API[n.ID-1], "--rpc-addr", n.Peer[n.ID-1], "--gossip-addr", n.Gossip[n.ID-1],
-			"--seed-gossip-addrs", strings.Join(n.Gossip[:], ","), "--bootstrap-expect", strconv.Itoa(nodes), "--log-level", "warn")
+			"--api-addr", n.own().API, "--rpc-addr", n.own().Peer, "--gossip-addr", n.own().Gossip,
+			"--seed-gossip-addrs", strings.Join(n.Gossip[:], ","), "--log-level", "warn")
+		if n.Joins == nil {
+			command.Args = append(command.Args, "--bootstrap-expect", strconv.Itoa(nodes))
+		}
 		command.Args = append(command.Args, cl.flags...)
 	}
 	log, err := os.Create(n.Directory + ".log")
@@ -168,8 +196,9 @@ func (cl *cluster) isLeader(ctx context.Context, address string) bool {
 // logs returns the end of each node's log.
 func (cl *cluster) logs() string {
 	var all []string
-	for id := 1; id <= nodes; id++ {
-		log, _ := os.ReadFile(filepath.Join(cl.directory, strconv.Itoa(id)+".log"))
+	files, _ := filepath.Glob(filepath.Join(cl.directory, "*.log"))
+	for _, file := range files {
+		log, _ := os.ReadFile(file)
 		all = append(all, string(log[max(0, len(log)-1000):]))
 	}
 	return strings.Join(all, "\n")

@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
-	"fmt"
+	"debug/buildinfo"
 	"os"
 	"path/filepath"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,31 +17,31 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestEachSystemExecutesReadsAndWrites(t *testing.T) {
-	o := options{duration: 300 * time.Millisecond, keys: 100, etcdClients: 1, data: t.TempDir()}
+func TestEachSystemAndOperationIsMeasured(t *testing.T) {
+	o := options{rounds: 1, duration: 300 * time.Millisecond, keys: 100, shrink: 200, etcdClients: 1, data: t.TempDir()}
 	program := filepath.Join(o.data, "balsa")
 	if err := buildBalsa(t.Context(), program); err != nil {
 		t.Fatal(err)
 	}
-	balsa := variants([]string{program}, []string{"strict", "lazy"}, nil)
-	for i, s := range []subject{
-		balsa[0], {system: "etcd"}, balsa[1], {system: "hashicorp/raft"}, {system: "dragonboat"}, {system: "ceiling"},
-	} {
-		goClient := i < 2
-		t.Run(fmt.Sprintf("%s,goClient=%t", s.system, goClient), func(t *testing.T) {
-			for _, l := range []load{{clients: 1, size: 128}, {clients: 4, size: 4096, reads: true}} {
-				l.goClient = goClient
-				c, err := start(t.Context(), o, s, l)
-				if err != nil {
-					t.Fatal(err)
-				}
-				defer c.stop()
-				r, err := c.measure(t.Context(), o)
-				if err != nil {
-					t.Fatal(err)
-				}
-				if r.perSecond <= 0 || r.median <= 0 || r.p99 < r.median || r.memory < 1<<20 || r.allCPU < r.leaderCPU {
-					t.Errorf("%+v: result %+v", l, r)
+	if info, err := buildinfo.ReadFile(program); err != nil || !slices.Contains(info.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "0"}) {
+		t.Errorf("balsa was not built like a release: %v, %v", info, err)
+	}
+	modes := variants([]string{program}, []string{"strict", "lazy"}, nil)
+	rows, err := selectRows("1,3-4,6,11-12,14-15,17-18") // the others differ only in their numbers
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, i := range rows {
+		r := table[i]
+		t.Run(r.load.name+" against "+r.other, func(t *testing.T) {
+			o.variants = modes[i%2:][:1]
+			all, err := compare(t.Context(), o, []int{i})
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, got := range []result{all[0].ours[0][0], all[0].theirs[0]} {
+				if got.memory < 1<<20 || got.allCPU < got.leaderCPU || got.median <= 0 || got.perSecond > 0 && got.p99 < got.median {
+					t.Errorf("result %#v", got)
 				}
 			}
 		})
@@ -60,4 +62,74 @@ func TestStaleReadIsAnError(t *testing.T) {
 	if err := w.read(t.Context(), 0); err == nil || !strings.Contains(err.Error(), `"old"`) {
 		t.Errorf("the read returned %v", err)
 	}
+}
+
+// faulty is a database that accepts all writes, and returns the given keys and values.
+type faulty struct {
+	database
+	items [][2]string
+	// written receives a value for each write.
+	written chan struct{}
+}
+
+func (f faulty) put(context.Context, string, string) error {
+	f.written <- struct{}{}
+	return nil
+}
+
+func (faulty) txn(context.Context, []string, []string, *uint64) (uint64, error) { return 1, nil }
+func (faulty) getLocal(context.Context, string) (string, error)                 { return "", nil }
+
+func (f faulty) list(_ context.Context, _ string, visit func(key, value []byte) error) error {
+	return repeat(len(f.items), func(i int) error { return visit([]byte(f.items[i][0]), []byte(f.items[i][1])) })
+}
+
+func (f faulty) watch(ctx context.Context, _ string, began func(), changed func([]byte)) error {
+	began()
+	<-f.written
+	changed([]byte("old"))
+	<-ctx.Done()
+	return nil
+}
+
+// sameToken is a lock whose token never grows.
+type sameToken struct{ mutex }
+
+func (*sameToken) lock(context.Context) (uint64, error) { return 1, nil }
+func (*sameToken) unlock(context.Context) error         { return nil }
+
+func TestWrongResultsAreErrors(t *testing.T) {
+	ctx, state := t.Context(), contents{keys: 2, size: 128}
+	want := func(text string, err error) {
+		t.Helper()
+		if err == nil || !strings.Contains(err.Error(), text) {
+			t.Errorf("got %v, want an error with %q", err, text)
+		}
+	}
+	first, second := [2]string{keyName(0), state.value(0)}, [2]string{keyName(1), state.value(1)}
+	for text, items := range map[string][][2]string{
+		"has 1 keys": {first}, "item 0": {second, first}, "item 1": {first, {keyName(1), "old"}}, "item 2": {first, second, second},
+	} {
+		_, err := state.lister(faulty{items: items})(ctx)
+		want(text, err)
+	}
+	want("on the new node", state.checkSample(ctx, faulty{}))
+
+	s := swapper{newWorkers([]store{faulty{}}, 2)[0], 128, []uint64{5}}
+	want("has not failed", s.check(ctx))
+
+	db := faulty{written: make(chan struct{})}
+	a := audience{writer: db, size: 128}
+	if err := a.start(ctx, []database{db}); err != nil {
+		t.Fatal(err)
+	}
+	want(`"old"`, a.write(ctx))
+	a.stop()
+
+	r := resource{last: use{token: 1}}
+	_, err := r.use(ctx, &sameToken{})
+	want("token 1 after 1", err)
+	r.used.Lock()
+	_, err = r.use(ctx, &sameToken{})
+	want("two clients", err)
 }

@@ -1,9 +1,10 @@
 // Command compare measures balsa and other replicated stores in turns, on one machine. See
 // README.md.
 //
-// Reading order: rows.go (what is compared), measure.go (one measurement), cluster.go (three
-// processes), stores.go (clients), server.go (the HTTP API of the servers that follow),
-// hashicorp.go, dragonboat.go, ceiling.go and etcd.go.
+// Reading order: rows.go (what is compared), measure.go (one measurement), cluster.go and usage.go
+// (the processes), the loads in keys.go, watch.go, list.go, lock.go and catch_up.go, stores.go and
+// go_clients.go (clients), table.go and chart.go (output), server.go (the HTTP API of the servers
+// that follow), hashicorp.go, dragonboat.go, ceiling.go and etcd.go.
 package main
 
 import (
@@ -27,14 +28,20 @@ type options struct {
 	duration time.Duration // of the measured part of a measurement
 	warmUp   time.Duration
 	keys     int
+	// shrink divides the numbers of watchers, waiters and keys in the names of the rows.
+	shrink int
 	// etcdClients is the number of etcd's Go clients, each with one connection.
 	etcdClients int
 	data        string    // directory for the data of all nodes
 	variants    []subject // of balsa
 }
 
+// shrunk returns a number of a load after -shrink, which leaves at least 2.
+func (o options) shrunk(n int) int { return max(n/o.shrink, min(n, 2)) }
+
 func main() {
 	runNode()
+	os.Setenv("ETCD_CLIENT_DEBUG", "error") // otherwise, etcd's client logs each failed poll of a new node
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := compareFromFlags(ctx); err != nil {
@@ -67,6 +74,8 @@ func compareFromFlags(ctx context.Context) error {
 	flag.DurationVar(&o.duration, "duration", 3*time.Second, "`time` of each measurement")
 	flag.DurationVar(&o.warmUp, "warm-up", time.Second, "`time` of load before each measurement")
 	flag.IntVar(&o.keys, "keys", 10_000, "`number` of keys")
+	flag.IntVar(&o.shrink, "shrink", 1, "`divisor` for the watchers, waiters and keys of rows 14 to 18, for a quick trial")
+	chart := flag.String("chart", "", "`file` to draw the results in, as SVG")
 	flag.IntVar(&o.etcdClients, "etcd-clients", 1, "`number` of etcd's Go clients that the 64 goroutines share, from 1 to 64")
 	flag.StringVar(&o.data, "data", os.TempDir(), "`directory` on a disk, for temporary data")
 	programs := flag.String("balsa", "", "balsa `programs` to measure, separated by commas (default: build it from this repository)")
@@ -81,8 +90,8 @@ func compareFromFlags(ctx context.Context) error {
 	if o.etcdClients < 1 || o.etcdClients > 64 {
 		return fmt.Errorf("invalid -etcd-clients %d: want 1 to 64", o.etcdClients)
 	}
-	if o.rounds < 1 || o.keys < 64 || o.duration <= 0 {
-		return errors.New("want at least 1 for -rounds, at least 64 for -keys, and more than 0 for -duration")
+	if o.rounds < 1 || o.shrink < 1 || o.keys < 64 || o.duration <= 0 {
+		return errors.New("want at least 1 for -rounds and -shrink, at least 64 for -keys, and more than 0 for -duration")
 	}
 	for mode := range strings.SplitSeq(*modes, ",") {
 		if mode != "strict" && mode != "lazy" {
@@ -103,11 +112,25 @@ func compareFromFlags(ctx context.Context) error {
 		}
 	}
 	o.variants = variants(strings.Split(*programs, ","), strings.Split(*modes, ","), strings.Fields(*nodeFlags))
+	if _, err := os.Stat(filepath.Dir(*chart)); err != nil {
+		return fmt.Errorf("invalid -chart: %w", err)
+	}
 	all, err := compare(ctx, o, rows)
-	if all != nil {
-		writeTable(os.Stdout, o.variants, all)
+	if all == nil {
+		return err
+	}
+	if o.shrink > 1 {
+		fmt.Println(o.shrinkNote())
+	}
+	writeTable(os.Stdout, o.variants, all)
+	if *chart != "" {
+		err = errors.Join(err, os.WriteFile(*chart, drawChart(o, all), 0o644))
 	}
 	return err
+}
+
+func (o options) shrinkNote() string {
+	return fmt.Sprintf("A trial: the watchers, waiters and keys in the names were divided by %d.", o.shrink)
 }
 
 // variants returns each program in each mode.

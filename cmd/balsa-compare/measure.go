@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,11 +13,14 @@ import (
 // load is what the clients do. Each client sends its next request when it has the
 // response to the last one.
 type load struct {
-	name     string
+	name string
+	// prepare writes the keys that the load needs, and gives the contestant its steps.
+	prepare  func(context.Context, options, *contestant) error
 	goClient bool // otherwise HTTP
 	clients  int  // 0: the nodes are at rest
 	size     int  // of values, in bytes
-	reads    bool
+	// brief halves the time of a measurement. Most loads cause no long work in the background.
+	brief bool
 }
 
 // subject is a system, or a variant of balsa.
@@ -41,119 +44,76 @@ type result struct {
 }
 
 func (r result) String() string {
+	if r.perSecond == 0 && r.median > 0 {
+		return fmt.Sprintf("%s ms, %.0f MiB", number(latency.value(r)), memory.value(r)) // a single operation
+	}
 	return fmt.Sprintf("%s/s, median %s ms, p99 %s ms, %.0f MiB; %.1f cores used by other processes",
 		number(r.perSecond), number(latency.value(r)), number(p99.value(r)), memory.value(r), r.others)
 }
 
-// text is a source of values that cannot be compressed. Two values are the same only by
-// chance. Nodes do not need it, and their memory is measured.
-var text = sync.OnceValue(func() string {
-	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
-	b := make([]byte, 1<<20)
-	for i := range b {
-		b[i] = letters[rand.IntN(len(letters))]
-	}
-	return string(b)
-})
+// step is the next operation of one client. It returns the latency, or 0 if the operation does not
+// count. It fails if the response is wrong.
+type step func(context.Context) (time.Duration, error)
 
-// worker is one client. It writes and reads its own keys, so that it knows their values.
-type worker struct {
-	store     store
-	keys      []string
-	values    []string // written last to the key at the same position
-	latencies []time.Duration
+// timed returns the step that measures a whole operation.
+func timed(operation func(context.Context) error) step {
+	return func(ctx context.Context) (time.Duration, error) {
+		began := time.Now()
+		err := operation(ctx)
+		return time.Since(began), err
+	}
 }
-
-func (w *worker) write(ctx context.Context, key, size int) error {
-	start := rand.IntN(len(text()) - size)
-	w.values[key] = text()[start : start+size]
-	if err := w.store.put(ctx, w.keys[key], w.values[key]); err != nil {
-		return fmt.Errorf("write: %w", err)
-	}
-	return nil
-}
-
-func (w *worker) read(ctx context.Context, key int) error {
-	value, err := w.store.get(ctx, w.keys[key])
-	if err != nil {
-		return fmt.Errorf("read: %w", err)
-	}
-	if value != w.values[key] {
-		return fmt.Errorf("read: key %s has the value %.20q, want %.20q", w.keys[key], value, w.values[key])
-	}
-	return nil
-}
-
-// checkedKeys is the number of keys of each worker that are read after a measurement.
-const checkedKeys = 20
 
 // contestant is a running cluster with its clients.
 type contestant struct {
 	*cluster
-	load        load
-	workers     []*worker
-	closeStores func()
+	load  *load
+	steps []step // one for each client
+	// once, if it is set, is a whole measurement, and there are no steps.
+	once func(context.Context) (result, error)
+	// checks are called at the same time after each measurement, and cleanUps in the end.
+	checks   []func(context.Context) error
+	cleanUps []func()
 }
 
-// start starts a cluster, and writes the keys that the clients will read.
-func start(ctx context.Context, o options, s subject, l load) (*contestant, error) {
+// start starts a cluster, and prepares it for a load.
+func start(ctx context.Context, o options, s subject, l *load) (*contestant, error) {
 	cl, err := startCluster(ctx, o, s)
 	if err != nil {
 		return nil, err
 	}
 	c := &contestant{cluster: cl, load: l}
-	// A single client would take long to write all keys, so others help it.
-	writers := l.clients
-	if writers == 1 {
-		writers = 64
-	}
-	stores, closeStores, err := openStores(o, cl, l.goClient, writers)
-	if err != nil {
-		cl.stop()
-		return nil, err
-	}
-	c.closeStores = closeStores
-	for i, s := range stores {
-		w := &worker{store: s}
-		for key := i; key < o.keys; key += writers {
-			w.keys = append(w.keys, fmt.Sprintf("key%07d", key))
-		}
-		w.values = make([]string, len(w.keys))
-		c.workers = append(c.workers, w)
-	}
-	err = each(c.workers, func(w *worker) error {
-		return repeat(len(w.keys), func(key int) error { return w.write(ctx, key, l.size) })
-	})
-	if err != nil {
+	if err := l.prepare(ctx, o, c); err != nil {
 		c.stop()
 		return nil, err
 	}
-	for _, helper := range c.workers[l.clients:] {
-		first := c.workers[0]
-		first.keys, first.values = append(first.keys, helper.keys...), append(first.values, helper.values...)
-	}
-	c.workers = c.workers[:l.clients]
 	return c, nil
 }
 
 func (c *contestant) stop() {
-	c.closeStores()
+	for _, cleanUp := range slices.Backward(c.cleanUps) {
+		cleanUp()
+	}
 	c.cluster.stop()
 }
 
-// measure measures the cluster once. It fails if a single operation fails, or if a read returns
-// another value than the one written last.
-func (c *contestant) measure(ctx context.Context, o options) (result, error) {
-	r, err := c.run(ctx, o)
-	if err != nil {
+// patience is how much longer than planned a measurement may take. etcd's client has no limit.
+const patience = 3 * time.Minute
+
+// measure measures the cluster once. It fails if a single operation or check fails.
+func (c *contestant) measure(ctx context.Context, o options) (r result, err error) {
+	ctx, cancel := context.WithTimeout(ctx, o.warmUp+o.duration+patience)
+	defer cancel()
+	if c.once != nil {
+		return c.once(ctx)
+	}
+	if r, err = c.run(ctx, o); err != nil {
 		return result{}, err
 	}
 	if r.memory, err = c.peakMemory(); err != nil {
 		return result{}, err
 	}
-	return r, each(c.workers, func(w *worker) error {
-		return repeat(min(checkedKeys, len(w.keys)), func(key int) error { return w.read(ctx, key) })
-	})
+	return r, together(len(c.checks), func(i int) error { return c.checks[i](ctx) })
 }
 
 // repeat calls do with the numbers below n, until it fails.
@@ -166,12 +126,12 @@ func repeat(n int, do func(int) error) error {
 	return nil
 }
 
-// each calls do for all workers at the same time, and returns one of the errors.
-func each(workers []*worker, do func(*worker) error) error {
-	errs := make([]error, len(workers))
+// together calls do with the numbers below n at the same time, and returns one of the errors.
+func together(n int, do func(int) error) error {
+	errs := make([]error, n)
 	var wait sync.WaitGroup
-	for i, w := range workers {
-		wait.Go(func() { errs[i] = do(w) })
+	for i := range n {
+		wait.Go(func() { errs[i] = do(i) })
 	}
 	wait.Wait()
 	return cmp.Or(errs...)
@@ -181,24 +141,20 @@ func each(workers []*worker, do func(*worker) error) error {
 func (c *contestant) run(ctx context.Context, o options) (result, error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	var measuring, stopped atomic.Bool
+	if c.load.brief {
+		o.duration /= 2
+	}
+	var measuring, counted, stopped atomic.Bool
+	latencies := make([][]time.Duration, len(c.steps))
 	ended := make(chan error)
 	go func() {
-		ended <- each(c.workers, func(w *worker) error {
-			w.latencies = w.latencies[:0]
+		ended <- together(len(c.steps), func(i int) error {
 			for !stopped.Load() && ctx.Err() == nil {
-				start, key := time.Now(), rand.IntN(len(w.keys))
-				var err error
-				if c.load.reads {
-					err = w.read(ctx, key)
-				} else {
-					err = w.write(ctx, key, c.load.size)
-				}
-				if err != nil {
+				if took, err := c.steps[i](ctx); err != nil {
 					fail(err)
-				}
-				if measuring.Load() {
-					w.latencies = append(w.latencies, time.Since(start))
+				} else if took > 0 && measuring.Load() {
+					latencies[i] = append(latencies[i], took)
+					counted.Store(true)
 				}
 			}
 			return context.Cause(ctx)
@@ -209,6 +165,9 @@ func (c *contestant) run(ctx context.Context, o options) (result, error) {
 	began := time.Now()
 	measuring.Store(true)
 	sleep(ctx, o.duration)
+	for len(c.steps) > 0 && !counted.Load() && ctx.Err() == nil {
+		sleep(ctx, time.Millisecond) // one operation takes longer than the measurement
+	}
 	measuring.Store(false)
 	duration := time.Since(began)
 	after, errAfter := c.cpu()
@@ -216,10 +175,10 @@ func (c *contestant) run(ctx context.Context, o options) (result, error) {
 	if err := cmp.Or(<-ended, errBefore, errAfter); err != nil {
 		return result{}, err
 	}
-	return newResult(c.workers, duration, before, after, c.leader), nil
+	return newResult(slices.Concat(latencies...), duration, before, after, c.leader), nil
 }
 
-func newResult(workers []*worker, duration time.Duration, before, after cpuTimes, leader int) result {
+func newResult(latencies []time.Duration, duration time.Duration, before, after cpuTimes, leader int) result {
 	var all time.Duration
 	for i := range nodes {
 		all += after.nodes[i] - before.nodes[i]
@@ -227,10 +186,6 @@ func newResult(workers []*worker, duration time.Duration, before, after cpuTimes
 	r := result{
 		atRest: all.Seconds() / nodes / duration.Seconds(),
 		others: max(0, (after.others-before.others).Seconds()/duration.Seconds()), // two counters, which differ a little
-	}
-	var latencies []time.Duration
-	for _, w := range workers {
-		latencies = append(latencies, w.latencies...)
 	}
 	if n := len(latencies); n > 0 {
 		r.perSecond, r.median = float64(n)/duration.Seconds(), median(latencies)

@@ -12,7 +12,7 @@ import (
 
 // row is a row of the table: a comparison of balsa with another system.
 type row struct {
-	load  load
+	load  *load
 	other string
 	speed figure
 }
@@ -22,28 +22,34 @@ type figure struct {
 	value func(result) float64
 	unit  string
 	rate  bool // more is better
+	isCPU bool
 }
 
 var (
-	throughput = figure{func(r result) float64 { return r.perSecond }, "/s", true}
-	latency    = figure{func(r result) float64 { return r.median.Seconds() * 1e3 }, " ms", false}
-	leaderCPU  = figure{func(r result) float64 { return r.leaderCPU.Seconds() * 1e6 }, " µs of the leader's CPU", false}
-	atRest     = figure{func(r result) float64 { return r.atRest * 100 }, " % of a core", false}
-	p99        = figure{func(r result) float64 { return r.p99.Seconds() * 1e3 }, " ms", false}
-	memory     = figure{func(r result) float64 { return float64(r.memory) / (1 << 20) }, " MiB", false}
-	allCPU     = figure{func(r result) float64 { return r.allCPU.Seconds() * 1e6 }, " µs", false}
+	throughput = figure{value: func(r result) float64 { return r.perSecond }, unit: "/s", rate: true}
+	latency    = figure{value: func(r result) float64 { return r.median.Seconds() * 1e3 }, unit: " ms"}
+	leaderCPU  = figure{value: func(r result) float64 { return r.leaderCPU.Seconds() * 1e6 }, unit: " µs, leader", isCPU: true}
+	atRest     = figure{value: func(r result) float64 { return r.atRest * 100 }, unit: " % of a core", isCPU: true}
+	p99        = figure{value: func(r result) float64 { return r.p99.Seconds() * 1e3 }, unit: " ms"}
+	memory     = figure{value: func(r result) float64 { return float64(r.memory) / (1 << 20) }, unit: " MiB"}
+	allCPU     = figure{value: func(r result) float64 { return r.allCPU.Seconds() * 1e6 }, unit: " µs", isCPU: true}
 )
 
 // W1 writes 128 bytes, W2 writes 4 KiB, R1 reads, and the number of clients follows.
 var (
-	w1       = load{name: "W1/64, HTTP", clients: 64, size: 128}
-	w1Go     = load{name: "W1/64", clients: 64, size: 128, goClient: true}
-	w1Single = load{name: "W1/1, HTTP", clients: 1, size: 128}
-	w2       = load{name: "W2/64, HTTP", clients: 64, size: 4 << 10}
-	w2Go     = load{name: "W2/64", clients: 64, size: 4 << 10, goClient: true}
-	r1       = load{name: "R1/64, HTTP", clients: 64, size: 128, reads: true}
-	r1Go     = load{name: "R1/64", clients: 64, size: 128, reads: true, goClient: true}
+	w1       = &load{name: "W1/64, HTTP", prepare: prepareWrites, clients: 64, size: 128}
+	w1Go     = &load{name: "W1/64", prepare: prepareWrites, clients: 64, size: 128, goClient: true}
+	w1Single = &load{name: "W1/1, HTTP", prepare: prepareWrites, clients: 1, size: 128}
+	w2       = &load{name: "W2/64, HTTP", prepare: prepareWrites, clients: 64, size: 4 << 10}
+	w2Go     = &load{name: "W2/64", prepare: prepareWrites, clients: 64, size: 4 << 10, goClient: true}
+	r1       = &load{name: "R1/64, HTTP", prepare: prepareReads, clients: 64, size: 128, brief: true}
+	r1Go     = &load{name: "R1/64", prepare: prepareReads, clients: 64, size: 128, brief: true, goClient: true}
 )
+
+// againstEtcd returns the row for something that only finished stores do.
+func againstEtcd(name string, prepare func(context.Context, options, *contestant) error, clients int, speed figure) row {
+	return row{&load{name: name, prepare: prepare, clients: clients, size: 128, goClient: true, brief: true}, "etcd", speed}
+}
 
 // table contains the rows. Add new ones at the end, because -rows selects them by position.
 var table = []row{
@@ -54,10 +60,17 @@ var table = []row{
 	{w2, "hashicorp/raft", throughput},
 	{w1Single, "ceiling", latency},
 	{w1, "ceiling", leaderCPU},
-	{load{name: "at rest"}, "dragonboat", atRest},
+	{&load{name: "at rest", prepare: prepareWrites}, "dragonboat", atRest},
 	{w2, "dragonboat", throughput},
 	{w1Single, "hashicorp/raft", latency},
 	{w2Go, "etcd", throughput},
+	againstEtcd("transactions", prepareTransactions, 64, throughput),
+	againstEtcd("1 watcher", prepareWatchers, 1, latency),
+	againstEtcd("1,000 watchers", prepareWatchers, 1000, latency),
+	againstEtcd("list 100,000 keys", prepareList, 1, latency),
+	againstEtcd("lock, 2 waiters", prepareLock, 2, throughput),
+	againstEtcd("lock, 200 waiters", prepareLock, 200, throughput),
+	againstEtcd("new node, 1,000,000 keys", prepareCatchUp, 1, latency),
 }
 
 // selectRows parses a list such as 1,3-5, and returns positions in table.
@@ -91,7 +104,7 @@ type comparison struct {
 // fails, it goes on with the next.
 func compare(ctx context.Context, o options, rows []int) ([]comparison, error) {
 	all := make([]comparison, len(rows))
-	var loads []load
+	var loads []*load
 	for i, position := range rows {
 		all[i] = comparison{row: table[position], number: position + 1}
 		if !slices.Contains(loads, all[i].load) {
@@ -123,7 +136,7 @@ func compare(ctx context.Context, o options, rows []int) ([]comparison, error) {
 
 // takeTurns starts all subjects, and measures one after the other in each round. It returns the
 // results of each subject in the complete rounds, even if a later round fails.
-func takeTurns(ctx context.Context, o options, l load, subjects []subject) (results [][]result, err error) {
+func takeTurns(ctx context.Context, o options, l *load, subjects []subject) (results [][]result, err error) {
 	results = make([][]result, len(subjects))
 	contestants := make([]*contestant, len(subjects))
 	for i, s := range subjects {

@@ -10,10 +10,6 @@ import (
 	"net/http"
 	"slices"
 	"time"
-
-	"balsa/api/client"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 // store is a connection to a cluster. Reads are linearizable.
@@ -22,77 +18,32 @@ type store interface {
 	get(ctx context.Context, key string) (string, error)
 }
 
-// openStores returns a store for each of n concurrent clients, and a function that closes them.
-func openStores(o options, cl *cluster, goClient bool, n int) (stores []store, closeAll func(), err error) {
-	// As both documentations recommend, the whole program shares one Go client. balsa's finds
-	// the leader itself.
-	if goClient && cl.system == "balsa" {
-		c, err := client.New(client.Config{Addresses: cl.API[:]})
-		return slices.Repeat([]store{balsaStore{c}}, n), c.Close, err
-	}
-	if goClient {
-		return openEtcd(cl.API[cl.leader], o.etcdClients, n)
-	}
-	closeAll = func() {
-		for _, s := range stores {
-			s.(*httpStore).conn.Close()
+// openStores returns a store for each of n concurrent clients.
+func (c *contestant) openStores(o options, n int) (stores []store, err error) {
+	if c.load.goClient {
+		// As both documentations recommend, the whole program shares one Go client.
+		shared := 1
+		if c.system == "etcd" {
+			shared = o.etcdClients
 		}
+		for range shared {
+			db, err := c.openDatabase()
+			if err != nil {
+				return nil, err
+			}
+			stores = append(stores, db)
+		}
+		return slices.Repeat(stores, n/shared+1)[:n], nil
 	}
 	for range n {
-		conn, err := net.Dial("tcp", cl.API[cl.leader])
+		conn, err := net.Dial("tcp", c.API[c.leader])
 		if err != nil {
-			closeAll()
-			return nil, nil, err
+			return nil, err
 		}
+		c.cleanUps = append(c.cleanUps, func() { conn.Close() })
 		stores = append(stores, &httpStore{conn, bufio.NewReader(conn)})
 	}
-	return stores, closeAll, nil
-}
-
-// openEtcd opens some of etcd's Go clients, and distributes them to n concurrent clients.
-func openEtcd(address string, clients, n int) (stores []store, closeAll func(), err error) {
-	var opened []store
-	closeAll = func() {
-		for _, s := range opened {
-			s.(etcdStore).client.Close()
-		}
-	}
-	for range clients {
-		c, err := clientv3.New(clientv3.Config{Endpoints: []string{address}})
-		if err != nil {
-			closeAll()
-			return nil, nil, err
-		}
-		opened = append(opened, etcdStore{c})
-	}
-	return slices.Repeat(opened, n/clients+1)[:n], closeAll, nil
-}
-
-type balsaStore struct{ client *client.Client }
-
-func (s balsaStore) put(ctx context.Context, key, value string) error {
-	_, err := s.client.Put(ctx, []byte(key), []byte(value))
-	return err
-}
-
-func (s balsaStore) get(ctx context.Context, key string) (string, error) {
-	item, err := s.client.Get(ctx, []byte(key))
-	return string(item.Value), err
-}
-
-type etcdStore struct{ client *clientv3.Client }
-
-func (s etcdStore) put(ctx context.Context, key, value string) error {
-	_, err := s.client.Put(ctx, key, value)
-	return err
-}
-
-func (s etcdStore) get(ctx context.Context, key string) (string, error) {
-	response, err := s.client.Get(ctx, key)
-	if err != nil || len(response.Kvs) == 0 {
-		return "", err
-	}
-	return string(response.Kvs[0].Value), nil
+	return stores, nil
 }
 
 // httpStore sends requests over one connection, one at a time. It needs less CPU time than an
