@@ -173,6 +173,9 @@ func (c *connection) command(words ...string) string {
 	if c.flags.Changed(endpointsFlag) {
 		words = append(words, "--"+endpointsFlag, strings.Join(c.endpoints, ","))
 	}
+	if c.flags.Changed(clusterIDFlag) {
+		words = append(words, "--"+clusterIDFlag, c.clusterID)
+	}
 	for _, f := range certificateFlags(c.certificates) {
 		if c.flags.Changed(f.name) {
 			words = append(words, "--"+f.name, f.path)

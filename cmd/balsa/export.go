@@ -165,10 +165,10 @@ func (e *exporter) readAndWrite(ctx context.Context, items []client.Item) error 
 func (e *exporter) warn(cmd *cobra.Command) {
 	warnOfExpiring(cmd, e.expiring)
 	if e.uncertain > 0 {
-		warnf(cmd, "the export has %s that other clients have deleted meanwhile, and the node is too old to tell whether they were locks: "+
+		notice(cmd.ErrOrStderr(), "the export has %s that other clients have deleted meanwhile, and the node is too old to tell whether they were locks: "+
 			"upgrade it, or export without --exact", english.Count(e.uncertain, "key"))
 	}
 	if e.written.Load() == 0 && e.expiring == 0 && len(e.prefix) > 0 {
-		warnf(cmd, "no key begins with %q; to write a file, use: balsa export > FILE", e.prefix)
+		notice(cmd.ErrOrStderr(), "no key begins with %q; to write a file, use: balsa export > FILE", e.prefix)
 	}
 }

@@ -101,15 +101,15 @@ func checkImport(cmd *cobra.Command, in *input, options dump.Options) (int, erro
 		return 0, err
 	}
 	for _, warning := range summary.Warnings {
-		warnf(cmd, "%s: %s", in.name, warning)
+		notice(cmd.ErrOrStderr(), "%s: %s", in.name, warning)
 	}
 	if large > 0 {
-		warnf(cmd, "%s has %s over %s: the nodes need a higher --max-value-size than the default",
+		notice(cmd.ErrOrStderr(), "%s has %s over %s: the nodes need a higher --max-value-size than the default",
 			in.name, english.Count(large, "value"), new(byteSize(kv.DefaultMaxValue)))
 	}
 	warnOfExpiring(cmd, summary.Expiring)
 	if summary.Keys+summary.Expiring == 0 {
-		warnf(cmd, "%s is empty: it has no keys; check the prefix and the exit code of the export", in.name)
+		notice(cmd.ErrOrStderr(), "%s is empty: it has no keys; check the prefix and the exit code of the export", in.name)
 	}
 	return summary.Keys, nil
 }
@@ -132,12 +132,7 @@ func itemsIn(file io.Reader, options dump.Options) iter.Seq2[client.Item, error]
 
 func warnOfExpiring(cmd *cobra.Command, omitted int) {
 	if omitted > 0 {
-		warnf(cmd, "omitted %s with a ttl, a session or a lease, such as locks: an import would make them permanent; "+
+		notice(cmd.ErrOrStderr(), "omitted %s with a ttl, a session or a lease, such as locks: an import would make them permanent; "+
 			"--%s includes them", english.Count(omitted, "key"), includeExpiringFlag)
 	}
-}
-
-// warnf prints a warning. The command continues.
-func warnf(cmd *cobra.Command, format string, args ...any) {
-	fmt.Fprintf(cmd.ErrOrStderr(), "balsa: "+format+"\n", args...)
 }

@@ -50,6 +50,7 @@ func (c *connection) newProgram(cmd *cobra.Command, words []string) (*exec.Cmd, 
 	}
 	program.Env = append(os.Environ(),
 		envName("", endpointsFlag)+"="+strings.Join(c.endpoints, ","),
+		envName("", clusterIDFlag)+"="+c.clusterID,
 		envName("", tokenFlag)+"="+token,
 		envName("", clientTokenFileFlag)+"="+absolute(c.tokenFile))
 	for _, f := range certificateFlags(c.certificates) {

@@ -68,7 +68,7 @@ func (n *offlineNode) config(cmd *cobra.Command) (server.OfflineConfig, error) {
 		MinRevision: raft.Index(n.minRevision),
 		Logger:      n.log.logger(cmd.ErrOrStderr()),
 		Fatal: func(message string) {
-			fmt.Fprintln(cmd.ErrOrStderr(), "balsa: "+oneLine(message))
+			notice(cmd.ErrOrStderr(), "%s", message)
 			os.Exit(exitError)
 		},
 	}, nil

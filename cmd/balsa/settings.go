@@ -55,7 +55,7 @@ func fromEnvironment(cmd *cobra.Command, scope string) {
 	})
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		if unknown := unknownVariables(cmd.Root()); len(unknown) > 0 {
-			fmt.Fprintf(cmd.ErrOrStderr(), "balsa: no command uses %s (see %s --help for the variables of this command)\n",
+			notice(cmd.ErrOrStderr(), "no command uses %s (see %s --help for the variables of this command)",
 				strings.Join(unknown, ", "), cmd.CommandPath())
 		}
 		given := map[*pflag.Flag]bool{}
