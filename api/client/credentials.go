@@ -8,13 +8,15 @@ import (
 )
 
 // RefreshCredentials makes the client call current before each request, and use the results in place
-// of Config.TLS and Config.Token. So a program keeps its sessions, locks and watches while a CA,
-// certificate or token is replaced. Call it once, before the first operation.
+// of Config.TLS and Config.Token, even if they are nil or empty. So a program keeps its sessions, locks
+// and watches while a CA, certificate or token is replaced. Call it once, before the first operation.
 //
 // current must be quick and safe for concurrent use. It must return the same *tls.Config until that
 // changes, because the client then opens new connections.
 func (c *Client) RefreshCredentials(current func() (config *tls.Config, token string)) {
-	c.http.Transport = &refreshingTransport{current: current, transport: c.http.Transport.(*http.Transport)}
+	transport := c.http.Transport.(*http.Transport)
+	c.authorization, transport.TLSClientConfig = "", nil
+	c.http.Transport = &refreshingTransport{current: current, transport: transport}
 }
 
 // refreshingTransport sends each request with the current credentials.

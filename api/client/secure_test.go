@@ -158,3 +158,23 @@ func TestTokenIsNotSentWithoutTLS(t *testing.T) {
 		}
 	}
 }
+
+func TestRefreshedCredentialsReplaceThoseOfConfig(t *testing.T) {
+	n := startSecure(t)
+	config := client.Config{Addresses: []string{n.address}, TLS: clientTLS(t, n.dir), Token: n.grant(t, access.Write)}
+	put := func(secure *tls.Config, token string) error {
+		c := openClient(t, config)
+		c.RefreshCredentials(func() (*tls.Config, string) { return secure, token })
+		_, err := c.Put(t.Context(), []byte("k"), nil)
+		return err
+	}
+	if err := put(config.TLS, config.Token); err != nil {
+		t.Error(err)
+	}
+	if err := put(config.TLS, ""); !errors.Is(err, client.ErrUnauthenticated) {
+		t.Errorf("without a token: %v", err)
+	}
+	if e, ok := errors.AsType[*client.Error](put(nil, config.Token)); !ok || !e.HandshakeFailed() {
+		t.Errorf("without the CA: %v", e)
+	}
+}
