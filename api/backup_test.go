@@ -30,11 +30,11 @@ func inVirtualTime(t *testing.T, onRequest func(string, int, time.Duration), tes
 				t.Fatal(err)
 			}
 		}
-		listener, ended := newPipes(), make(chan error)
+		listener, ended := apitest.NewListener(), make(chan error)
 		ctx, stop := context.WithCancel(context.Background())
 		handler := api.New(api.Config{Store: apitest.Always(store), Cluster: &apitest.Cluster{}, NodeID: 7, Version: "v1", OnRequest: onRequest})
 		go func() { ended <- api.Serve(ctx, listener, nil, handler, api.Limits{}, discard) }()
-		transport := &http.Transport{DialContext: listener.dial}
+		transport := &http.Transport{DialContext: listener.Dial}
 		test(t, &http.Client{Transport: transport})
 		transport.CloseIdleConnections()
 		stop()

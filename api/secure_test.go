@@ -118,7 +118,9 @@ func TestAnonymousConnectionsOfOneHostDelayNoOther(t *testing.T) {
 			connect := func(host net.IP) net.Conn {
 				client, server := net.Pipe()
 				t.Cleanup(func() { client.Close() })
-				n.listener.accepted <- remoteConn{server, host}
+				if err := n.listener.Offer(remoteConn{server, host}); err != nil {
+					t.Fatal(err)
+				}
 				return client
 			}
 			began := time.Now() // connect returns when the node has accepted the connection
@@ -135,6 +137,23 @@ func TestAnonymousConnectionsOfOneHostDelayNoOther(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRepeatedHandshakeFailureIsLoggedOnce(t *testing.T) {
+	node, _ := newCertificates(t)
+	synctest.Test(t, func(t *testing.T) {
+		n := startVirtualSecure(t, api.Config{}, api.Limits{}, node.Server)
+		for want := 1; want <= 2; want++ {
+			for range 5 {
+				_, _ = io.Copy(io.Discard, n.connect().begin("GET / HTTP/1.1\r\n\r\n")) // without TLS
+			}
+			synctest.Wait()
+			if got := strings.Count(n.log.String(), "a client cannot connect"); got != want {
+				t.Errorf("%d warnings, want %d:\n%s", got, want, n.log.String())
+			}
+			time.Sleep(time.Hour)
+		}
+	})
 }
 
 // The longest possible beginning of a handshake needs the most memory.

@@ -19,7 +19,7 @@ import (
 // buffers, so the node waits at once for a client that does not read.
 type virtualNode struct {
 	t        *testing.T
-	listener *pipes
+	listener *apitest.Listener
 	store    *apitest.Store
 	log      logBuffer
 	stop     context.CancelFunc
@@ -32,7 +32,7 @@ func startVirtual(t *testing.T, config api.Config, limits api.Limits) *virtualNo
 
 func startVirtualSecure(t *testing.T, config api.Config, limits api.Limits, secure func() *tls.Config) *virtualNode {
 	t.Helper()
-	n := &virtualNode{t: t, listener: newPipes(), store: apitest.NewStore(t)}
+	n := &virtualNode{t: t, listener: apitest.NewListener(), store: apitest.NewStore(t)}
 	config.Store, config.Cluster, config.NodeID = apitest.Always(n.store), &apitest.Cluster{}, 7
 	config.Leader = func() uint64 { return 3 }
 	ctx, stop := context.WithCancel(context.Background())
@@ -59,7 +59,7 @@ type virtualConn struct {
 
 func (n *virtualNode) connect() *virtualConn {
 	n.t.Helper()
-	conn, err := n.listener.dial(n.t.Context(), "", "")
+	conn, err := n.listener.Dial(n.t.Context(), "", "")
 	if err != nil {
 		n.t.Fatal(err)
 	}

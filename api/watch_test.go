@@ -5,10 +5,8 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -21,41 +19,6 @@ import (
 	"balsa/raft"
 	"balsa/raft/node"
 )
-
-// pipes is a listener without a network, for tests in virtual time.
-type pipes struct {
-	accepted chan net.Conn
-	closed   chan struct{}
-	close    func()
-}
-
-func newPipes() *pipes {
-	p := &pipes{accepted: make(chan net.Conn), closed: make(chan struct{})}
-	p.close = sync.OnceFunc(func() { close(p.closed) })
-	return p
-}
-
-func (p *pipes) Accept() (net.Conn, error) {
-	select {
-	case conn := <-p.accepted:
-		return conn, nil
-	case <-p.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-func (p *pipes) Close() error   { p.close(); return nil }
-func (p *pipes) Addr() net.Addr { return &net.TCPAddr{} }
-
-func (p *pipes) dial(context.Context, string, string) (net.Conn, error) {
-	client, server := net.Pipe()
-	select {
-	case p.accepted <- server:
-		return client, nil
-	case <-p.closed:
-		return nil, net.ErrClosed
-	}
-}
 
 // watched is a node in virtual time, whose keys a test watches.
 type watched struct {
@@ -86,8 +49,8 @@ func startWatched(t *testing.T, config api.Config) *watched {
 	n := &watched{t: t, store: apitest.NewStore(t), result: make(chan error, 1)}
 	config.Store, config.Cluster, config.NodeID = apitest.Always(watchedStore{n.store, n}), &apitest.Cluster{}, 7
 	config.Leader = func() uint64 { return 1 }
-	listener := newPipes()
-	n.client = &http.Client{Transport: &http.Transport{DialContext: listener.dial}}
+	listener := apitest.NewListener()
+	n.client = &http.Client{Transport: &http.Transport{DialContext: listener.Dial}}
 	var ctx context.Context
 	ctx, n.stop = context.WithCancel(context.Background())
 	go func() {

@@ -17,32 +17,12 @@ import (
 	"balsa/api/internal/apitest"
 )
 
-// pipeListener accepts connections in memory.
-type pipeListener struct {
-	accepted chan net.Conn
-	context.Context
-	close context.CancelFunc
-}
-
-func (l pipeListener) Accept() (net.Conn, error) {
-	select {
-	case conn := <-l.accepted:
-		return conn, nil
-	case <-l.Done():
-		return nil, net.ErrClosed
-	}
-}
-
-func (l pipeListener) Close() error   { l.close(); return nil }
-func (l pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
-
 // pipedClient is like virtualClient, with real HTTP servers, so that responses can be streams.
 func pipedClient(t *testing.T, config client.Config, nodes ...http.HandlerFunc) *client.Client {
 	t.Helper()
-	listeners := map[string]pipeListener{}
+	listeners := map[string]*apitest.Listener{}
 	for i, node := range nodes {
-		l := pipeListener{accepted: make(chan net.Conn)}
-		l.Context, l.close = context.WithCancel(context.Background())
+		l := apitest.NewListener()
 		address := fmt.Sprintf("127.0.0.1:%d", i+1)
 		listeners[address], config.Addresses = l, append(config.Addresses, address)
 		server := &http.Server{Handler: node}
@@ -51,14 +31,8 @@ func pipedClient(t *testing.T, config client.Config, nodes ...http.HandlerFunc) 
 	}
 	config.WithoutBatches = true
 	c := openClient(t, config)
-	c.SetTransport(&http.Transport{DialContext: func(_ context.Context, _, address string) (net.Conn, error) {
-		near, far := net.Pipe()
-		select {
-		case listeners[address].accepted <- far:
-			return near, nil
-		case <-listeners[address].Done():
-			return nil, net.ErrClosed
-		}
+	c.SetTransport(&http.Transport{DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+		return listeners[address].Dial(ctx, network, address)
 	}})
 	return c
 }
