@@ -146,11 +146,7 @@ func (t *Torture) Run(cmd *cobra.Command) error {
 }
 
 func (t *Torture) run() (err error) {
-	path := cmp.Or(t.visualize, t.record, defaultReport)
-	if path == standardOutput {
-		path = defaultReport
-	}
-	t.Config.LogPrefix = strings.TrimSuffix(path, filepath.Ext(path))
+	t.Config.LogPrefix = logPrefix(cmp.Or(t.visualize, t.record))
 	if *t.Output == outputText {
 		t.Config.Logger = slog.New(slog.NewTextHandler(t.cmd.ErrOrStderr(), nil))
 	}
@@ -196,6 +192,17 @@ func (t *Torture) run() (err error) {
 		report.Inconclusive = append(report.Inconclusive, fmt.Sprintf("interrupted after %v of %v", ran.Round(time.Second), t.Duration))
 	}
 	return t.report(report)
+}
+
+// logPrefix returns the beginning of the paths of the nodes' logs. They are next to the report,
+// unless that is a stream or a device, such as /dev/null or the /dev/fd/63 of a shell's >(command).
+func logPrefix(report string) string {
+	full, _ := filepath.Abs(report)
+	isIn := func(dir string) bool { return strings.HasPrefix(full, dir+"/") }
+	if report == "" || report == standardOutput || isIn("/proc") || isIn("/dev") && !isIn("/dev/shm") {
+		return defaultReport
+	}
+	return strings.TrimSuffix(report, filepath.Ext(report))
 }
 
 func (t *Torture) describeTarget() string {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -78,6 +79,21 @@ func TestRunWithoutResultLeavesHistory(t *testing.T) {
 	for _, file := range []string{"balsa-torture.jsonl", "balsa-torture.html"} {
 		if _, err := os.Stat(file); err != nil {
 			t.Error(err)
+		}
+	}
+}
+
+func TestLogsGoWhereFilesCanBeCreated(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("has the paths of Unix")
+	}
+	for report, want := range map[string]string{
+		"out/run.jsonl": "out/run", "/devel/run.html": "/devel/run", "/dev/shm/run.jsonl": "/dev/shm/run",
+		"": defaultReport, "-": defaultReport, "/dev/null": defaultReport, "//dev/stdout": defaultReport,
+		"/dev/fd/63": defaultReport, "/proc/self/fd/1": defaultReport,
+	} {
+		if got := logPrefix(report); got != want {
+			t.Errorf("for %q, the logs begin with %q, want %q", report, got, want)
 		}
 	}
 }
