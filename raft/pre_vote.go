@@ -20,8 +20,8 @@ func (c *Core) startPreVote() {
 // request. It records nothing.
 func (c *Core) answerPreVote(m Message, upToDate bool) {
 	// A PreVote usually asks about a later term, in which this server has not voted yet.
-	wouldVote := upToDate && (m.Term > c.currentTerm || c.votedFor == m.From || c.votedFor == None)
-	if !wouldVote {
+	tooLate := m.Term <= c.currentTerm && c.votedFor != None && c.votedFor != m.From
+	if tooLate || !upToDate {
 		c.sendAfterWrite(m.From, c.currentTerm, &RequestVoteReply{PreVote: true})
 		return
 	}

@@ -32,6 +32,8 @@ func listCourse(out io.Writer, f folder) {
 		state = fmt.Sprintf("%d of %d stages passed", p.Stages, len(judge.Stages))
 		if p.Solved {
 			mark = "✓"
+		} else if p.Stages >= len(judge.Stages) {
+			state += ", but not in the last check"
 		}
 	}
 	fmt.Fprintf(out, "%s %-20s Write your own Raft (%s)\n\n", mark, f.Rule, state)
@@ -82,8 +84,12 @@ func hintCourse(out io.Writer, f folder) error {
 	if err != nil {
 		return err
 	}
-	if p.Stages >= len(judge.Stages) {
+	switch {
+	case p.Solved:
 		fmt.Fprintln(out, "Your server has passed all stages.")
+		return nil
+	case p.Stages >= len(judge.Stages):
+		fmt.Fprintf(out, "Your server had passed all stages, but the last check has failed. To see why, run: %s\n", f.Command("check"))
 		return nil
 	}
 	s := judge.Stages[p.Stages]
@@ -96,6 +102,13 @@ func checkCourse(out io.Writer, f folder) error {
 	p, err := f.courseProgress()
 	if err != nil {
 		return err
+	}
+	// The check can end before the first stage. The stages stay, so that a typo loses no hints.
+	if p.Solved {
+		p.Solved = false
+		if err := f.record(p); err != nil {
+			return err
+		}
 	}
 	dir, err := os.MkdirTemp("", "exercise")
 	if err != nil {

@@ -129,6 +129,23 @@ func TestStudentFinishesCourse(t *testing.T) {
 	}
 }
 
+func TestServerThatDoesNotCompileIsNotSolved(t *testing.T) {
+	s := newStudent(t)
+	if err := courseFolder(root, options{dir: s.dir}).record(progress{Solved: true, Stages: 5}); err != nil {
+		t.Fatal(err)
+	}
+	if out, _ := s.run("list"); !strings.Contains(out, "✓ your-raft") {
+		t.Fatalf("the course is not solved:\n%s", out)
+	}
+	s.expectFailure("syntax", s.writeTimeout("", "s.CurrentTerm = = 1"), "does not compile")
+	if out, _ := s.run("list"); strings.Contains(out, "✓ your-raft") || !strings.Contains(out, "not in the last check") {
+		t.Errorf("the course is still solved:\n%s", out)
+	}
+	if out, err := s.run("hint", "your-raft"); err != nil || !strings.Contains(out, "the last check has failed") {
+		t.Errorf("the hint: %v\n%s", err, out)
+	}
+}
+
 func TestStartKeepsWork(t *testing.T) {
 	s := newStudent(t)
 	s.write("mine")

@@ -66,6 +66,43 @@ func TestExercisesAreComplete(t *testing.T) {
 	}
 }
 
+// comparison matches a comparison of a field of the core.
+var comparison = regexp.MustCompile(`c\.[\w.]+ (==|!=|<|<=|>|>=) [\w.]+`)
+
+// The reader's folder has all files of package raft, and an editor leads to those that the broken
+// function calls.
+func TestCalledFunctionsDoNotShowTheSolution(t *testing.T) {
+	files, _ := filepath.Glob(filepath.Join(root, "raft", "*.go"))
+	var source []byte
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		source = append(source, text...)
+	}
+	method := func(name string) string {
+		return string(regexp.MustCompile(`(?s)\nfunc \(c \*Core\) ` + name + `\(.*?\n}`).Find(source))
+	}
+	for _, e := range exercises {
+		f, err := openFolder(root, e)
+		if err != nil {
+			t.Fatal(err)
+		}
+		name, _ := changedFunction(root, f.Mutant)
+		for _, missing := range comparison.FindAllString(f.Mutant.Old, -1) {
+			if strings.Contains(f.Mutant.New, missing) {
+				continue
+			}
+			for _, call := range regexp.MustCompile(`c\.(\w+)\(`).FindAllStringSubmatch(method(name), -1) {
+				if strings.Contains(method(call[1]), missing) {
+					t.Errorf("%s: %s shows the missing condition %s", e.Rule, call[1], missing)
+				}
+			}
+		}
+	}
+}
+
 // words returns a source without the breaks between the lines of its comments.
 func words(source []byte) string {
 	return strings.Join(strings.Fields(strings.ReplaceAll(string(source), "//", "")), " ")
