@@ -2,6 +2,7 @@ package kv
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"balsa/raft"
@@ -32,7 +33,7 @@ type Write struct {
 }
 
 // WriteOutcome is the outcome of one write. Err is one of the errors that a single write
-// returns.
+// returns, or [ErrInvalid] if its fields exclude each other.
 type WriteOutcome struct {
 	Result
 	Err error
@@ -50,8 +51,8 @@ func (s *Store) WriteAll(ctx context.Context, writes []Write) []WriteOutcome {
 	for i, w := range writes {
 		c := w.command()
 		err := s.checkWrite(c)
-		if w.Lifetime != 0 && err == nil {
-			err = checkLifetime(w.Lifetime)
+		if err == nil {
+			err = w.checkExpiry()
 		}
 		if outcomes[i].Err = err; err == nil {
 			all[i] = newSubmission(c)
@@ -69,6 +70,19 @@ func (s *Store) WriteAll(ctx context.Context, writes []Write) []WriteOutcome {
 		}
 	}
 	return outcomes
+}
+
+// checkExpiry checks the fields Session and Lifetime.
+func (w Write) checkExpiry() error {
+	switch {
+	case w.Delete && (w.Session != 0 || w.Lifetime != 0):
+		return fmt.Errorf("%w: a deletion can have neither Session nor Lifetime", ErrInvalid)
+	case w.Session != 0 && w.Lifetime != 0:
+		return fmt.Errorf("%w: set Session or Lifetime, not both", ErrInvalid)
+	case w.Lifetime != 0:
+		return checkLifetime(w.Lifetime)
+	}
+	return nil
 }
 
 func (w Write) command() command {

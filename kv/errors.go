@@ -17,6 +17,8 @@ var (
 	// ErrKeyRepeated means that a branch of a transaction writes a key twice. Nothing was
 	// written.
 	ErrKeyRepeated = errors.New("a transaction can write a key only once: remove the other operations with this key")
+	// ErrInvalid means that an argument is invalid, or excludes another one. Nothing was written.
+	ErrInvalid = errors.New("the request is invalid")
 	// ErrUnknownCommand means that a member runs an older program, which does not know this
 	// kind of command. Nothing was written. See [StateVersion].
 	ErrUnknownCommand = errors.New("a node runs an older version of balsa that does not know this kind of write: " +

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -17,8 +18,11 @@ const maxClientName = 64
 // OpenSessionFor opens a session that records the name of its client, of 1 to 64 bytes. The store
 // does not check who uses it: see [Store.SessionOwner]. With a lifetime of zero, it is like
 // [Store.OpenSession], but pushes out only sessions of the same client. Otherwise, it is like
-// [Store.OpenExpiringSession].
+// [Store.OpenExpiringSession]. For a name of another length, it returns [ErrInvalid].
 func (s *Store) OpenSessionFor(ctx context.Context, client string, lifetime time.Duration) (uint64, error) {
+	if client == "" || len(client) > maxClientName {
+		return 0, fmt.Errorf("%w: the name of the client has %d bytes, want 1 to %d", ErrInvalid, len(client), maxClientName)
+	}
 	if err := checkLifetime(lifetime); err != nil && lifetime != 0 {
 		return 0, err
 	}

@@ -3,7 +3,9 @@ package kv
 import (
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"balsa/raft"
 )
@@ -66,5 +68,23 @@ func TestSessionsWithClientsNeedVersion3(t *testing.T) {
 		if got := c.version(); got != 3 {
 			t.Errorf("lifetime %d: version %d", c.lifetime, got)
 		}
+	}
+}
+
+// No node could decode most of these commands, but an upgrade would not help.
+func TestInvalidArgumentsAreNoUnknownCommand(t *testing.T) {
+	s, _, n := newTxnStore(t)
+	for _, name := range []string{"", strings.Repeat("x", maxClientName+1)} {
+		_, err := s.OpenSessionFor(inTime(t), name, 0)
+		wantError(t, err, ErrInvalid)
+	}
+	k := []byte("k")
+	for _, outcome := range s.WriteAll(inTime(t), []Write{
+		{Key: k, Delete: true, Session: 1}, {Key: k, Delete: true, Lifetime: time.Minute}, {Key: k, Session: 1, Lifetime: time.Minute},
+	}) {
+		wantError(t, outcome.Err, ErrInvalid)
+	}
+	if n.proposals > 0 {
+		t.Error("a command was proposed")
 	}
 }
