@@ -216,6 +216,12 @@ func (l Limits) replyTimeout(size int) time.Duration {
 	return l.Stall + l.Stall*time.Duration(size)/writeStep
 }
 
+// Validate returns the error that [New] would return for these limits.
+func (l Limits) Validate() error {
+	_, err := l.withDefaults()
+	return err
+}
+
 func (l Limits) withDefaults() (Limits, error) {
 	var err error
 	durations := func(name string, d *time.Duration, standard time.Duration) {

@@ -90,7 +90,7 @@ func (c Config) validate() error {
 			return err
 		}
 	}
-	return cmp.Or(c.Node.Validate(), c.autopilot().Validate(), c.checkTLS())
+	return cmp.Or(c.Node.Validate(), c.RPC.Limits.Validate(), c.autopilot().Validate(), c.checkTLS())
 }
 
 // checkTLS rejects a configuration with which no other node could connect, or anyone could.

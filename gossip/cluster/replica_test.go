@@ -230,6 +230,7 @@ func TestWrongSettingsTouchNothing(t *testing.T) {
 		"Config.RPC.TLS does not verify":         func(c *Config) { c.RPC.TLS = own.Server },
 		"use the method Peer":                    func(c *Config) { c.RPC.TLS = func() *tls.Config { return nil } },
 		"election timeout":                       func(c *Config) { c.Node.Election = c.Node.Heartbeat },
+		"limit Stall is -1ns":                    func(c *Config) { c.RPC.Limits.Stall = -1 },
 		"MaxVoters is 2":                         func(c *Config) { c.Autopilot.MaxVoters = 2 },
 	} {
 		cfg := testConfig(t, 1)

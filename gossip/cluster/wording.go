@@ -12,6 +12,8 @@ var fieldNames = strings.NewReplacer(
 	"run `balsa recover` with the --id and --data-dir of this node, which shows what can be saved", `see "Failures" in docs/embedding.md`,
 	"run `balsa remove`", "call Replica.Remove",
 	"run balsa remove", "call Replica.Remove for node",
+	"balsa status shows on each node what to do", "if both should exist, give each a different Config.Gossip.Cluster; "+
+		"if one was created by mistake, start its nodes with a new Config.DataDir, and with Config.Seeds of the other",
 	"Config.Gossip.Bind", "Config.GossipAddr",
 	" --id", " Config.ID",
 	" --data-dir", " Config.DataDir",
