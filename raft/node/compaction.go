@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -207,8 +208,11 @@ func (c *compactor) check([]compactionCheck) error {
 		}
 	}
 	if err != nil {
-		cfg.Logger.Warn("cannot compact the log, which grows until the state machine can be flushed: check the disk",
-			"error", err)
+		remedy := "check the disk"
+		if errors.As(err, new(machineError)) {
+			remedy = "correct the state machine"
+		}
+		cfg.Logger.Warn("cannot compact the log, which grows until the state machine can be flushed: "+remedy, "error", err)
 		return nil
 	}
 	c.mu.Lock()

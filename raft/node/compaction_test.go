@@ -3,6 +3,8 @@ package node
 import (
 	"context"
 	"errors"
+	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -176,6 +178,30 @@ func TestFailedFlushOnlyDelaysCompaction(t *testing.T) {
 		}
 	})
 }
+
+// unsavable is a machine whose state cannot be encoded.
+type unsavable struct{ text }
+
+func (*unsavable) MarshalBinary() ([]byte, error) { return nil, errors.New("no encoding") }
+
+func TestFailedFlushNamesItsRemedy(t *testing.T) {
+	s := newText(t, "a")
+	s.machine = new(unsavable)
+	for remedy, err := range map[string]error{"check the disk": errDisk, "correct the state machine": s.Flush()} {
+		var log strings.Builder
+		c := compactor{node: &Node{cfg: Config{StateMachine: failingFlush{err: err}, Logger: slog.New(slog.NewTextHandler(&log, nil))}}}
+		if check(t, c.check(nil)); !strings.Contains(log.String(), "flushed: "+remedy+`"`) {
+			t.Errorf("the log has %q, want the remedy %q", &log, remedy)
+		}
+	}
+}
+
+type failingFlush struct {
+	StateMachine
+	err error
+}
+
+func (f failingFlush) FlushedIndex() (raft.Index, error) { return 0, f.err }
 
 func TestFailedCompactionStopsNode(t *testing.T) {
 	inBubble(t, func(t *testing.T) {

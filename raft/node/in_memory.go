@@ -130,14 +130,19 @@ func (s *InMemory) apply(e raft.Entry) (result []byte, err error) {
 func callMachine(method string, call func() error) (err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
-			err = fmt.Errorf("%s of the state machine panicked: %v; correct it, and start the node again\n%s", method, reason, debug.Stack())
+			err = machineError{fmt.Errorf("%s of the state machine panicked: %v; correct it, and start the node again\n%s", method, reason, debug.Stack())}
 		}
 	}()
 	if err := call(); err != nil {
-		return fmt.Errorf("%s of the state machine failed: %w", method, err)
+		return machineError{fmt.Errorf("%s of the state machine failed: %w", method, err)}
 	}
 	return nil
 }
+
+// machineError is a failure of a [Machine], as opposed to one of the disk.
+type machineError struct{ error }
+
+func (e machineError) Unwrap() error { return e.error }
 
 // FlushedIndex implements [StateMachine].
 func (s *InMemory) FlushedIndex() (raft.Index, error) { return raft.Index(s.flushed.Load()), nil }
