@@ -21,7 +21,7 @@ import (
 //go:embed page
 var page embed.FS
 
-// build writes the whole page to a directory. The working directory must be in the module.
+// build writes the whole page to an empty directory. The working directory must be in the module.
 //
 // The core in the page records which lines run, and contains the mutants: see package
 // instrument. So the programs with this core are built here, and this one has the real core.
@@ -67,7 +67,7 @@ func buildPage(ctx context.Context, root, dir, overlay string) error {
 		return err
 	}
 	for _, from := range []fs.FS{files, view.Files} {
-		if err := copyFiles(dir, from); err != nil {
+		if err := os.CopyFS(dir, from); err != nil {
 			return err
 		}
 	}
@@ -88,19 +88,6 @@ func writeBook(root, dir string) error {
 		err = cmp.Or(err, writeFile(filepath.Join(dir, name), content))
 	}
 	return err
-}
-
-func copyFiles(dir string, from fs.FS) error {
-	return fs.WalkDir(from, ".", func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
-			return err
-		}
-		content, err := fs.ReadFile(from, path)
-		if err != nil {
-			return err
-		}
-		return writeFile(filepath.Join(dir, path), content)
-	})
 }
 
 // buildSimulator compiles the simulator for the browser. exercise names the student's code in
