@@ -1,10 +1,13 @@
 package history
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -141,6 +144,56 @@ func TestStaleReadIsFoundAmongThousands(t *testing.T) {
 	staleRead(t, h)
 	if c := contradiction(t, h); len(c.Operations) > 3 {
 		t.Errorf("the contradiction has %d operations: %v", len(c.Operations), c.Operations)
+	}
+}
+
+// endingContext ends when its method Err has been called a number of times.
+type endingContext struct {
+	context.Context
+	end  func()
+	left atomic.Int64
+}
+
+func (c *endingContext) Err() error {
+	if c.left.Add(-1) == 0 {
+		c.end()
+	}
+	return c.Context.Err()
+}
+
+func allocations() uint64 {
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return m.Mallocs
+}
+
+// The number of allocations stands for the work, because unlike time it does not depend on the load.
+func TestExplanationStopsWhenCancelledMidway(t *testing.T) {
+	h := simulate(1, 10, 600, 1)
+	staleRead(t, h)
+	v := Check(t.Context(), h, time.Minute)
+	explain := func(cancelAt int64) (c Contradiction, calls int64, work uint64) {
+		inner, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		since := allocations()
+		ctx := &endingContext{Context: inner, end: func() { cancel(); since = allocations() }}
+		ctx.left.Store(cancelAt)
+		c, _ = v.ContradictionContext(ctx)
+		return c, cancelAt - ctx.left.Load(), allocations() - since
+	}
+	whole, calls, all := explain(0)
+	if !whole.Minimal || uint64(calls) < all/100 {
+		t.Fatalf("minimal: %v; the context was asked %d times during %d allocations", whole.Minimal, calls, all)
+	}
+	for _, part := range []int64{1000, 10, 3, 2} {
+		c, asked, after := explain(calls / part)
+		// Some steps have time limits, so another run can be shorter.
+		if cancelled := asked >= calls/part; cancelled && after > all/10 {
+			t.Errorf("cancelled after 1/%d: %d more allocations, of %d for the whole explanation", part, after, all)
+		}
+		if len(c.Operations) > 0 && c.Last != whole.Last {
+			t.Errorf("cancelled after 1/%d: %v is blamed, want %v", part, c.Last, whole.Last)
+		}
 	}
 }
 
