@@ -245,7 +245,7 @@ func usesForTests(t *testing.T, file, text string) (names []string) {
 }
 
 func TestOnlyTestsUseWhatIsMeantForTests(t *testing.T) {
-	const bad = "package p; var _ = lib.Options{ClockForTesting: lib.NewForTest().TestingNow, A: lib.ForTestimony}"
+	const bad = "package p; var _ = lib.Options{ClockForTesting: lib.NewForTest().TestingNow, A: lib.ForTester}"
 	if names := usesForTests(t, "bad.go", bad); len(names) != 3 {
 		t.Fatalf("found %v in %q, want three names", names, bad)
 	}
