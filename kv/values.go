@@ -29,7 +29,8 @@ const (
 
 // separateValues is Pebble's policy for large values. A merge of tables copies only their
 // keys, and the values stay where the flush has written them. With values in the tables, a
-// store whose keys are overwritten at random writes each value about three times.
+// store whose keys are overwritten at random writes two to four times as much, and needs more
+// CPU time, but less space. BenchmarkBlobFiles compares both.
 //
 // Pebble calls this before each merge, while it holds locks.
 func (s *State) separateValues() pebble.ValueSeparationPolicy {
