@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,12 +61,15 @@ func (cl *cluster) catchUp(ctx context.Context, db database, state contents, n n
 		cl.processes = cl.processes[:nodes]
 		os.RemoveAll(n.Directory)
 	}()
+	stopWrites := keepWriting(ctx, db)
 	learner, err := awaitLastKey(ctx, cl.system, own.API)
-	if err != nil {
+	r.median = time.Since(began)
+	if err == nil {
+		defer learner.close()
+	}
+	if err := cmp.Or(err, stopWrites()); err != nil {
 		return r, err
 	}
-	defer learner.close()
-	r.median = time.Since(began)
 	if r.memory, err = cl.peakMemory(); err != nil {
 		return r, err
 	}
@@ -73,6 +77,24 @@ func (cl *cluster) catchUp(ctx context.Context, db database, state contents, n n
 		return r, err
 	}
 	return r, db.remove(ctx, member)
+}
+
+// keepWriting writes a key about 50 times per second, until stop is called. In a cluster without any
+// writes, a node of etcd may never get ready after a snapshot.
+func keepWriting(ctx context.Context, s store) (stop func() error) {
+	writing, cancel := context.WithCancel(ctx)
+	ended := make(chan error)
+	go func() {
+		var err error
+		for ; err == nil && writing.Err() == nil; sleep(writing, 20*time.Millisecond) {
+			err = s.put(ctx, "meanwhile", "")
+		}
+		ended <- err
+	}()
+	return func() error {
+		cancel()
+		return <-ended
+	}
 }
 
 // awaitLastKey returns a client of a new node when that has caught up.

@@ -98,7 +98,7 @@ func (c *contestant) stop() {
 }
 
 // patience is how much longer than planned a measurement may take. etcd's client has no limit.
-const patience = 3 * time.Minute
+const patience = time.Minute
 
 // measure measures the cluster once. It fails if a single operation or check fails.
 func (c *contestant) measure(ctx context.Context, o options) (r result, err error) {

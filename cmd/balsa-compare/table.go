@@ -97,8 +97,8 @@ func number(value float64) string {
 	return strconv.FormatFloat(value, 'f', decimals, 64)
 }
 
-// median sorts the values and returns the one in the middle, the upper one if there are two.
+// median sorts the values and returns the one in the middle, or the mean of the two.
 func median[T float64 | time.Duration](values []T) T {
 	slices.Sort(values)
-	return values[len(values)/2]
+	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
 }
