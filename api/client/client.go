@@ -58,7 +58,7 @@
 // # Reading order
 //
 // client.go, txn.go, list.go, exact.go, watch.go, expiring.go, lock.go, members.go and backup.go
-// (the operations), lock_queue.go, credentials.go,
+// (the operations), page.go, lock_queue.go, credentials.go,
 // session.go, do.go (attempts and retries), batch.go (requests with several operations), stream.go,
 // leader.go and silent.go (the choice of the node), timeouts.go, cluster.go, errors.go, proxy.go.
 package client

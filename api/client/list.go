@@ -6,8 +6,6 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-
-	"balsa/api/wire"
 )
 
 // ListOptions select the keys of a list. The zero value selects the first 1,000 keys with
@@ -59,18 +57,11 @@ func (c *Client) clusterOfList(options ListOptions) *cluster {
 
 func (c *Client) list(ctx context.Context, in *cluster, prefix []byte, options ListOptions) (Page, error) {
 	r := request{method: http.MethodGet, path: "/api/kv?" + options.query(prefix).Encode(), cluster: in}
-	result, err := requestJSON(ctx, c, r, func(page wire.Page) bool {
-		return page.Revision != 0 && (page.Next == "" || len(page.Items) > 0)
-	})
+	answer, err := c.do(ctx, r)
 	if err != nil {
 		return Page{}, err
 	}
-	page := Page{Items: make([]Item, len(result.Items)), Revision: result.Revision, More: result.Next != ""}
-	for i, item := range result.Items {
-		key, value := item.Bytes()
-		page.Items[i] = Item{Key: key, Value: value, Revision: item.Revision, Applied: result.Revision, Session: item.Session}
-	}
-	return page, nil
+	return decodePage(answer)
 }
 
 func (options ListOptions) query(prefix []byte) url.Values {
