@@ -214,14 +214,8 @@ func (c *Client) waitWhile(ctx context.Context, key []byte, holds func(revision 
 			return nil
 		}
 		if err == nil {
-			// The changes since item.Revision may be too old for the nodes.
-			for update, failed := range c.Watch(ctx, key, item.Applied) {
-				if slices.ContainsFunc(update.Changes, func(change Change) bool {
-					return bytes.Equal(change.Key, key) && (change.Deleted || !holds(change.Revision))
-				}) {
-					return nil
-				}
-				err = failed
+			if _, err = c.watchWhile(ctx, item, holds); err == nil {
+				return nil
 			}
 		}
 		// A node ends a watch whose credentials were replaced. The read shows whether new ones work.
@@ -231,4 +225,25 @@ func (c *Client) waitWhile(ctx context.Context, key []byte, holds func(revision 
 		}
 		sleep(ctx, lastPause)
 	}
+}
+
+// watchWhile is one attempt of waitWhile, after a read. It returns the revision of the change that
+// has ended the wait.
+func (c *Client) watchWhile(ctx context.Context, item Item, holds func(revision uint64) bool) (_ uint64, err error) {
+	// The changes since item.Revision may be too old for the nodes.
+	for update, failed := range c.Watch(ctx, item.Key, item.Applied) {
+		if change, found := update.changeOf(item.Key); found && (change.Deleted || !holds(change.Revision)) {
+			return update.Revision, nil
+		}
+		err = failed
+	}
+	return 0, err
+}
+
+// changeOf returns the change of one key. A watch also reports the keys that begin with it.
+func (u Update) changeOf(key []byte) (change Change, found bool) {
+	if i := slices.IndexFunc(u.Changes, func(c Change) bool { return bytes.Equal(c.Key, key) }); i >= 0 {
+		return u.Changes[i], true
+	}
+	return Change{}, false
 }

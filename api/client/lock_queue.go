@@ -126,11 +126,37 @@ func (w *waiter) awaitTurn(ctx context.Context, arrived uint64) error {
 		if !found {
 			return c.waitWhile(ctx, w.take.Key, func(revision uint64) bool { return revision != 0 })
 		}
-		// It may give up while others are still ahead of it.
-		if err := c.waitWhile(ctx, ahead.Key, func(revision uint64) bool { return revision == ahead.Revision }); err != nil {
+		waits := func(revision uint64) bool { return revision == ahead.Revision }
+		left, err := c.watchWhile(ctx, ahead, waits)
+		if err != nil {
+			err = c.waitWhile(ctx, ahead.Key, waits) // it knows which errors pass
+		} else if c.awaitRelease(ctx, w.take.Key, left) {
+			return nil
+		}
+		if err != nil {
 			return err
 		}
+		// It may have given up while others are still ahead of it.
 	}
+}
+
+// awaitRelease is the short way for a waiter whose predecessor has left the queue at a revision. If
+// that one has taken the lock with the same write, nobody else is ahead, and the queue need not be
+// read again. awaitRelease then returns true when the lock is free. It returns false if the
+// predecessor has given up, or after any error.
+func (c *Client) awaitRelease(ctx context.Context, lock []byte, left uint64) bool {
+	taken := false
+	for update, err := range c.Watch(ctx, lock, left-1) {
+		change, found := update.changeOf(lock)
+		taken = taken || found && update.Revision == left && !change.Deleted
+		if err != nil || !taken {
+			return false
+		}
+		if change.Deleted {
+			return true
+		}
+	}
+	return false
 }
 
 // giveUpWait is how long a caller that gives up still waits for a write.

@@ -242,3 +242,85 @@ func TestLockExcludesImpatientAndOldClients(t *testing.T) {
 		t.Errorf("the lock is not free: %v", err)
 	}
 }
+
+func TestWaiterDoesNotPassOthersWhenItsPredecessorGivesUp(t *testing.T) {
+	store, c, _ := startForLocks(t)
+	holder := lock(t, openLockSession(t, c, time.Hour))
+	suspended := openLockSession(t, c, time.Hour)
+	ctx, giveUp := context.WithCancel(t.Context())
+	second := enqueue(ctx, t, c, openLockSession(t, c, time.Hour), 1)
+	queue := waiters(t, c, 1)[0].Key
+	giveUp()
+	<-second
+	if _, err := suspended.Create(t.Context(), queue, nil); err != nil { // the first waiter never takes its turn
+		t.Fatal(err)
+	}
+	ctx, giveUp = context.WithCancel(t.Context())
+	second = enqueue(ctx, t, c, openLockSession(t, c, time.Hour), 2)
+	counted, requests := countingClient(t, follower(t, store))
+	third := enqueue(t.Context(), t, c, openLockSession(t, counted, time.Hour), 3)
+	requests.await("/api/watch", 1)
+	giveUp()
+	<-second
+	unlock(t, holder)
+	requests.await("/api/watch", 3) // the second waiter, the lock, and the first waiter
+	ended := store.Applied()
+	if err := suspended.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if got := <-third; got.err != nil || got.Token() <= ended {
+		t.Errorf("Lock: %+v, want a token after %d", got, ended)
+	}
+}
+
+func TestWaiterReadsQueueOnlyWhenItArrives(t *testing.T) {
+	store, c, _ := startForLocks(t)
+	holder := lock(t, openLockSession(t, c, time.Hour))
+	first := enqueue(t.Context(), t, c, openLockSession(t, c, time.Hour), 1)
+	counted, requests := countingClient(t, follower(t, store))
+	second := enqueue(t.Context(), t, c, openLockSession(t, counted, time.Hour), 2)
+	requests.await("/api/watch", 1)
+	lists := requests.count("/api/kv")
+	unlock(t, holder)
+	for _, next := range []<-chan lockResult{first, second} {
+		got := <-next
+		if got.err != nil {
+			t.Fatal(got.err)
+		}
+		unlock(t, got.Lock)
+	}
+	if n := requests.count("/api/kv") - lists; n != 0 {
+		t.Errorf("the waiter has read the queue %d more times", n)
+	}
+}
+
+// requestLog has the paths of requests.
+type requestLog struct {
+	mu    sync.Mutex
+	paths []string
+}
+
+func (l *requestLog) count(path string) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(slices.DeleteFunc(slices.Clone(l.paths), func(p string) bool { return p != path }))
+}
+
+// await returns when there were n requests for a path, or after a long time.
+func (l *requestLog) await(path string, n int) {
+	for deadline := time.Now().Add(20 * time.Second); l.count(path) < n && time.Now().Before(deadline); {
+		time.Sleep(time.Millisecond)
+	}
+}
+
+func countingClient(t *testing.T, node *httptest.Server) (*client.Client, *requestLog) {
+	log := new(requestLog)
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		log.mu.Lock()
+		log.paths = append(log.paths, r.URL.Path)
+		log.mu.Unlock()
+		node.Config.Handler.ServeHTTP(w, r)
+	}))
+	t.Cleanup(front.Close)
+	return newClient(t, front.URL), log
+}
