@@ -55,16 +55,17 @@ func (m *member) autopilotNote(peer rpc.Identity) string {
 	return "the leader has not added this node yet"
 }
 
-// The pause between two rounds of requests grows from joinRetryPause to maxJoinRetryPause.
-// It is short at first, because the leader usually adds a new server within a second or two.
+// The pause between two rounds of requests grows from firstJoinPause to maxJoinRetryPause.
+// It is short at first, because the leader usually adds a new server as soon as it has asked.
 const (
-	joinRetryPause    = 200 * time.Millisecond
+	firstJoinPause    = 25 * time.Millisecond
 	maxJoinRetryPause = time.Second
+	removalPause      = 200 * time.Millisecond
 )
 
 // waitToJoin asks the members repeatedly until the cluster has added this server.
 func (s *Server) waitToJoin(ctx context.Context) {
-	for pause := joinRetryPause; !s.joined.Load(); pause = min(pause*3/2, maxJoinRetryPause) {
+	for pause := firstJoinPause; !s.joined.Load(); pause = min(pause*3/2, maxJoinRetryPause) {
 		if s.askMembers(ctx) {
 			s.announceJoined()
 			return
@@ -142,7 +143,7 @@ func (s *Server) waitForRemoval(ctx context.Context) string {
 		select {
 		case <-ctx.Done():
 			return ""
-		case <-time.After(joinRetryPause):
+		case <-time.After(removalPause):
 		}
 	}
 	return ""
