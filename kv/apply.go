@@ -288,6 +288,11 @@ func (s *State) currentVersion(key []byte) (keyVersion, error) {
 	if current, ok := s.batch.touched[string(key)]; ok {
 		return current, nil
 	}
+	// For a deleted key, such as a free lock, Pebble would step through all earlier values that it
+	// still has. The history always agrees with it.
+	if c, recent := s.changes.Newest(key, uint64(s.applied.Index)); recent && c.Deleted {
+		return keyVersion{}, nil
+	}
 	record, closer, err := get(s.db, s.batch.key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return keyVersion{}, nil

@@ -157,7 +157,11 @@ func TestStateDoesNotDependOnBatches(t *testing.T) {
 		for _, largest := range []int{600, 64, 7} {
 			rng := rand.New(rand.NewPCG(seed, uint64(largest)))
 			fs := vfs.NewMem()
-			s := mustOpen(t, testOptions(t, fs))
+			opts := testOptions(t, fs)
+			if largest == 7 {
+				opts.HistoryBytes = 1 // only the store knows which keys were deleted
+			}
+			s := mustOpen(t, opts)
 			var got []outcome
 			for rest := entries; len(rest) > 0; {
 				n := min(1+rng.IntN(largest), len(rest))
@@ -172,7 +176,7 @@ func TestStateDoesNotDependOnBatches(t *testing.T) {
 					if err := s.Close(); err != nil {
 						t.Fatal(err)
 					}
-					s = mustOpen(t, testOptions(t, fs))
+					s = mustOpen(t, opts)
 				}
 			}
 			wantOutcomes(t, got, want...)
