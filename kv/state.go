@@ -147,6 +147,8 @@ type State struct {
 
 	// complete caches the result of checkComplete.
 	complete atomic.Bool
+	// version is a [StateVersion] that the state has reached, or 0. The version never falls.
+	version atomic.Uint32
 }
 
 var _ node.StateMachine = (*State)(nil)

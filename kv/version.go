@@ -165,7 +165,7 @@ const versionWait = time.Second
 // it returns [ErrUnknownCommand], or [raft.ErrNoLeader] if this node cannot tell: after a restart,
 // its state may be older than the log, and a follower may be behind.
 func (s *Store) awaitVersion(ctx context.Context, needed StateVersion) error {
-	if needed == firstVersion {
+	if needed <= max(firstVersion, StateVersion(s.state.version.Load())) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, versionWait)
@@ -177,6 +177,7 @@ func (s *Store) awaitVersion(ctx context.Context, needed StateVersion) error {
 		case err != nil:
 			return raft.ErrNoLeader
 		case version >= needed:
+			s.state.version.Store(uint32(version)) // to read it for each command takes a fifth of the CPU time
 			return nil
 		case !current:
 			if _, err := s.proposer.ReadIndex(ctx); err != nil {
