@@ -1,11 +1,13 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"iter"
 	"net/http"
 	"net/url"
 	"strconv"
+	"sync"
 )
 
 // ListOptions select the keys of a list. The zero value selects the first 1,000 keys with
@@ -56,15 +58,14 @@ func (c *Client) clusterOfList(options ListOptions) *cluster {
 }
 
 func (c *Client) list(ctx context.Context, in *cluster, prefix []byte, options ListOptions) (Page, error) {
-	r := request{method: http.MethodGet, path: "/api/kv?" + options.query(prefix).Encode(), cluster: in}
-	answer, err := c.do(ctx, r)
+	answer, err := c.do(ctx, options.request(in, prefix))
 	if err != nil {
 		return Page{}, err
 	}
 	return decodePage(answer)
 }
 
-func (options ListOptions) query(prefix []byte) url.Values {
+func (options ListOptions) request(in *cluster, prefix []byte) request {
 	query := url.Values{"prefix": {string(prefix)}, "after": {string(options.After)}}
 	if options.Limit != 0 {
 		query.Set("limit", strconv.Itoa(options.Limit))
@@ -79,12 +80,13 @@ func (options ListOptions) query(prefix []byte) url.Values {
 		query.Set("consistency", "stale")
 		query.Set("min_revision", strconv.FormatUint(options.MinRevision, 10))
 	}
-	return query
+	return request{method: http.MethodGet, path: "/api/kv?" + query.Encode(), cluster: in}
 }
 
 // All returns all keys that begin with prefix, page by page. It reports a key once. The list
 // contains every key that exists all the time, but may or may not reflect writes that happen
-// in the meantime, unless ListOptions.Exact is set. An error ends the list.
+// in the meantime, unless ListOptions.Exact is set. An error ends the list. From the third page
+// on, each is requested while the caller is still busy with the one before.
 //
 // Config.Timeout limits each page. A deadline of ctx limits the whole list.
 func (c *Client) All(ctx context.Context, prefix []byte, options ListOptions) iter.Seq2[Item, error] {
@@ -103,8 +105,7 @@ func (c *Client) All(ctx context.Context, prefix []byte, options ListOptions) it
 			}
 			return
 		}
-		for more := true; more; {
-			page, err := c.list(ctx, in, prefix, options)
+		for page, err := range c.pages(ctx, in, prefix, options) {
 			if err != nil {
 				yield(Item{}, err)
 				return
@@ -113,11 +114,47 @@ func (c *Client) All(ctx context.Context, prefix []byte, options ListOptions) it
 				if !yield(item, nil) {
 					return
 				}
-				options.After = item.Key
 			}
-			// Another node may serve the next page. It must not be behind this one.
-			options.MinRevision = page.Revision
-			more = page.More
+		}
+	}
+}
+
+// pages returns the pages of a list. In a long one, the node reads the next page while the client
+// decodes this one, which takes about as long.
+func (c *Client) pages(ctx context.Context, in *cluster, prefix []byte, options ListOptions) iter.Seq2[Page, error] {
+	return func(yield func(Page, error) bool) {
+		var reading sync.WaitGroup
+		defer reading.Wait()
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		var ahead struct {
+			request request
+			answer  *answer
+			err     error
+		}
+		for first := true; ; first = false {
+			reading.Wait()
+			answer, err := ahead.answer, ahead.err
+			if r := options.request(in, prefix); r.path != ahead.request.path || ctx.Err() != nil {
+				answer, err = c.do(ctx, r)
+			}
+			if err != nil {
+				yield(Page{}, err)
+				return
+			}
+			ahead.request = request{}
+			if next, found := guessNext(answer, options); found && !first { // many callers want only the beginning
+				ahead.request = next.request(in, prefix)
+				reading.Go(func() { ahead.answer, ahead.err = c.do(ctx, ahead.request) })
+			}
+			page, err := decodePage(answer)
+			if page.More {
+				// Another node may serve the next page. It must not be behind this one.
+				options.After, options.MinRevision = bytes.Clone(page.Items[len(page.Items)-1].Key), page.Revision
+			}
+			if !yield(page, err) || !page.More {
+				return
+			}
 		}
 	}
 }

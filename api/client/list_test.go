@@ -99,3 +99,40 @@ func TestAllEndsWithError(t *testing.T) {
 		t.Errorf("got %q, then %v; want two keys, then the error", keys, last)
 	}
 }
+
+func TestAllReadsLongListsAhead(t *testing.T) {
+	ctx := t.Context()
+	c, requests := countingClient(t, startNode(t, apitest.NewStore(t), &apitest.Cluster{}))
+	for i := range 5 {
+		if _, err := c.Put(ctx, fmt.Append(nil, "\xff &", i), nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, stale := range []bool{false, true} {
+		before := requests.count("/api/kv")
+		want := []int{1, 3, 4, 5, 5} // requests so far, at each key
+		for item, err := range c.All(ctx, nil, client.ListOptions{Limit: 1, Stale: stale}) {
+			requests.await("/api/kv", before+want[0])
+			if got := requests.count("/api/kv") - before; err != nil || got != want[0] {
+				t.Fatalf("stale %v: %d requests at key %q, want %d; error %v", stale, got, item.Key, want[0], err)
+			}
+			want = want[1:]
+		}
+		if len(want) > 0 {
+			t.Errorf("stale %v: %d keys are missing", stale, len(want))
+		}
+	}
+
+	// A page that has already arrived does not hide that the caller has cancelled the list.
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	keys, last := 0, error(nil)
+	for _, last = range c.All(ctx, nil, client.ListOptions{Limit: 1}) {
+		if keys++; keys == 2 {
+			cancel()
+		}
+	}
+	if keys != 3 || !errors.Is(last, context.Canceled) {
+		t.Errorf("%d results, the last with %v; want two keys, then context.Canceled", keys, last)
+	}
+}

@@ -3,7 +3,10 @@ package client
 import (
 	"bytes"
 	"errors"
+	"net/url"
 	"strconv"
+
+	"balsa/api/wire"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -25,6 +28,26 @@ func decodePage(answer *answer) (Page, error) {
 		result.Items[i].Applied = result.Revision
 	}
 	return Page{Items: result.Items, Revision: result.Revision, More: result.Next != ""}, nil
+}
+
+// guessNext returns the options for the page after this one, without decoding it: nodes send "next"
+// in the last line.
+func guessNext(answer *answer, options ListOptions) (_ ListOptions, found bool) {
+	body := bytes.TrimSpace(answer.body)
+	var end struct {
+		Next string `json:"next"`
+	}
+	lastLine := body[bytes.LastIndexByte(body, '\n')+1:]
+	if !bytes.HasPrefix(lastLine, []byte(`"next"`)) || json.Unmarshal(append([]byte("{"), lastLine...), &end) != nil {
+		return options, false
+	}
+	next, err := url.Parse(end.Next)
+	if err != nil {
+		return options, false
+	}
+	options.After = []byte(next.Query().Get("after"))
+	options.MinRevision, err = strconv.ParseUint(answer.header.Get(wire.HeaderAppliedIndex), 10, 64)
+	return options, err == nil
 }
 
 // maxPageItems is the highest ListOptions.Limit.
