@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -86,12 +87,21 @@ func (h *handler) batch(ctx context.Context, w http.ResponseWriter, r *request) 
 	_ = b.response.advance(0, true) // from now on, it waits for the client
 	h.setLeader(w)
 	w.Header()["Content-Type"] = jsonType
-	text := newBuffer()
-	defer recycle(text)
-	b.encode(text)
-	w.Header().Set("Content-Length", strconv.Itoa(text.Len())) // the client can read it without chunks
-	_, _ = b.response.Write(text.Bytes())
+	// The client can read a response with a length without chunks. To keep the whole text
+	// instead of encoding it twice would need up to six times as much memory as the values.
+	var length byteCount
+	b.encode(&length)
+	w.Header().Set("Content-Length", strconv.Itoa(int(length)))
+	b.encode(&b.response)
 	return nil
+}
+
+// byteCount is a writer that only counts.
+type byteCount int
+
+func (c *byteCount) Write(p []byte) (int, error) {
+	*c += byteCount(len(p))
+	return len(p), nil
 }
 
 // decodeBatch parses the body of POST /api/batch. It stops after too many operations, because
@@ -264,15 +274,26 @@ func (b *batch) read(ctx context.Context) {
 		case !found:
 			*result = batchResult{keyNotFound(string(r.key), item), item}
 		default:
-			text := jsonLength(item.Value)
-			if p := b.response.advance(len(item.Value)+text, false); p != nil {
+			if p := b.response.advance(len(item.Value), false); p != nil {
 				b.fail(r.place, p)
 				continue
 			}
-			space -= text
+			space -= jsonLength(item.Value)
 			result.Item = item
 		}
 	}
+}
+
+// jsonLength returns the maximum length of a value as JSON text. Control characters can need six
+// bytes each (\u0001).
+func jsonLength(value []byte) int {
+	n := len(value)
+	for _, c := range value {
+		if c < ' ' {
+			n += 5
+		}
+	}
+	return n
 }
 
 // report counts and logs the operations like single requests.
@@ -295,33 +316,25 @@ func (b *batch) report(ctx context.Context, took time.Duration) {
 }
 
 // encode writes the response, which is a [wire.BatchResponse].
-func (b *batch) encode(text *bytes.Buffer) {
-	text.WriteString(`{"results":[`)
+func (b *batch) encode(w io.Writer) {
+	out := newJSONStream(w)
+	defer out.end()
+	out.WriteString(`{"results":[`)
 	for i, r := range b.results {
 		if i > 0 {
-			text.WriteByte(',')
+			out.WriteByte(',')
 		}
 		if r.problem != nil {
-			_ = encodeJSON(text, wire.BatchResult{Problem: &r.problem.Problem, AppliedIndex: r.Applied})
+			_ = encodeJSON(out.Buffer, wire.BatchResult{Problem: &r.problem.Problem, AppliedIndex: r.Applied})
 			continue
 		}
-		text.Write(appendBatchResult(text.AvailableBuffer(), r.Item))
+		out.number(`{"revision":`, r.Revision) // the result of a write has nothing else
+		out.optional(`,"applied_index":`, r.Applied)
+		out.optional(`,"session":`, r.Session)
+		if r.Value != nil {
+			out.field(`,"value`, r.Value)
+		}
+		out.WriteByte('}')
 	}
-	text.WriteString("]}\n")
-}
-
-// appendBatchResult appends a successful result as a [wire.BatchResult]. After a write, the item has
-// only a revision.
-func appendBatchResult(b []byte, item kv.Item) []byte {
-	b = strconv.AppendUint(append(b, `{"revision":`...), item.Revision, 10)
-	if item.Applied != 0 {
-		b = strconv.AppendUint(append(b, `,"applied_index":`...), item.Applied, 10)
-	}
-	if item.Session != 0 {
-		b = strconv.AppendUint(append(b, `,"session":`...), item.Session, 10)
-	}
-	if item.Value != nil {
-		b = wire.AppendBytes(append(b, ','), "value", item.Value)
-	}
-	return append(b, '}')
+	out.WriteString("]}\n")
 }

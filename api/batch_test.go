@@ -212,8 +212,8 @@ func TestReadWithoutMemoryFailsAlone(t *testing.T) {
 	server := serveConfig(t, api.Config{Store: apitest.Always(apitest.NewStore(t)), Cluster: &apitest.Cluster{}, MaxBodyMemory: apitest.MaxValue + 10})
 	wantBody(t, send(t, "PUT", server.URL+"/api/kv/long", strings.Repeat("v", apitest.MaxValue)), 200, `{"revision":1}`)
 	for range 2 {
-		wantTypes(t, sendBatch(t, server.URL, `{"op":"get","key":"long"}`, `{"op":"put","key":"k","value":"v"}`, `{"op":"get","key":"k"}`),
-			wire.Busy, "", "")
+		wantTypes(t, sendBatch(t, server.URL, `{"op":"get","key":"long"}`, `{"op":"get","key":"long"}`, `{"op":"put","key":"k","value":"v"}`, `{"op":"get","key":"k"}`),
+			"", wire.Busy, "", "")
 	}
 }
 

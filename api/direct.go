@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"balsa/api/wire"
@@ -67,7 +68,7 @@ func (a directAdapter) serve(op *huma.Operation, w http.ResponseWriter, r *http.
 	if op.RequestBody != nil {
 		body := newBuffer()
 		defer recycle(body)
-		if err := readBody(body, op, r.Body); err != nil {
+		if err := readBody(body, op, r); err != nil {
 			return err
 		}
 		request.body = body.Bytes()
@@ -93,8 +94,18 @@ func keyOf(r *http.Request) string {
 }
 
 // readBody reads the body of a request into buffer.
-func readBody(buffer *bytes.Buffer, op *huma.Operation, body io.Reader) error {
-	n, err := buffer.ReadFrom(io.LimitReader(body, op.MaxBodyBytes))
+func readBody(buffer *bytes.Buffer, op *huma.Operation, r *http.Request) (err error) {
+	// The buffer doubles as the body arrives, because a client may announce more than it sends. The
+	// last step is exact.
+	if r.ContentLength > maxPooledBuffer {
+		if _, err = buffer.ReadFrom(io.LimitReader(r.Body, r.ContentLength/2)); err == nil {
+			*buffer = *bytes.NewBuffer(slices.Grow(slices.Clip(buffer.Bytes()), int(r.ContentLength)-buffer.Len()+bytes.MinRead))
+		}
+	}
+	if err == nil {
+		_, err = buffer.ReadFrom(io.LimitReader(r.Body, op.MaxBodyBytes-int64(buffer.Len())))
+	}
+	n := int64(buffer.Len())
 	switch timeout, _ := errors.AsType[net.Error](err); {
 	case n == op.MaxBodyBytes:
 		return bodyTooLarge(op)

@@ -140,14 +140,10 @@ func (response *watchResponse) sendDocument(last bool) bool {
 	if len(found) == 0 && !last {
 		return false
 	}
-	document := wire.Changes{Revision: revision, Changes: make([]wire.Change, 0, len(found))}
-	for _, c := range found {
-		change := wireChange(c)
-		change.Revision = c.Revision
-		document.Changes = append(document.Changes, change)
-	}
 	response.w.Header().Set("Content-Type", "application/json")
-	_ = writeJSON(&response.transfer, document)
+	out := newJSONStream(&response.transfer)
+	defer out.end()
+	writeChanges(&out, revision, found, true)
 	return true
 }
 
@@ -187,49 +183,69 @@ func (response *watchResponse) stream() {
 func (response *watchResponse) sendEvents(mark, stopping bool) bool {
 	found, revision, err := response.read()
 	defer response.transfer.end()
-	events := newBuffer()
-	defer recycle(events)
-	response.writeChanges(events, found)
+	if len(found) == 0 && !mark && !stopping && err == nil {
+		return true
+	}
+	_ = response.connection.SetWriteDeadline(time.Now().Add(eventTimeout))
+	events := newJSONStream(&response.transfer)
+	response.writeChangeEvents(&events, found)
 	if mark && err == nil && response.behind == nil {
-		response.writeEvent(events, wire.EventMark, revision, wire.Changes{Revision: revision})
+		response.writeEvent(events.Buffer, wire.EventMark, revision, wire.Changes{Revision: revision})
 	}
 	if stopping {
 		err = changes.ErrClosed
 	}
 	if err != nil {
-		response.writeEvent(events, wire.EventEnd, 0, response.readFailed(err))
+		response.writeEvent(events.Buffer, wire.EventEnd, 0, response.readFailed(err))
 	}
-	return response.send(events.Bytes()) && err == nil
+	return events.end() && response.connection.Flush() == nil && err == nil
 }
 
-func (response *watchResponse) send(events []byte) bool {
-	if len(events) == 0 {
-		return true
-	}
-	_ = response.connection.SetWriteDeadline(time.Now().Add(eventTimeout))
-	if _, err := response.transfer.Write(events); err != nil {
-		return false
-	}
-	return response.connection.Flush() == nil
-}
-
-// writeChanges writes one event for each revision.
-func (response *watchResponse) writeChanges(events *bytes.Buffer, found []changes.Change) {
+// writeChangeEvents writes one event for each revision.
+func (response *watchResponse) writeChangeEvents(events *jsonStream, found []changes.Change) {
 	for len(found) > 0 {
-		event := wire.Changes{Revision: found[0].Revision}
-		for len(found) > 0 && found[0].Revision == event.Revision {
-			event.Changes = append(event.Changes, wireChange(found[0]))
-			found = found[1:]
+		revision, n := found[0].Revision, 1
+		for n < len(found) && found[n].Revision == revision {
+			n++
 		}
-		response.writeEvent(events, "", event.Revision, event)
+		events.number("id: ", revision)
+		events.WriteString("\ndata: ")
+		writeChanges(events, revision, found[:n], false)
+		events.WriteByte('\n')
+		response.writeClusterID(events.Buffer, revision)
+		found = found[n:]
 	}
 }
 
-// writeEvent writes a server-sent event. The name and the ID are optional.
-func (response *watchResponse) writeEvent(events *bytes.Buffer, name string, id uint64, data any) {
-	if name != "" {
-		fmt.Fprintf(events, "event: %s\n", name)
+// writeChanges writes a line with a [wire.Changes].
+func writeChanges(out *jsonStream, revision uint64, found []changes.Change, withRevisions bool) {
+	out.number(`{"revision":`, revision)
+	out.WriteString(`,"changes":[`)
+	for i, c := range found {
+		if i > 0 {
+			out.WriteByte(',')
+		}
+		out.WriteByte('{')
+		if withRevisions {
+			out.number(`"revision":`, c.Revision)
+			out.WriteByte(',')
+		}
+		out.keyValue(c.Key, c.Value)
+		if c.Deleted {
+			out.WriteString(`,"deleted":true`)
+		}
+		if c.Expired {
+			out.WriteString(`,"expired":true`)
+		}
+		out.optional(`,"session":`, c.Session)
+		out.WriteByte('}')
 	}
+	out.WriteString("]}\n")
+}
+
+// writeEvent writes a server-sent event without changes. The ID is optional.
+func (response *watchResponse) writeEvent(events *bytes.Buffer, name string, id uint64, data any) {
+	fmt.Fprintf(events, "event: %s\n", name)
 	if id != 0 {
 		fmt.Fprintf(events, "id: %d\n", id)
 	}
@@ -243,8 +259,4 @@ func (response *watchResponse) writeEvent(events *bytes.Buffer, name string, id 
 	if id != 0 {
 		response.writeClusterID(events, id)
 	}
-}
-
-func wireChange(c changes.Change) wire.Change {
-	return wire.Change{KeyValue: wire.NewKeyValue(c.Key, c.Value), Deleted: c.Deleted, Expired: c.Expired, Session: c.Session}
 }

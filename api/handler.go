@@ -60,7 +60,8 @@ type Config struct {
 	// MaxBodyMemory limits the total length of the bodies of requests and responses that are
 	// in memory at the same time. If it is exceeded, clients that have stalled lose their
 	// requests, and further requests fail with "busy". The memory in use is a small multiple
-	// of it. Default 32 MiB, or more if a single body can be that long.
+	// of it. A write in JSON that is longer fails with "too-large". Default 32 MiB, or more
+	// if a single body can be that long.
 	MaxBodyMemory int64
 	// MaxWatches limits the open watches. Set it to half of Limits.MaxConnections, so that
 	// they leave connections for other requests. Default half of [DefaultMaxConnections].

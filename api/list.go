@@ -1,10 +1,7 @@
 package api
 
 import (
-	"bufio"
-	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -122,28 +119,25 @@ func (in *listInput) next(page *kv.Page) string {
 	return "/api/kv?" + query.Encode()
 }
 
-// writePage writes a [wire.Page], one key per line. It encodes the keys one by one, because a
-// page can be large, and its JSON text several times larger. It ignores write errors: they
-// mean that the client has disconnected.
+// writePage writes a [wire.Page], one key per line.
 func writePage(w io.Writer, page *kv.Page, next string) {
-	out := bufio.NewWriter(w)
-	defer out.Flush()
-	var line bytes.Buffer
-	encoder := json.NewEncoder(&line)
-	encoder.SetEscapeHTML(false)
-	fmt.Fprintf(out, `{"revision":%d,"items":[`, page.Revision)
+	out := newJSONStream(w)
+	defer out.end()
+	out.number(`{"revision":`, page.Revision)
+	out.WriteString(`,"items":[`)
 	for i, item := range page.Items {
-		line.Reset()
 		if i > 0 {
-			line.WriteByte(',')
+			out.WriteByte(',')
 		}
-		line.WriteByte('\n')
-		_ = encoder.Encode(wire.Item{KeyValue: wire.NewKeyValue(item.Key, item.Value), Revision: item.Revision, Session: item.Session})
-		_, _ = out.Write(bytes.TrimSuffix(line.Bytes(), []byte("\n")))
+		out.WriteString("\n{")
+		out.keyValue(item.Key, item.Value)
+		out.number(`,"revision":`, item.Revision)
+		out.optional(`,"session":`, item.Session)
+		out.WriteByte('}')
 	}
-	_, _ = out.WriteString("]")
+	out.WriteByte(']')
 	if next != "" {
 		fmt.Fprintf(out, ",\n\"next\":%q", next) // it is percent-encoded, so JSON needs no escapes
 	}
-	_, _ = out.WriteString("}\n")
+	out.WriteString("}\n")
 }

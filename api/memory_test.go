@@ -3,12 +3,14 @@ package api_test
 import (
 	"fmt"
 	"io"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"balsa/api"
+	"balsa/api/internal/apitest"
 	"balsa/api/wire"
 )
 
@@ -61,27 +63,50 @@ func TestStalledClientsLoseTheirMemory(t *testing.T) {
 	}
 }
 
-// Escapes make the JSON form of a value up to six times as long, and the node keeps it in memory
-// until the client has read it.
+// Escapes make the JSON form of a value up to six times as long. Only the value counts against the
+// budget, so the node must not keep that text until the client has read it.
 //
 // Fault 64.
-func TestEscapedTextCountsInFull(t *testing.T) {
+func TestSlowClientsDoNotKeepEscapedText(t *testing.T) {
+	const clients, size = 10, 500_000
 	batch := `{"operations":[{"op":"get","key":"a"}]}`
 	for name, request := range map[string]string{
 		"text":  fmt.Sprintf(get, "/api/read/a"),
+		"list":  fmt.Sprintf(get, "/api/kv"),
+		"watch": fmt.Sprintf(get, "/api/watch?after=0"),
+		"poll":  fmt.Sprintf(get, "/api/watch?after=0&wait=1s"),
 		"batch": fmt.Sprintf("POST /api/batch HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", len(batch), batch),
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				value := strings.Repeat("\x01", 50_000)
-				n := startVirtual(t, api.Config{MaxBodyMemory: 7*50_000 + 10_000}, api.Limits{})
+				value := strings.Repeat("\x01", size)
+				n := startVirtual(t, api.Config{MaxBodyMemory: clients*size + size/2}, api.Limits{})
 				n.connect().put("a", value)
-				n.connect().begin(request)
+				before := liveHeap()
+				for range clients {
+					n.connect().begin(request)
+				}
 				synctest.Wait()
+				if grown := liveHeap() - before; grown > 2*clients*size {
+					t.Errorf("%d clients of a value of %d bytes keep %d bytes", clients, size, grown)
+				}
 				wantProblem(t, n.connect().put("b", value), wire.Busy)
 			})
 		})
 	}
+}
+
+func liveHeap() int {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&stats)
+	return int(stats.HeapAlloc)
+}
+
+// It would be rejected as busy however often the client tried.
+func TestWriteThatExceedsAllMemoryIsTooLarge(t *testing.T) {
+	server := serveConfig(t, api.Config{Store: apitest.Always(apitest.NewStore(t)), Cluster: &apitest.Cluster{}, MaxBodyMemory: 100_000})
+	wantProblem(t, send(t, "POST", server.URL+"/api/write", `{"key":"a","value":"`+strings.Repeat(`\u0001`, 20_000)+`"}`), wire.TooLarge)
 }
 
 func TestSlowClientsKeepTheirMemory(t *testing.T) {

@@ -122,9 +122,9 @@ func (a pathAdapter) route(op *huma.Operation, serve http.HandlerFunc) {
 // buffers are for JSON texts and the bodies of requests.
 var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
-// maxPooledBuffer is the capacity of the largest buffer that returns to the pool, so
-// that the largest JSON texts do not occupy memory for long. It is enough for a value.
-const maxPooledBuffer = 2 << 20
+// maxPooledBuffer is the capacity of the largest buffer that returns to the pool. The next request
+// may be a small one from a slow client, which needs no space in the budget for bodies.
+const maxPooledBuffer = 32 << 10
 
 // writeJSON sends v with a single write. It ignores write errors: they mean that the
 // client has disconnected.
@@ -136,14 +136,6 @@ func writeJSON(w io.Writer, v any) error {
 	}
 	_, _ = w.Write(buffer.Bytes())
 	return nil
-}
-
-// writeText sends the text that a function appends, with a single write. See writeJSON.
-func writeText(w io.Writer, text func([]byte) []byte) {
-	buffer := newBuffer()
-	defer recycle(buffer)
-	buffer.Write(text(buffer.AvailableBuffer())) // copies nothing, unless the buffer must grow
-	_, _ = w.Write(buffer.Bytes())
 }
 
 func encodeJSON(buffer *bytes.Buffer, v any) error {

@@ -12,7 +12,6 @@ import (
 	"balsa/kv"
 
 	"github.com/danielgtaylor/huma/v2"
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 type writeInput struct {
@@ -48,7 +47,7 @@ func (h *handler) registerText(api huma.API) {
 			"Unknown fields are errors. The body is parsed as JSON even without a Content-Type, or with the one that `curl -d` sends by default.",
 		RequestBody:      &huma.RequestBody{Description: "The key and its value.", Required: true},
 		SkipValidateBody: true, // decodeWrite checks more than a schema can
-		MaxBodyBytes:     h.config.maxJSONBody() + 1,
+		MaxBodyBytes:     min(h.config.maxJSONBody(), h.config.MaxBodyMemory) + 1,
 		Responses: problemResponses(api, append([]string{wire.MalformedRequest, wire.CrossOrigin, wire.RequestTimeout, wire.TooLarge, wire.UnsupportedMediaType,
 			wire.InvalidRequest, wire.Busy, wire.UnsupportedCommand, wire.NoLeader, wire.NotAMember, wire.Stopping, wire.OutcomeUnknown}, sessionProblems...)...),
 	}
@@ -114,7 +113,7 @@ func (h *handler) write(ctx context.Context, w http.ResponseWriter, r *request) 
 	}
 	h.setLeader(w)
 	w.Header()["Content-Type"] = jsonType
-	writeText(w, func(b []byte) []byte { return appendWriteResult(b, write.Key, result.Revision) })
+	writeWriteResult(w, write.Key, result.Revision)
 	return nil
 }
 
@@ -142,38 +141,28 @@ func (h *handler) sendText(w http.ResponseWriter, key string, item kv.Item, foun
 	h.setLeader(w)
 	w.Header()[wire.HeaderAppliedIndex] = []string{strconv.FormatUint(item.Applied, 10)}
 	w.Header()["Content-Type"] = jsonType
-	h.respond(w, len(item.Value)+jsonLength(item.Value), func(w io.Writer) {
-		writeText(w, func(b []byte) []byte { return appendReadResult(b, key, item) })
-	})
+	h.respond(w, len(item.Value), func(w io.Writer) { writeReadResult(w, key, item) })
 	return nil
 }
 
-// appendWriteResult appends a [wire.WriteResult]. Package json would need about four times as long.
-func appendWriteResult(b, key []byte, revision uint64) []byte {
-	b, _ = jsontext.AppendQuote(append(b, `{"key":`...), key)
-	b = strconv.AppendUint(append(b, `,"revision":`...), revision, 10)
-	return append(b, "}\n"...)
+// writeWriteResult writes a [wire.WriteResult]. Package json would need about four times as long.
+func writeWriteResult(w io.Writer, key []byte, revision uint64) {
+	out := newJSONStream(w)
+	defer out.end()
+	out.field(`{"key`, key)
+	out.number(`,"revision":`, revision)
+	out.WriteString("}\n")
 }
 
-// appendReadResult appends a [wire.ReadResult].
-func appendReadResult(b []byte, key string, item kv.Item) []byte {
-	b, _ = jsontext.AppendQuote(append(b, `{"key":`...), key)
-	b, _ = jsontext.AppendQuote(append(b, `,"value":`...), item.Value)
-	b = strconv.AppendUint(append(b, `,"revision":`...), item.Revision, 10)
-	b = strconv.AppendUint(append(b, `,"applied_index":`...), item.Applied, 10)
-	return append(b, "}\n"...)
-}
-
-// jsonLength returns the maximum length of a value as JSON text. Control characters can need six
-// bytes each (\u0001).
-func jsonLength(value []byte) int {
-	n := len(value)
-	for _, c := range value {
-		if c < ' ' {
-			n += 5
-		}
-	}
-	return n
+// writeReadResult writes a [wire.ReadResult].
+func writeReadResult(w io.Writer, key string, item kv.Item) {
+	out := newJSONStream(w)
+	defer out.end()
+	out.field(`{"key`, []byte(key))
+	out.field(`,"value`, item.Value)
+	out.number(`,"revision":`, item.Revision)
+	out.number(`,"applied_index":`, item.Applied)
+	out.WriteString("}\n")
 }
 
 // keyNotFound also reports the applied index of the state that lacks the key.
