@@ -3,6 +3,7 @@ package rpc
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"time"
 
 	"balsa/raft"
@@ -213,7 +214,7 @@ func decodeBody(body []byte, v any) (err error) {
 func appendBatch(buf []byte, messages batch) []byte {
 	for i := range messages {
 		start := len(buf)
-		buf = append(buf, 0, 0, 0, 0)
+		buf = append(slices.Grow(buf, batchHeader+messages[i].Size()), 0, 0, 0, 0)
 		buf = messages[i].AppendTo(buf)
 		binary.LittleEndian.PutUint32(buf[start:], uint32(len(buf)-start-batchHeader))
 	}

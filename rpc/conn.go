@@ -97,8 +97,8 @@ type frameWriter struct {
 const (
 	// maxPending is how many bytes may be pending before put returns errFull.
 	maxPending = 8 << 20
-	// maxSpare is the largest buffer that is kept for reuse.
-	maxSpare = 8 << 20
+	// maxSpare is the largest buffer that is kept for reuse. It is enough for one full AppendEntries.
+	maxSpare = 3 << 19
 )
 
 // errFull means that too much data is already waiting to be written.

@@ -187,8 +187,13 @@ func (r *frameReader) body(n int) ([]byte, error) {
 		return nil, nil
 	}
 	body := r.reusable[:min(n, cap(r.reusable))]
-	if len(body) < min(n, firstStep) {
-		body = make([]byte, min(n, firstStep))
+	// The steps are n/2, n/4 and so on, so that the last one does not copy nearly all for a few bytes.
+	first := n
+	for first > firstStep {
+		first = (first + 1) / 2
+	}
+	if len(body) < first {
+		body = make([]byte, first)
 	}
 	for filled := 0; filled < n; {
 		if filled == len(body) {
