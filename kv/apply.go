@@ -9,6 +9,7 @@ import (
 
 	"balsa/kv/changes"
 	"balsa/raft"
+	"balsa/raft/pebblefs"
 )
 
 // batchScratch is the working memory of Apply. It is kept between calls to avoid
@@ -86,10 +87,20 @@ func searches(e *raft.Entry) bool {
 	return kind == commandCloseSession || kind == commandAdvanceClock || kind == commandAdvanceInTerm
 }
 
+// effectsSize estimates the size of a batch with the effects of the entries.
+func effectsSize(entries []raft.Entry) int {
+	size := 1 << 10
+	for i := range entries {
+		size += entries[i].Size()
+	}
+	return size + size/16
+}
+
 // applyBatch applies entries in one atomic step: all of them or, if it returns an error, none.
 func (s *State) applyBatch(entries []raft.Entry, outcomes []outcome, results []any) (err error) {
 	batch := s.db.NewBatch()
 	defer batch.Close()
+	pebblefs.Reserve(batch, effectsSize(entries))
 	defer func() {
 		if err != nil {
 			s.forgetSessions() // the copy contains changes that were not committed
@@ -129,9 +140,14 @@ func (s *State) publish(entries []raft.Entry) {
 }
 
 func (s *State) commit(batch *pebble.Batch) error {
+	size := batch.Len()
 	s.committing.Lock()
-	defer s.committing.Unlock()
-	return batch.Commit(pebble.NoSync)
+	err := batch.Commit(pebble.NoSync)
+	s.committing.Unlock()
+	if err == nil && size > 2*s.memTableBytes {
+		return s.flush() // it copies each value four times, so the next batch must not add to that
+	}
+	return err
 }
 
 // checkContiguous rejects entries that do not directly follow the last applied one.

@@ -17,9 +17,6 @@ const (
 	// maxPageBytes limits the total length of the keys and values in a page, unless it has
 	// only one key. Omitted values count, because they must be read.
 	maxPageBytes = 4 << 20
-	// maxPages limits the pages that are read at the same time. Even if many clients ask for
-	// pages, few of them are in memory before the caller can reject some.
-	maxPages = 16
 )
 
 // Query selects the keys of a page.
@@ -119,6 +116,10 @@ func (s *State) list(q Query) (*Page, error) {
 func (p *Page) fill(iter *pebble.Iterator, q Query) error {
 	size := 0
 	for ok := iter.First(); ok; ok = iter.Next() {
+		if len(p.Items) == q.Limit || size > maxPageBytes {
+			p.More = true
+			return nil // without loading the next value
+		}
 		record, err := recordAt(iter)
 		if err != nil {
 			return err
@@ -129,7 +130,7 @@ func (p *Page) fill(iter *pebble.Iterator, q Query) error {
 		}
 		key := iter.Key()[1:]
 		size += len(key) + len(value)
-		if len(p.Items) == q.Limit || size > maxPageBytes && len(p.Items) > 0 {
+		if size > maxPageBytes && len(p.Items) > 0 {
 			p.More = true
 			return nil
 		}

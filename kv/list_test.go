@@ -239,13 +239,13 @@ func TestConcurrentListsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := storeWith(t, &fakeNode{}, nil)
 		mustApply(t, s.state, logOf(put("a", "1")))
-		for range maxPages {
+		for range defaultMaxBytes / maxPageBytes {
 			s.pages <- struct{}{} // as if a list had begun
 		}
 		_, err := s.List(inTime(t), Query{Limit: 1})
 		wantError(t, err, raft.ErrBusy)
 		<-s.pages
-		for range maxPages {
+		for range defaultMaxBytes / maxPageBytes {
 			if _, err := s.List(inTime(t), Query{Limit: 1}); err != nil {
 				t.Errorf("after one of them has ended: %v", err)
 			}

@@ -23,6 +23,13 @@ type Item struct {
 	Applied uint64
 }
 
+const (
+	defaultMaxReads = 32
+	// smallValue is the length up to which a value in memory is copied without regard to
+	// Options.MaxReads.
+	smallValue = 4 << 10
+)
+
 // Get reads a key from this server's local state, which may lag behind the leader's. It
 // reports whether the key exists. If the data is damaged, it returns [ErrCorrupt],
 // never a damaged value.
@@ -39,6 +46,10 @@ func (s *State) Get(key []byte) (Item, bool, error) {
 	// Another read may have found an effect of a batch in the store that is not in the history yet.
 	// This one must not return an older state.
 	c, recent := s.changes.Newest(key, s.visible.Load())
+	if !recent || len(c.Value) > smallValue {
+		s.reads <- struct{}{}
+		defer func() { <-s.reads }()
+	}
 	if !recent {
 		return s.getStored(key, uint64(applied.Index))
 	}

@@ -56,6 +56,9 @@ type Options struct {
 	// MaxOpenFiles limits the table files that are open at the same time. Zero means
 	// 1,000. Pebble keeps at least 64.
 	MaxOpenFiles int
+	// MaxReads limits the reads of single keys that load or copy a value at the same time; others
+	// wait. Their callers learn only afterwards how much memory they need. Zero means 32.
+	MaxReads int
 	// NewestVersion is the highest state version that this node knows. Zero means the
 	// constant [NewestVersion]. Tests set an older one, to act as an older program.
 	NewestVersion StateVersion
@@ -106,6 +109,8 @@ type State struct {
 	// chunkBytes is the size that a chunk should not exceed. A larger record gets its
 	// own chunk.
 	chunkBytes int
+	// memTableBytes is the size of a memtable.
+	memTableBytes int
 	// onSnapshotDamage may be nil.
 	onSnapshotDamage func(error)
 
@@ -114,6 +119,9 @@ type State struct {
 	// see replaceTables.
 	inUse  sync.RWMutex
 	closed bool
+
+	// reads holds a token for each read that counts against Options.MaxReads.
+	reads chan struct{}
 
 	// committing is held while a batch is committed, and while flush closes a memtable:
 	// see flush.
@@ -188,6 +196,8 @@ func openStore(dir string, opts Options) (*State, error) {
 		newest:     cmp.Or(opts.NewestVersion, NewestVersion),
 		chunkBytes: node.ChunkSize, sources: make(map[*source]struct{}),
 		onSnapshotDamage: opts.OnSnapshotDamage,
+		memTableBytes:    cmp.Or(opts.MemTableBytes, defaultMemTableBytes),
+		reads:            make(chan struct{}, cmp.Or(opts.MaxReads, defaultMaxReads)),
 	}
 	s.complete.Store(opts.Instance == raft.InstanceID{})
 	s.forgetSessions()

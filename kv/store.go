@@ -20,7 +20,8 @@ type StoreOptions struct {
 	// other nodes have forwarded. Zero means [DefaultMaxRequests].
 	MaxRequests int
 	// MaxBytes limits the total size of the commands of these requests, in bytes. The
-	// store accepts less if the cluster is too slow for so much. Zero means 64 MiB.
+	// store accepts less if the cluster is too slow for so much. The pages of lists that
+	// are being read have the same limit. Zero means 64 MiB.
 	MaxBytes int
 }
 
@@ -48,7 +49,8 @@ type Store struct {
 	forwarder Forwarder
 	maxValue  int
 	waiting   *limiter
-	// pages holds a token for each [Page] that is being read.
+	// pages holds a token for each [Page] that is being read. Even if many clients ask for pages,
+	// few of them are in memory before the caller can reject some.
 	pages chan struct{}
 	// backups holds one token while there is a [Backup].
 	backups chan struct{}
@@ -69,14 +71,15 @@ func NewStore(state *State, proposer node.Proposer, forwarder Forwarder, opts St
 		}
 		return otherwise
 	}
+	maxValue, maxBytes := min(orDefault(opts.MaxValue, DefaultMaxValue), MaxValue), orDefault(opts.MaxBytes, defaultMaxBytes)
 	return &Store{
 		state:     state,
 		self:      state.identity.Node,
 		proposer:  proposer,
 		forwarder: forwarder,
-		maxValue:  min(orDefault(opts.MaxValue, DefaultMaxValue), MaxValue),
-		waiting:   newLimiter(orDefault(opts.MaxRequests, DefaultMaxRequests), orDefault(opts.MaxBytes, defaultMaxBytes)),
-		pages:     make(chan struct{}, maxPages),
+		maxValue:  maxValue,
+		waiting:   newLimiter(orDefault(opts.MaxRequests, DefaultMaxRequests), maxBytes),
+		pages:     make(chan struct{}, max(maxBytes/max(maxPageBytes, maxValue), 1)),
 		backups:   make(chan struct{}, 1),
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -14,17 +15,16 @@ import (
 	"balsa/raft/pebblefs"
 )
 
-// The memory use of a store in bytes: up to memTables * memTableSize for entries that
-// are not flushed yet (usually two memtables), blockCache for reads, and maxBatch for
-// the batch that is kept for the next Save.
+// The memory use of a store in bytes: up to memTables * Options.MemTableBytes for entries that
+// are not flushed yet (usually two memtables). Pebble counts them against blockCache, so it
+// caches no blocks: the log is read rarely, and in order.
 //
-// On disk, the write-ahead logs permanently take up to (memTables+2) * memTableSize,
+// On disk, the write-ahead logs permanently take up to (memTables+2) * Options.MemTableBytes,
 // because Pebble reuses their files.
 const (
-	memTableSize = 32 << 20
-	memTables    = 4
-	blockCache   = 8 << 20
-	maxBatch     = 4 << 20
+	defaultMemTableBytes = 32 << 20
+	memTables            = 4
+	blockCache           = 1 << 20
 
 	// MaxOpenFiles limits the number of open table files. A log is read in order, so
 	// few are needed.
@@ -35,13 +35,15 @@ const (
 	tableSize = 16 << 20
 	// flushesToMerge is the number of flushes after which Pebble merges their files. It
 	// is high because entries never need merging: they are written in order, so their
-	// files do not overlap. Only the few other keys overlap, and when Pebble merges
-	// those, it rewrites the entries, too.
+	// files do not overlap. Only the few other keys do.
 	flushesToMerge = 16
+	// mergedTable is the size of the files that a merge creates. Pebble adds neighbouring files to
+	// a merge, up to 25 times this size. With its default, it would rewrite most entries.
+	mergedTable = 64 << 10
 )
 
 // pebbleOptions returns the options to open Pebble with.
-func pebbleOptions(fs vfs.FS, lock *pebble.Lock, log *slog.Logger, f *failure) *pebble.Options {
+func pebbleOptions(fs vfs.FS, lock *pebble.Lock, memTableBytes int, log *slog.Logger, f *failure) *pebble.Options {
 	o := &pebble.Options{
 		FS:   fs,
 		Lock: lock,
@@ -52,7 +54,7 @@ func pebbleOptions(fs vfs.FS, lock *pebble.Lock, log *slog.Logger, f *failure) *
 		Logger:                      logger{log, f},
 		EventListener:               eventListener(log, f),
 		CacheSize:                   blockCache,
-		MemTableSize:                memTableSize,
+		MemTableSize:                uint64(memTableBytes),
 		MemTableStopWritesThreshold: memTables,
 		MaxOpenFiles:                MaxOpenFiles,
 		BytesPerSync:                pebblefs.BytesPerSync,
@@ -69,7 +71,8 @@ func pebbleOptions(fs vfs.FS, lock *pebble.Lock, log *slog.Logger, f *failure) *
 	o.L0CompactionThreshold = flushesToMerge
 	o.L0StopWritesThreshold = 4 * flushesToMerge
 	o.Levels[0].BlockSize = blockSize
-	o.TargetFileSizes[0] = tableSize
+	o.L0CompactionFileThreshold = math.MaxInt32 // the number of files is no reason to merge
+	o.TargetFileSizes[0], o.TargetFileSizes[1] = tableSize, mergedTable
 	// Compression costs more time than it saves, because log data is written once,
 	// rarely read and soon removed.
 	o.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionNone })

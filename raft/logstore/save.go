@@ -1,12 +1,14 @@
 package logstore
 
 import (
+	"encoding/binary"
 	"fmt"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
 	"balsa/raft"
+	"balsa/raft/pebblefs"
 )
 
 // Save applies all the writes to the stored log, in order, as one atomic operation with
@@ -27,7 +29,25 @@ func (s *Store) Save(writes []raft.Write) error {
 		return err
 	}
 	s.batch.Reset()
+	pebblefs.Reserve(s.batch, batchSize(writes))
 	return s.write(s.Identity(), writes)
+}
+
+// The space in a batch, in bytes, for an entry in addition to its own size, and for all other records.
+const (
+	recordOverhead = 1 + indexKeySize + 2*binary.MaxVarintLen32
+	otherRecords   = 1 << 10
+)
+
+// batchSize returns the size of a batch with the writes.
+func batchSize(writes []raft.Write) int {
+	size := otherRecords
+	for i := range writes {
+		for j := range writes[i].Entries {
+			size += recordOverhead + writes[i].Entries[j].Size()
+		}
+	}
+	return size
 }
 
 // checkUsable returns an error if the store is closed or has failed. The caller holds
@@ -241,7 +261,24 @@ func (s *Store) commit(o *pebble.WriteOptions) error {
 		return err
 	}
 	s.counts.bytes.Add(uint64(size))
+	if size > 2*s.memTableBytes {
+		return s.flush()
+	}
 	return nil
+}
+
+// flush writes the memtables to disk and waits for that. A flush copies each entry four times, so
+// the next batch must not add to a large one. Pebble's own Flush never returns if the disk fails.
+func (s *Store) flush() error {
+	s.batch.Reset()
+	flushed, err := s.db.AsyncFlush()
+	if err == nil {
+		select {
+		case <-flushed:
+		case <-s.failure.failed:
+		}
+	}
+	return s.failed(err)
 }
 
 // syncLog makes everything durable that was committed before.

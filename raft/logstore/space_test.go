@@ -65,7 +65,7 @@ func TestCompactionFreesSpaceWithoutWrites(t *testing.T) {
 		synctest.Wait()
 		after := tableBytes(t, fs, testDir)
 		t.Logf("%d MiB in tables before, %d MiB after", before>>20, after>>20)
-		if before < memTableSize || after > reclaimBytes {
+		if before < defaultMemTableBytes || after > reclaimBytes {
 			t.Errorf("%d bytes in tables before the compaction, %d after it", before, after)
 		}
 		if got, err := s.Entries(next-9, next, 1<<30); err != nil || len(got) != 9 {
@@ -111,6 +111,44 @@ func TestCompactedEntriesAreNotFlushed(t *testing.T) {
 	}
 }
 
+// Entries are written to tables once, however many flushes follow.
+func TestMergesDoNotRewriteEntries(t *testing.T) {
+	s, err := Open(testDir, Options{NodeID: 1, FS: vfs.NewMem(), MemTableBytes: 256 << 10})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	mustSave(t, s, write(configurationEntry(1, 1, 1)))
+	next := raft.Index(2)
+	for i := range raft.Index(2 * flushesToMerge) {
+		next = fill(t, s, next, 1<<20)
+		mustCompact(t, s, 1, i+2) // so that the files with the other keys overlap
+	}
+	for s.db.Metrics().Compact.NumInProgress > 0 {
+		time.Sleep(time.Millisecond)
+	}
+	var rewritten uint64
+	for _, level := range s.db.Metrics().Levels {
+		rewritten += level.TableBytesCompacted
+	}
+	if rewritten == 0 || rewritten > 1<<20 {
+		t.Errorf("merges have written %d bytes, want a few", rewritten)
+	}
+}
+
+func TestSaveWaitsUntilLargeBatchIsFlushed(t *testing.T) {
+	fs := vfs.NewMem()
+	s, err := Open(testDir, Options{NodeID: 1, FS: fs, MemTableBytes: 256 << 10})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	mustSave(t, s, write(configurationEntry(1, 1, 1)))
+	if last := fill(t, s, 2, 1<<20) - 1; raft.Index(s.flushed.Load()) != last {
+		t.Errorf("entries up to %d are flushed, want %d", s.flushed.Load(), last)
+	}
+}
+
 // This test appends twice the maximum size of the log.
 func TestRepeatedlyCompactedLogStaysSmall(t *testing.T) {
 	skipIfShort(t, "writes 300 MiB")
@@ -119,7 +157,7 @@ func TestRepeatedlyCompactedLogStaysSmall(t *testing.T) {
 		rounds = 75
 		// The limit is the sum of the tail, the entries of a flush before space is
 		// freed, and freed files that are not removed yet.
-		bound = tail + 4*memTableSize
+		bound = tail + 4*defaultMemTableBytes
 	)
 	dir := filepath.Join(t.TempDir(), "log")
 	s, err := Open(dir, Options{NodeID: 1})

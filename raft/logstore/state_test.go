@@ -136,7 +136,7 @@ func longLog(t testing.TB, fs vfs.FS, length raft.Index) {
 		}
 		mustSave(t, s, write(entries...))
 	}
-	if err := s.db.Compact(t.Context(), []byte{0}, []byte{0xff}, false); err != nil {
+	if err := s.db.Flush(); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Close(); err != nil {

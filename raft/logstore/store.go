@@ -1,6 +1,7 @@
 package logstore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -40,6 +41,9 @@ type Options struct {
 	// always synced. Their loss goes unnoticed only if the power fails within that time, and the
 	// same part of the log is damaged, too.
 	LazyMarker bool
+	// MemTableBytes is the size of one memtable. The store usually has two, and up to four if
+	// the disk is slow. Zero means 32 MiB.
+	MemTableBytes int
 	// OnSync is called after each synced write to the log or its tail marker, with the time
 	// that it took. Writes of both files wait for it, so it must be fast. It is called for both
 	// at the same time. Nil does nothing.
@@ -64,6 +68,8 @@ type Store struct {
 	failure *failure
 	counts  counters
 	onSync  syncObserver
+	// memTableBytes is the size of a memtable.
+	memTableBytes int
 
 	// marker is the log's tail marker.
 	marker *marker
@@ -131,7 +137,7 @@ func Open(dir string, opts Options) (*Store, error) {
 	}
 
 	s := &Store{
-		dir: dir, log: log, failure: newFailure(dir), onSync: opts.OnSync,
+		dir: dir, log: log, failure: newFailure(dir), onSync: opts.OnSync, memTableBytes: cmp.Or(opts.MemTableBytes, defaultMemTableBytes),
 		wake: make(chan struct{}, 1), stop: make(chan struct{}),
 	}
 	files, closer := watchDisk(opts.FS, log, s.failure)
@@ -141,7 +147,7 @@ func Open(dir string, opts Options) (*Store, error) {
 		if s.lock, err = lockDirectory(dir, files); err != nil {
 			return errors.Join(err, s.fs.Close())
 		}
-		o := pebbleOptions(files, s.lock, log, s.failure)
+		o := pebbleOptions(files, s.lock, s.memTableBytes, log, s.failure)
 		o.AddEventListener(pebble.EventListener{FlushEnd: s.noteFlush})
 		if err = s.open(o, opts); err != nil {
 			return errors.Join(err, s.lock.Close(), s.fs.Close())
@@ -213,7 +219,7 @@ func (s *Store) open(o *pebble.Options, opts Options) error {
 	if err := s.openPebble(o); err != nil {
 		return err
 	}
-	s.batch = s.db.NewBatch(pebble.WithMaxRetainedSizeBytes(maxBatch))
+	s.batch = s.db.NewBatch()
 	if err := s.load(opts); err != nil {
 		return errors.Join(err, s.marker.close(), s.batch.Close(), s.db.Close())
 	}
