@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"path/filepath"
-	"runtime"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -25,12 +24,6 @@ const (
 // an older program.
 var stateVersion = kv.NewestVersion
 
-// heapReserve is the length of an array that a node allocates and never uses, so that the garbage
-// collector runs less often. It runs whenever the heap has doubled. A node needs only a few MiB, so that
-// is 15 times per second under load. The array counts as a part of the heap, but occupies no physical
-// memory. A higher GOGC would let a large heap grow in proportion, too.
-const heapReserve = 32 << 20
-
 // idOrPod is a flag value that also accepts the host name of a pod in a StatefulSet.
 type idOrPod struct{ *ownID }
 
@@ -46,8 +39,9 @@ func newServe() *cobra.Command {
 		cfg       = server.DefaultConfig()
 		id        uint64
 		maxValue  = byteSize(cfg.MaxValue)
-		watched   = byteSize(cfg.WatchHistory)
 		rate      = byteSize(cfg.SnapshotRate)
+		memory    byteSize
+		watched   byteSize
 		quota     byteSize
 		detection string
 		log       logSettings
@@ -99,6 +93,7 @@ balsa remove first, then start the new node with an empty data directory.`,
 				cfg.DataDir = filepath.Join("balsa-data", fmt.Sprintf("n%d", id))
 			}
 			cfg.WatchHistory, cfg.StorageQuota = int(watched), uint64(quota)
+			cfg.Memory, cfg.AvailableMemory, cfg.OwnsProcess = int(memory), availableMemory(), true
 			cfg.LazyLossDetection = detection == lossDetectionLazy
 			log := log.open(cmd.ErrOrStderr())
 			defer log.lines.Close()
@@ -113,8 +108,6 @@ balsa remove first, then start the new node with an empty data directory.`,
 				default: // the node has not read the last one yet
 				}
 			})
-			reserve := make([]byte, heapReserve)
-			defer runtime.KeepAlive(reserve)
 			return server.Run(ctx, cfg)
 		},
 	}
@@ -153,10 +146,11 @@ balsa remove first, then start the new node with an empty data directory.`,
 	flags.Var(&rate, "snapshot-rate", "maximum amount of snapshot data to send per second; 0 means unlimited")
 	flags.DurationVar(&cfg.RequestTimeout, "request-timeout", cfg.RequestTimeout, "how long a request may wait for the cluster before it fails")
 	flags.DurationVar(&cfg.ShutdownTimeout, "shutdown-timeout", cfg.ShutdownTimeout, "how long running requests may take to finish when the node is stopped")
+	flags.Var(&memory, "memory", "resident memory that the node stays within, at least 128MiB; caches and the limits for clients follow from it (default 512MiB: more if other flags need it, less in a smaller container)")
 	flags.Var(&maxValue, "max-value-size", "maximum size of a value")
 	flags.IntVar(&cfg.MaxInFlight, "max-in-flight", cfg.MaxInFlight, "maximum number of pending `requests`; further ones fail with status 429")
-	flags.IntVar(&cfg.MaxConnections, "max-connections", cfg.MaxConnections, "maximum number of client `connections`; watches may use half of them")
-	flags.Var(&watched, "watch-history", "memory for recent changes, from which a watch continues after it has lost its connection")
+	flags.IntVar(&cfg.MaxConnections, "max-connections", 0, "maximum number of client `connections`; watches may use half of them (default 4096, or 9 for each MiB of --memory if that is less)")
+	flags.Var(&watched, "watch-history", "memory for recent changes, from which a watch continues after it has lost its connection (default 1/32 of --memory)")
 	log.addFlags(flags)
 	flags.StringVar(&config, configFlag, "", "TOML `file` with settings; its keys are the names of the flags, such as rpc-addr; - means stdin")
 	fromEnvironment(cmd, "")

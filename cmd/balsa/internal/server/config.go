@@ -15,7 +15,6 @@ import (
 	"balsa/gossip/autopilot"
 	"balsa/gossip/bootstrap"
 	"balsa/kv"
-	"balsa/kv/changes"
 	"balsa/raft"
 	"balsa/raft/node"
 	"balsa/rpc"
@@ -91,14 +90,22 @@ type Config struct {
 	RequestTimeout time.Duration
 	// ShutdownTimeout is how long running requests may take to finish when the server stops.
 	ShutdownTimeout time.Duration
+	// Memory is the budget for the resident memory of the node, in bytes: see memory.go. 0 means a
+	// default that suits the other settings and AvailableMemory.
+	Memory int
+	// AvailableMemory is the limit of the container or machine, in bytes. 0 means that it is unknown.
+	AvailableMemory int
+	// OwnsProcess lets the node limit the memory of the whole process.
+	OwnsProcess bool
 	// MaxValue is the maximum size of a value in bytes.
 	MaxValue int
 	// MaxInFlight is the maximum number of pending requests in the store.
 	MaxInFlight int
 	// MaxConnections is the maximum number of connections from clients. Watches may use half
-	// of them.
+	// of them. 0 means that it follows from Memory.
 	MaxConnections int
-	// WatchHistory limits the recent changes that are kept in memory for watches, in bytes.
+	// WatchHistory limits the recent changes that are kept in memory for watches, in bytes. 0 means
+	// that it follows from Memory.
 	WatchHistory int
 	// AllowedHosts are the host names, in addition to localhost, that API requests over the
 	// loopback interface may use.
@@ -145,8 +152,6 @@ func DefaultConfig() Config {
 		ShutdownTimeout:   api.DefaultShutdownTimeout,
 		MaxValue:          kv.DefaultMaxValue,
 		MaxInFlight:       kv.DefaultMaxRequests,
-		MaxConnections:    api.DefaultMaxConnections,
-		WatchHistory:      changes.DefaultLimit,
 		StateVersion:      kv.NewestVersion,
 		Logger:            slog.New(slog.DiscardHandler),
 		LogLevel:          new(slog.LevelVar),
@@ -225,11 +230,14 @@ func (c Config) validate(ctx context.Context) error {
 			return fmt.Errorf("invalid --allowed-origins: %w", err)
 		}
 	}
-	if c.MaxConnections < minConnections {
+	if c.MaxConnections != 0 && c.MaxConnections < minConnections {
 		return fmt.Errorf("invalid --max-connections %d: want at least %d", c.MaxConnections, minConnections)
 	}
-	if c.WatchHistory < minWatchHistory {
+	if c.WatchHistory != 0 && c.WatchHistory < minWatchHistory {
 		return fmt.Errorf("invalid --watch-history %d: want at least 1MiB, so that a watch can move to another node", c.WatchHistory)
+	}
+	if err := c.validateMemory(); err != nil {
+		return err
 	}
 	for _, a := range c.addresses() {
 		if err := a.validate(); err != nil {

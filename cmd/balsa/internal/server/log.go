@@ -17,12 +17,13 @@ func (s *server) openLog() error {
 		return err
 	}
 	store, err := logstore.Open(s.logDir(), logstore.Options{
-		NodeID:     s.cfg.ID,
-		LazyMarker: s.cfg.LazyLossDetection,
-		FS:         s.disk,
-		Logger:     s.log,
-		Fatal:      s.cfg.Fatal,
-		OnSync:     func(took time.Duration) { s.metrics.syncs.Observe(took.Seconds()) },
+		NodeID:        s.cfg.ID,
+		LazyMarker:    s.cfg.LazyLossDetection,
+		MemTableBytes: s.budget.logMemTable,
+		FS:            s.disk,
+		Logger:        s.log,
+		Fatal:         s.cfg.Fatal,
+		OnSync:        func(took time.Duration) { s.metrics.syncs.Observe(took.Seconds()) },
 	})
 	if err != nil {
 		return err

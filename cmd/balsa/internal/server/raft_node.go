@@ -70,6 +70,7 @@ func (s *server) startMember() error {
 	store := kv.NewStore(state, s.metrics.count(n), s.transport, kv.StoreOptions{
 		MaxValue:    s.cfg.MaxValue,
 		MaxRequests: s.cfg.MaxInFlight,
+		MaxBytes:    s.budget.pendingWrites,
 	})
 	m := &member{clusterID: gossip.UUID(identity.ClusterID).String(), state: recorded, node: &comparingNode{Node: n}, store: store, autopilot: pilot, tasks: newBackground(s.background.ctx)}
 	s.member.Store(m)

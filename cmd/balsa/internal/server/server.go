@@ -31,6 +31,7 @@ import (
 type server struct {
 	cfg         Config
 	log         *slog.Logger
+	budget      budget
 	descriptors descriptors
 
 	ports     ports
@@ -89,11 +90,14 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	s := &server{
-		cfg: cfg, log: cfg.Logger, background: newBackground(ctx),
+		cfg: cfg, log: cfg.Logger, budget: cfg.budget(), background: newBackground(ctx),
 		failed: make(chan error, 1), removed: make(chan struct{}),
 		events: make(chan raft.Event, eventBuffer), history: newHistory(cfg.ID, time.Now()),
 	}
 	s.reports = &reports{server: s}
+	if cfg.OwnsProcess {
+		s.budget.limitProcess()
+	}
 	if err := s.start(ctx); err != nil {
 		s.stop()
 		return err
@@ -124,7 +128,7 @@ func (s *server) start(ctx context.Context) error {
 	if err = s.openSecurityFiles(); err != nil {
 		return err
 	}
-	if s.descriptors, err = divideDescriptors(descriptorLimit(), s.cfg.MaxConnections, s.log); err != nil {
+	if s.descriptors, err = divideDescriptors(descriptorLimit(), s.budget.connections, s.log); err != nil {
 		return err
 	}
 	err = whenAddressesExist(ctx, s.log, func() (err error) {
@@ -145,6 +149,7 @@ func (s *server) start(ctx context.Context) error {
 		return err
 	}
 	s.reportAddresses()
+	s.reportBudget()
 
 	s.background.run(s.followSecurityFiles)
 	if s.certs != nil {
@@ -206,12 +211,14 @@ func (s *server) openCluster(ctx context.Context) (err error) {
 			Listener:     s.ports.takeRPC(),
 			TLS:          s.peerTLS(),
 			SnapshotRate: s.cfg.snapshotRate(),
-			Limits:       rpc.Limits{Connections: maxPeerConnections, Handshakes: maxPeerHandshakes},
+			Limits:       rpc.Limits{Connections: maxPeerConnections, Handshakes: maxPeerHandshakes, QueueBytes: s.budget.messages},
 		},
 		Node: node.Config{
 			Heartbeat:            s.cfg.HeartbeatInterval,
 			Election:             s.cfg.Election,
 			TailEntries:          s.cfg.LogRetention,
+			MaxInboxBytes:        s.budget.messages,
+			Limits:               raft.Config{CacheBytes: s.budget.entryCache, MaxUnappliedBytes: s.budget.messages},
 			IgnoreConnectionLoss: !s.cfg.FastFailover,
 			Events:               s.events,
 		},
@@ -244,7 +251,8 @@ func (s *server) startAPI(ctx context.Context) {
 		Version:        s.cfg.Version,
 		MaxValueBytes:  s.cfg.MaxValue,
 		RequestTimeout: s.cfg.RequestTimeout,
-		MaxWatches:     s.descriptors.maxConnections / 2,
+		MaxBodyMemory:  int64(s.budget.bodies),
+		MaxWatches:     s.budget.watches * s.descriptors.maxConnections / s.budget.connections,
 		AllowedHosts:   s.cfg.AllowedHosts,
 		AllowedOrigins: s.cfg.AllowedOrigins,
 		OnRequest:      s.metrics.observeRequest,

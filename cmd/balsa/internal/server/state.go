@@ -32,7 +32,10 @@ func (s *server) openState(store *logstore.Store, cluster [16]byte) (*kv.State, 
 			s.cfg.Fatal(s.explainDamage(err, status).Error())
 		},
 		OnSnapshotDamage: func(err error) { _ = s.foundDamage(err, store) },
-		HistoryBytes:     s.cfg.WatchHistory,
+		CacheBytes:       int64(s.budget.stateCache),
+		MemTableBytes:    s.budget.stateMemTable,
+		HistoryBytes:     s.budget.history,
+		MaxReads:         s.budget.reads,
 		MaxOpenFiles:     s.descriptors.stateFiles,
 		NewestVersion:    s.cfg.StateVersion,
 	})

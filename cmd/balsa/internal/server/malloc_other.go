@@ -1,0 +1,7 @@
+//go:build !cgo
+
+package server
+
+const pebbleUsesMalloc = false
+
+func limitMalloc() {}

@@ -1,0 +1,72 @@
+package server
+
+import (
+	"bytes"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"balsa/api"
+)
+
+func TestBudgetFollowsSettingsAndContainer(t *testing.T) {
+	for _, test := range []struct {
+		name            string
+		cfg             Config
+		total           int
+		refused, warned string
+	}{
+		{name: "default", total: 512 * mib},
+		{name: "large machine", cfg: Config{AvailableMemory: 64 << 30}, total: 512 * mib},
+		{name: "small container", cfg: Config{AvailableMemory: 256 * mib}, total: 224 * mib},
+		{name: "smallest container", cfg: Config{AvailableMemory: 128 * mib}, total: 128 * mib},
+		{name: "too small container", cfg: Config{AvailableMemory: 64 * mib}, total: 128 * mib, warned: "provide more memory\""},
+		{name: "more than the container", cfg: Config{Memory: 1 << 30, AvailableMemory: 256 * mib}, total: 1 << 30, warned: "or lower --memory"},
+		{name: "history beyond the container", cfg: Config{WatchHistory: 64 * mib, AvailableMemory: 256 * mib}, total: 512 * mib, warned: "or lower --watch-history"},
+		{name: "large values", cfg: Config{MaxValue: 8 * mib}, total: 800 * mib},
+		{name: "long history", cfg: Config{WatchHistory: 1 << 30}, total: 8 << 30},
+		{name: "little for large values", cfg: Config{Memory: 128 * mib, MaxValue: 8 * mib}, total: 128 * mib, warned: "set --memory to 192MiB"},
+		{name: "too little", cfg: Config{Memory: 128*mib - 1}, refused: "127MiB is too small: use at least 128MiB"},
+		{name: "too little for values", cfg: Config{Memory: 128 * mib, MaxValue: 9 * mib}, refused: "for --max-value-size: use at least 144MiB"},
+		{name: "too little for history", cfg: Config{Memory: 128 * mib, WatchHistory: 17 * mib}, refused: "for --watch-history: use at least 136MiB"},
+		{name: "too little for connections", cfg: Config{Memory: 128 * mib, MaxConnections: 4096}, refused: "for --max-connections: use at least 456MiB"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			cfg := test.cfg
+			cfg.MaxValue = max(cfg.MaxValue, mib)
+			if err := cfg.validateMemory(); test.refused != "" {
+				if err == nil || !strings.Contains(err.Error(), test.refused) {
+					t.Errorf("the error is %v, want one with %q", err, test.refused)
+				}
+				return
+			} else if err != nil {
+				t.Fatal(err)
+			}
+			var log bytes.Buffer
+			s := &server{cfg: cfg, budget: cfg.budget(), log: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))}
+			s.reportBudget()
+			if s.budget.total != test.total {
+				t.Errorf("the budget is %s, want %s", inMiB(s.budget.total), inMiB(test.total))
+			}
+			if !strings.Contains(log.String(), test.warned) || test.warned == "" && log.Len() > 0 {
+				t.Errorf("the log is %q, want %q", &log, test.warned)
+			}
+		})
+	}
+}
+
+func TestDefaultBudgetKeepsLimitsForClients(t *testing.T) {
+	cfg := DefaultConfig()
+	standard := cfg.budget()
+	if standard.connections != api.DefaultMaxConnections || standard.watches != api.DefaultMaxConnections/2 || standard.bodies != 32*mib {
+		t.Errorf("the budget is %+v", standard)
+	}
+	cfg.MaxValue, cfg.MaxConnections = 15*mib, 100_000
+	b := cfg.budget()
+	if b.bodies < 6*cfg.MaxValue || b.connections != 100_000 || b.watches != 50_000 {
+		t.Errorf("with higher settings, the budget is %+v", b)
+	}
+	if b.history != standard.history || b.stateCache != standard.stateCache || b.logMemTable != standard.logMemTable {
+		t.Errorf("higher settings have enlarged the caches: %+v", b)
+	}
+}

@@ -1,0 +1,342 @@
+package linearizability_test
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"errors"
+	"flag"
+	"fmt"
+	"net"
+	"os"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"balsa/api/client"
+	"balsa/api/load"
+)
+
+var workloadFlag = flag.String("workload", "", "run only the first workload of the memory tests, and those with this text in their names")
+
+// workload is a kind of load that must not take a node beyond its budget.
+type workload struct {
+	name string
+	run  func(*memoryRun)
+	// always means that it also runs without -full.
+	always bool
+}
+
+// The workloads run one after the other, so that each begins with the full caches and the garbage of
+// the earlier ones.
+func TestNodeStaysWithinItsMemory(t *testing.T) {
+	testMemory(t, 128, []workload{
+		{"64 writers of 4 KiB", func(m *memoryRun) { m.write(64, 4<<10) }, true},
+		{"64 writers of 128 bytes", func(m *memoryRun) { m.write(64, 128) }, false},
+		{"256 writers of 1 MiB", func(m *memoryRun) { m.write(256, 1<<20) }, true},
+		{"large transactions", (*memoryRun).transactions, false},
+		{"lists", (*memoryRun).lists, false},
+		{"slow readers of lists", func(m *memoryRun) { m.stall(300, "GET /api/kv?prefix=4096/", "", 0) }, false},
+		{"slow writers", func(m *memoryRun) { m.stall(300, "PUT /api/kv/slow", strings.Repeat("v", 600<<10), 1<<20) }, false},
+		{"1,000 watchers", (*memoryRun).watchers, false},
+		{"1,000 slow watchers", (*memoryRun).slowWatchers, false},
+		{"200 waiters for a lock", (*memoryRun).locks, false},
+		{"too many connections", func(m *memoryRun) { m.stall(4000, "GET /api/read/none", "", 0) }, false},
+		{"too many active connections", func(m *memoryRun) { m.write(3000, 128) }, false},
+		{"snapshot", (*memoryRun).snapshot, false},
+		{"slow backup", func(m *memoryRun) { m.stall(2, "GET /api/backup", "", 0) }, false},
+		{"keys that expire", (*memoryRun).expiringKeys, false},
+	})
+}
+
+const largeValue = 8 << 20
+
+func TestSlowReadersOfLargeValuesStayWithinMemory(t *testing.T) {
+	testMemory(t, 128, []workload{
+		{"put", func(m *memoryRun) { m.put("large/text", bytes.Repeat([]byte{1}, largeValue)) }, true}, // six times as long in JSON
+		{"put other bytes", func(m *memoryRun) { m.put("large/random", randomValue(largeValue)) }, false},
+		{"slow readers", func(m *memoryRun) { m.stall(150, "GET /api/kv/large/text", "", 0) }, true},
+		{"slow readers of other bytes", func(m *memoryRun) { m.stall(150, "GET /api/kv/large/random", "", 0) }, false},
+		{"slow readers of JSON", func(m *memoryRun) { m.stall(150, "GET /api/consistent_read/large/text", "", 0) }, true},
+		{"slow readers of lists", func(m *memoryRun) { m.stall(150, "GET /api/kv?prefix=large/", "", 0) }, false},
+		{"slow readers of batches", func(m *memoryRun) {
+			const body = `{"operations":[{"op":"get","key":"large/text"}]}`
+			m.stall(150, "POST /api/batch", body, len(body))
+		}, false},
+		{"snapshot", (*memoryRun).addNode, false},
+	}, "--max-value-size", "8MiB")
+}
+
+// With less memory, a node warns of this load.
+func TestWritersOfLargeValuesStayWithinMemory(t *testing.T) {
+	if !*full {
+		t.Skip("needs -full")
+	}
+	testMemory(t, 192, []workload{
+		{"16 writers", func(m *memoryRun) { m.write(16, largeValue) }, true},
+		{"slow writers", func(m *memoryRun) { m.stall(30, "PUT /api/kv/slow", strings.Repeat("v", largeValue-1), largeValue) }, true},
+		{"slow watchers", func(m *memoryRun) {
+			defer m.open(150, "GET /api/watch", "", 0)()
+			m.write(2, largeValue)
+		}, true},
+	}, "--max-value-size", "8MiB")
+}
+
+// memoryRun is a cluster of three nodes, and a fourth one that has not started.
+type memoryRun struct {
+	*cluster
+	// client sends concurrent operations together, and single each on its own connection.
+	client, single *client.Client
+}
+
+// testMemory runs the workloads on nodes with a budget in MiB.
+func testMemory(t *testing.T, budget int, workloads []workload, flags ...string) {
+	if runtime.GOOS != "linux" || strings.Contains(os.Getenv("GOFLAGS"), "-race") {
+		t.Skip("it reads the resident memory from /proc, and the race detector would multiply that")
+	}
+	parallel(t)
+	// An election under this load would be no fault, but the clients would lose their requests.
+	flags = append(flags, "--memory", fmt.Sprint(budget, "MiB"), "--election-timeout", "5s", "--request-timeout", "25s", "--log-retention", "1")
+	m := &memoryRun{cluster: prepareCluster(t, 4, flags...)}
+	m.bootstrap(3)
+	m.client, m.single = m.newClient(false), m.newClient(true)
+	for i, w := range workloads {
+		if !w.always && !*full || !strings.Contains(w.name, *workloadFlag) && i > 0 {
+			continue
+		}
+		began := time.Now()
+		w.run(m)
+		m.waitReady()
+		var peaks []int
+		for _, p := range m.nodes {
+			if p.started {
+				peaks = append(peaks, p.memory("VmHWM"))
+				if peak := peaks[len(peaks)-1]; peak >= budget {
+					t.Errorf("%s: n%d has used %d MiB, want less than %d", w.name, p.ID, peak, budget)
+				}
+				_ = os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", p.Pid()), []byte("5"), 0) // resets the peak
+			}
+		}
+		t.Logf("%s: %v MiB at most, %v", w.name, peaks, time.Since(began).Round(time.Second))
+	}
+}
+
+func (m *memoryRun) newClient(single bool) *client.Client {
+	c, err := client.New(client.Config{
+		Addresses: m.addresses()[:3], TLS: secrets.client, Token: secrets.token, Timeout: readyTimeout,
+		WithoutBatches: single, WithoutSessions: single,
+	})
+	m.check(err)
+	m.t.Cleanup(c.Close)
+	return c
+}
+
+func (m *memoryRun) check(err error) {
+	m.t.Helper()
+	if err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+func randomValue(size int) []byte {
+	value := make([]byte, size)
+	rand.Read(value)
+	return value
+}
+
+func (m *memoryRun) put(key string, value []byte) {
+	m.t.Helper()
+	_, err := m.client.Put(m.t.Context(), []byte(key), value)
+	m.check(err)
+}
+
+// repeat lets some clients repeat an operation for -duration, and until it has succeeded once. It may
+// fail, because the nodes are overloaded.
+func (m *memoryRun) repeat(clients int, operation func(ctx context.Context, n int) error) {
+	m.t.Helper()
+	ctx, cancel := context.WithTimeout(m.t.Context(), readyTimeout)
+	defer cancel()
+	var attempts, successes atomic.Int64
+	var last atomic.Pointer[error]
+	var running sync.WaitGroup
+	for range clients {
+		running.Go(func() {
+			for ctx.Err() == nil {
+				if err := operation(ctx, int(attempts.Add(1))); err != nil {
+					last.Store(&err)
+				} else if successes.Add(1) == 1 {
+					time.AfterFunc(*duration, cancel)
+				}
+			}
+		})
+	}
+	running.Wait()
+	if successes.Load() == 0 {
+		m.t.Fatal("no operation has succeeded: ", *last.Load())
+	}
+}
+
+// each runs an operation for the numbers below count. It must not fail.
+func (m *memoryRun) each(clients, count int, operation func(ctx context.Context, n int) error) {
+	m.t.Helper()
+	var next atomic.Int64
+	errs := make([]error, clients)
+	var running sync.WaitGroup
+	for i := range clients {
+		running.Go(func() {
+			for n := next.Add(1) - 1; n < int64(count) && errs[i] == nil; n = next.Add(1) - 1 {
+				errs[i] = operation(m.t.Context(), int(n))
+			}
+		})
+	}
+	running.Wait()
+	m.check(errors.Join(errs...))
+}
+
+func (m *memoryRun) write(clients, size int) {
+	value := randomValue(size)
+	m.repeat(clients, func(ctx context.Context, n int) error {
+		_, err := m.single.Put(ctx, fmt.Appendf(nil, "%d/%d", size, n%10_000), value)
+		return err
+	})
+}
+
+// putAll writes 1,000 keys in a transaction.
+func (m *memoryRun) putAll(ctx context.Context, prefix string, size int) error {
+	var txn client.Txn
+	values := []byte(fmt.Sprintf("%x", randomValue(500*size)))
+	for i := range 1000 {
+		txn.Then = append(txn.Then, client.PutOp(fmt.Appendf(nil, "%s/%d", prefix, i), values[i*size:][:size]))
+	}
+	_, err := m.client.Txn(ctx, txn)
+	return err
+}
+
+func (m *memoryRun) transactions() {
+	m.repeat(16, func(ctx context.Context, n int) error { return m.putAll(ctx, fmt.Sprint("txn/", n%10), 4000) })
+}
+
+func (m *memoryRun) lists() {
+	m.each(4, 100, func(ctx context.Context, n int) error { return m.putAll(ctx, fmt.Sprint("list/", n), 128) })
+	m.each(8, 8, func(ctx context.Context, _ int) error {
+		count := 0
+		for _, err := range m.client.All(ctx, []byte("list/"), client.ListOptions{Limit: 10_000}) {
+			if count++; err != nil {
+				return err
+			}
+		}
+		if count != 100_000 {
+			return fmt.Errorf("the list has %d keys", count)
+		}
+		return nil
+	})
+}
+
+// watchers waits until 1,000 watchers on one node have seen 20 changes.
+func (m *memoryRun) watchers() {
+	const watchers, changes = 1000, 20
+	leader := m.waitForLeader()
+	after, err := m.client.Put(m.t.Context(), []byte("watched"), nil)
+	m.check(err)
+	var started sync.WaitGroup
+	started.Add(watchers)
+	m.put("watched", nil)
+	m.each(watchers+1, watchers+1, func(ctx context.Context, n int) (err error) {
+		ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+		defer cancel()
+		if n == watchers {
+			started.Wait()
+			for i := 0; i < changes && err == nil; i++ {
+				_, err = m.client.Put(ctx, []byte("watched"), randomValue(4<<10))
+			}
+			return err
+		}
+		seen, start := 0, sync.OnceFunc(started.Done)
+		defer start()
+		for update, err := range leader.client.Watch(ctx, []byte("watched"), after) {
+			start()
+			if seen += len(update.Changes); err != nil || seen > changes {
+				return err
+			}
+		}
+		return ctx.Err()
+	})
+}
+
+func (m *memoryRun) slowWatchers() {
+	defer m.open(1000, "GET /api/watch", "", 0)()
+	m.write(16, 16<<10)
+}
+
+func (m *memoryRun) locks() {
+	m.each(200, 200, func(ctx context.Context, _ int) error {
+		session, err := m.client.OpenSession(ctx, readyTimeout)
+		if err != nil {
+			return err
+		}
+		_, err = session.Lock(ctx, []byte("lock"), nil)
+		return errors.Join(err, session.Close(ctx))
+	})
+}
+
+// snapshot adds a node to a cluster with a million keys.
+func (m *memoryRun) snapshot() {
+	m.each(4, 1000, func(ctx context.Context, n int) error { return m.putAll(ctx, fmt.Sprint("many/", n), 128) })
+	m.addNode()
+}
+
+func (m *memoryRun) addNode() {
+	added := m.nodes[3]
+	added.start()
+	m.write(64, 4<<10)
+	m.waitReady()
+	if !strings.Contains(added.Output().String(), "snapshot") {
+		m.t.Error("the new node has received no snapshot")
+	}
+}
+
+// expiringKeys opens as many sessions as the cluster allows. Each node has them in memory.
+func (m *memoryRun) expiringKeys() {
+	m.each(512, 180_000, func(ctx context.Context, n int) error {
+		_, err := m.single.PutExpiring(ctx, fmt.Appendf(nil, "expiring/%d", n), nil, time.Hour)
+		return err
+	})
+	m.write(64, 4<<10)
+}
+
+// stall sends a request to the leader many times, and reads no response for -duration.
+func (m *memoryRun) stall(clients int, request, body string, length int) {
+	defer m.open(clients, request, body, length)()
+	load.Pause(m.t.Context(), *duration)
+}
+
+// open sends the same request to the leader on many connections. The body may be
+// shorter than the announced length. The result closes the connections.
+func (m *memoryRun) open(clients int, request, body string, length int) (closeAll func()) {
+	address := m.waitForLeader().API
+	text := fmt.Appendf(nil, "%s HTTP/1.1\r\nHost: %s\r\nAuthorization: Bearer %s\r\nContent-Length: %d\r\n\r\n%s", request, address, secrets.token, length, body)
+	conns := make([]net.Conn, clients)
+	m.each(16, clients, func(_ context.Context, n int) (err error) {
+		if conns[n], err = net.Dial("tcp", address); err != nil {
+			return err
+		}
+		_ = conns[n].(*net.TCPConn).SetReadBuffer(4 << 10) // otherwise the kernel would take much of a response
+		if secrets.client != nil {
+			config := secrets.client.Clone()
+			config.ServerName, _, _ = net.SplitHostPort(address)
+			conns[n] = tlsConn{tls.Client(conns[n], config)}
+		}
+		_ = conns[n].SetWriteDeadline(time.Now().Add(readyTimeout))
+		_, _ = conns[n].Write(text) // the node may reject it
+		return nil
+	})
+	return func() {
+		for _, conn := range conns {
+			conn.Close()
+		}
+	}
+}
