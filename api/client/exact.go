@@ -5,10 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net/http"
 	"slices"
-
-	"balsa/api/wire"
 )
 
 // contents returns all keys that begin with prefix, in the order of their bytes, as of one
@@ -65,15 +62,12 @@ func (l *exactList) read(ctx context.Context) error {
 // update applies the changes up to a revision, or a later one.
 func (l *exactList) update(ctx context.Context, revision uint64, more bool) error {
 	for l.revision < revision {
-		w := watch{prefix: l.prefix, after: l.revision}
-		query := w.query()
-		query.Set("wait", "0s")
-		r := request{method: http.MethodGet, path: "/api/watch?" + query.Encode(), cluster: l.cluster}
-		changes, err := requestJSON(ctx, l.client, r, func(c wire.Changes) bool { return c.Revision >= l.revision })
+		w := watch{client: l.client, cluster: l.cluster, prefix: l.prefix, after: l.revision}
+		changes, err := w.poll(ctx, 0)
 		if err != nil {
 			return err
 		}
-		for _, change := range updateOf(changes).Changes {
+		for _, change := range changes.Changes {
 			l.apply(change, more)
 		}
 		if changes.Revision == l.revision {

@@ -232,18 +232,12 @@ func (c *Client) waitWhile(ctx context.Context, key []byte, holds func(revision 
 func (c *Client) watchWhile(ctx context.Context, item Item, holds func(revision uint64) bool) (_ uint64, err error) {
 	// The changes since item.Revision may be too old for the nodes.
 	for update, failed := range c.Watch(ctx, item.Key, item.Applied) {
-		if change, found := update.changeOf(item.Key); found && (change.Deleted || !holds(change.Revision)) {
+		if slices.ContainsFunc(update.Changes, func(change Change) bool {
+			return bytes.Equal(change.Key, item.Key) && (change.Deleted || !holds(change.Revision))
+		}) {
 			return update.Revision, nil
 		}
 		err = failed
 	}
 	return 0, err
-}
-
-// changeOf returns the change of one key. A watch also reports the keys that begin with it.
-func (u Update) changeOf(key []byte) (change Change, found bool) {
-	if i := slices.IndexFunc(u.Changes, func(c Change) bool { return bytes.Equal(c.Key, key) }); i >= 0 {
-		return u.Changes[i], true
-	}
-	return Change{}, false
 }

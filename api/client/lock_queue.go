@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -124,39 +125,57 @@ func (w *waiter) awaitTurn(ctx context.Context, arrived uint64) error {
 			return err
 		}
 		if !found {
-			return c.waitWhile(ctx, w.take.Key, func(revision uint64) bool { return revision != 0 })
+			break
 		}
 		waits := func(revision uint64) bool { return revision == ahead.Revision }
 		left, err := c.watchWhile(ctx, ahead, waits)
 		if err != nil {
-			err = c.waitWhile(ctx, ahead.Key, waits) // it knows which errors pass
-		} else if c.awaitRelease(ctx, w.take.Key, left) {
+			if err := c.waitWhile(ctx, ahead.Key, waits); err != nil { // it knows which errors pass
+				return err
+			}
+			continue
+		}
+		taken, released := c.followHandover(ctx, w.take.Key, left)
+		if released {
 			return nil
 		}
-		if err != nil {
-			return err
+		if taken {
+			break
 		}
 		// It may have given up while others are still ahead of it.
 	}
+	return c.waitWhile(ctx, w.take.Key, func(revision uint64) bool { return revision != 0 })
 }
 
-// awaitRelease is the short way for a waiter whose predecessor has left the queue at a revision. If
-// that one has taken the lock with the same write, nobody else is ahead, and the queue need not be
-// read again. awaitRelease then returns true when the lock is free. It returns false if the
-// predecessor has given up, or after any error.
-func (c *Client) awaitRelease(ctx context.Context, lock []byte, left uint64) bool {
-	taken := false
-	for update, err := range c.Watch(ctx, lock, left-1) {
-		change, found := update.changeOf(lock)
-		taken = taken || found && update.Revision == left && !change.Deleted
-		if err != nil || !taken {
-			return false
+// briefHold is how long followHandover waits for a release. It is less than the time after which a
+// node counts as silent.
+const briefHold = 200 * time.Millisecond
+
+// followHandover is the short way for a waiter whose predecessor has left the queue at a revision.
+// It reports whether that one has taken the lock with the same write. Then nobody else is ahead, and
+// the queue need not be read again. It also reports whether the lock was released a moment later.
+// After an error, it reports what it knows.
+//
+// It polls, because a watch ends by closing its connection, and the write that takes the lock would
+// have to open a new one.
+func (c *Client) followHandover(ctx context.Context, lock []byte, left uint64) (taken, released bool) {
+	w := watch{client: c, cluster: c.first, prefix: lock, after: left - 1}
+	for range 2 { // one for each of the two changes
+		changes, err := w.poll(ctx, briefHold)
+		if err != nil {
+			break
 		}
-		if change.Deleted {
-			return true
+		for _, change := range changes.Changes {
+			if bytes.Equal(change.Key, lock) {
+				taken = taken || change.Revision == left && !change.Deleted
+				released = taken && change.Deleted
+			}
+		}
+		if !taken || released {
+			break
 		}
 	}
-	return false
+	return taken, released
 }
 
 // giveUpWait is how long a caller that gives up still waits for a write.

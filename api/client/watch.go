@@ -211,6 +211,16 @@ func (w *watch) stream(ctx context.Context, at int) (served bool, _ *Error) {
 	}
 }
 
+// poll returns the next changes, which may have several revisions, or none after some time.
+func (w *watch) poll(ctx context.Context, wait time.Duration) (Update, error) {
+	query := w.query()
+	query.Set("wait", wait.String())
+	r := request{method: http.MethodGet, path: "/api/watch?" + query.Encode(), cluster: w.cluster}
+	changes, err := requestJSON(ctx, w.client, r, func(c wire.Changes) bool { return c.Revision >= w.after })
+	w.after = max(w.after, changes.Revision)
+	return updateOf(changes), err
+}
+
 func (w *watch) query() url.Values {
 	query := url.Values{"prefix": {string(w.prefix)}}
 	if w.after != 0 {
