@@ -131,7 +131,6 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
-            - {name: GOMEMLIMIT, value: 1500MiB}
             # These are variables, so that commands in kubectl exec have them, too.
             - {name: BALSA_CA_FILE, value: /etc/balsa/tls/ca.crt}
             - {name: BALSA_CERT_FILE, value: /etc/balsa/tls/tls.crt}
@@ -157,8 +156,8 @@ spec:
             timeoutSeconds: 2
             failureThreshold: 3
           resources:
-            requests: {cpu: 500m, memory: 1Gi}
-            limits: {memory: 2Gi}
+            requests: {cpu: 500m, memory: 640Mi}
+            limits: {memory: 640Mi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
