@@ -3,7 +3,6 @@ package server
 import (
 	"cmp"
 	"fmt"
-	"runtime/debug"
 	"slices"
 
 	"balsa/api"
@@ -61,12 +60,13 @@ type budget struct {
 func (c Config) budget() budget {
 	total := cmp.Or(c.Memory, c.defaultMemory())
 	forCaches := cmp.Or(c.Memory, min(total, defaultMemory)) // what other settings add is for them
+	spare := min(forCaches-8*mib, total-8*c.MaxValue) - fixedMemory
 	b := budget{
 		total:         total,
 		overshoot:     max(total/8, 4*c.MaxValue),
-		stateCache:    max((min(forCaches-8*mib, total-8*c.MaxValue)-fixedMemory)/6, 2*mib),
+		stateCache:    max(spare/6, 2*mib),
 		stateMemTable: min(forCaches/128, 8*mib),
-		logMemTable:   min(forCaches/128, 32*mib),
+		logMemTable:   min(max(spare/52, mib), 32*mib),
 		history:       cmp.Or(c.WatchHistory, forCaches/32),
 		entryCache:    min(forCaches/64, 16*mib),
 		bodies:        max(total/16, wire.MaxTxnBody+mib, c.MaxValue*3/2),
@@ -149,14 +149,4 @@ func (s *server) reportBudget() {
 		s.log.Warn("the budget exceeds the memory of the container or machine, which may kill this node under load; "+remedy,
 			"memory", inMiB(b.total), "available", inMiB(available))
 	}
-}
-
-// limitProcess sets the limit of the garbage collector, unless GOMEMLIMIT has set a lower one.
-func (b budget) limitProcess() {
-	limit := b.total - programMemory - b.overshoot
-	if pebbleUsesMalloc {
-		limit -= b.stateCache + 4*b.logMemTable
-	}
-	limitMalloc()
-	debug.SetMemoryLimit(min(int64(limit), debug.SetMemoryLimit(-1)))
 }

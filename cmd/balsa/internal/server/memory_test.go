@@ -3,8 +3,14 @@ package server
 import (
 	"bytes"
 	"log/slog"
+	"os"
+	"os/exec"
+	"runtime"
+	"runtime/debug"
+	runtimemetrics "runtime/metrics"
 	"strings"
 	"testing"
+	"time"
 
 	"balsa/api"
 )
@@ -69,4 +75,30 @@ func TestDefaultBudgetKeepsLimitsForClients(t *testing.T) {
 	if b.history != standard.history || b.stateCache != standard.stateCache || b.logMemTable != standard.logMemTable {
 		t.Errorf("higher settings have enlarged the caches: %+v", b)
 	}
+}
+
+// The test runs in a process of its own, because it changes the garbage collector for good.
+func TestHeapGrowsByFixedAmountOfGarbage(t *testing.T) {
+	const cache = 256 * mib
+	if os.Getenv("BALSA_TEST_COLLECTOR") == "" {
+		child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
+		child.Env = append(os.Environ(), "BALSA_TEST_COLLECTOR=1", "GOGC=")
+		if out, err := child.CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		return
+	}
+	Config{Memory: 1 << 30, MaxValue: mib}.budget().limitProcess()
+	if limit := debug.SetMemoryLimit(-1); limit < 512*mib || limit > 1<<30-programMemory {
+		t.Errorf("the limit of the collector is %d", limit)
+	}
+	defer runtime.KeepAlive(make([]byte, cache))
+	goal := []runtimemetrics.Sample{{Name: "/gc/heap/goal:bytes"}}
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+		runtime.GC()
+		if runtimemetrics.Read(goal); goal[0].Value.Uint64() < cache+cache/4 {
+			return
+		}
+	}
+	t.Errorf("with %d bytes in use, the next collection is due at %d", cache, goal[0].Value.Uint64())
 }
