@@ -53,6 +53,9 @@ type request struct {
 	staysAtNode bool
 	// skip is the number of nodes after the preferred one that the first attempt skips.
 	skip int
+	// answerSize is the likely length of a long response. To grow the buffer would take as long as to
+	// receive it.
+	answerSize int
 }
 
 // repeatable reports whether it is safe to send the request again, even if an earlier
@@ -227,7 +230,7 @@ func (c *Client) exchange(ctx context.Context, at int, r request, connected *ato
 		return nil, err
 	}
 	var body bytes.Buffer
-	body.Grow(int(min(max(0, response.ContentLength), largeBody)) + bytes.MinRead) // usually, that is enough
+	body.Grow(max(r.answerSize, int(min(response.ContentLength, largeBody))) + bytes.MinRead) // usually, that is enough
 	_, err = body.ReadFrom(io.LimitReader(response.Body, maxAnswer+1))
 	got.body = body.Bytes()
 	switch {

@@ -145,6 +145,7 @@ func (c *Client) pages(ctx context.Context, in *cluster, prefix []byte, options 
 			ahead.request = request{}
 			if next, found := guessNext(answer, options); found && !first { // many callers want only the beginning
 				ahead.request = next.request(in, prefix)
+				ahead.request.answerSize = len(answer.body) + len(answer.body)/16
 				reading.Go(func() { ahead.answer, ahead.err = c.do(ctx, ahead.request) })
 			}
 			page, err := decodePage(answer)
