@@ -140,6 +140,7 @@
 //	middleware.go  access log, panics, host and origin checks, timeout of the client
 //	memory.go      the memory for bodies that clients send and receive
 //	bodies.go      request bodies: their limits, and the rest that a handler does not read
+//	json_stream.go JSON with values, in parts
 //	spec.go        the OpenAPI document, and the adapter between huma and chi
 //	ui.go          Swagger UI; dashboard.go serves /ui
 //	serve.go       the HTTP server, with its limits and shutdown

@@ -28,6 +28,7 @@
 //	listen.go      opening the ports; late_listener.go if a host name does not resolve yet, and
 //	               missing_address.go if this machine lacks an address
 //	descriptors.go dividing the file descriptors among files and connections
+//	memory.go      dividing the memory; garbage.go and malloc.go limit the process
 //	state.go       opening the state store
 //	log.go         opening the log
 //	peers.go       requests from other nodes
