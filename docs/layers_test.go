@@ -58,7 +58,7 @@ var layers = map[string]struct{ internal, external []string }{
 	"balsa/docs/example/counter": {internal: []string{"balsa/gossip/cluster", "balsa/raft"}},
 	"balsa/docs/example/driver":  {},
 
-	"balsa/cmd/balsa":                {internal: anyPackage, external: []string{"github.com/BurntSushi/toml", "github.com/HdrHistogram/hdrhistogram-go", "github.com/cockroachdb/pebble/v2", "github.com/lmittmann/tint", "github.com/prometheus/client_golang", "github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/go-json-experiment/json", "golang.org/x/sys", "golang.org/x/term", "golang.org/x/text"}},
+	"balsa/cmd/balsa":                {internal: anyPackage, external: []string{"github.com/BurntSushi/toml", "github.com/HdrHistogram/hdrhistogram-go", "github.com/KimMachineGun/automemlimit", "github.com/cockroachdb/pebble/v2", "github.com/lmittmann/tint", "github.com/prometheus/client_golang", "github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/go-json-experiment/json", "golang.org/x/sys", "golang.org/x/term", "golang.org/x/text"}},
 	"balsa/cmd/balsa-check":          {internal: []string{"balsa/api/torture", "balsa/cmd/internal/checking", "balsa/cmd/internal/duration"}, external: []string{"github.com/spf13/cobra"}},
 	"balsa/cmd/balsa-compare":        {internal: anyPackage, external: []string{"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft", "github.com/hashicorp/raft-wal", "github.com/lni/dragonboat/v4", "go.etcd.io/etcd/client/v3", "go.etcd.io/etcd/server/v3"}},
 	"balsa/cmd/balsa-exercise":       {internal: []string{"balsa/cmd/internal/judge", "balsa/cmd/internal/shell", "balsa/raft/lab/instrument", "balsa/raft/mutants", "balsa/raft/sim"}},

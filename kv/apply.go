@@ -87,20 +87,21 @@ func searches(e *raft.Entry) bool {
 	return kind == commandCloseSession || kind == commandAdvanceClock || kind == commandAdvanceInTerm
 }
 
-// effectsSize estimates the size of a batch with the effects of the entries.
-func effectsSize(entries []raft.Entry) int {
+// newBatch returns an empty batch with about enough space for the effects of the entries.
+func (s *State) newBatch(entries []raft.Entry) *pebble.Batch {
 	size := 1 << 10
 	for i := range entries {
 		size += entries[i].Size()
 	}
-	return size + size/16
+	batch := s.db.NewBatch()
+	pebblefs.Reserve(batch, size+size/16)
+	return batch
 }
 
 // applyBatch applies entries in one atomic step: all of them or, if it returns an error, none.
 func (s *State) applyBatch(entries []raft.Entry, outcomes []outcome, results []any) (err error) {
-	batch := s.db.NewBatch()
+	batch := s.newBatch(entries)
 	defer batch.Close()
-	pebblefs.Reserve(batch, effectsSize(entries))
 	defer func() {
 		if err != nil {
 			s.forgetSessions() // the copy contains changes that were not committed
