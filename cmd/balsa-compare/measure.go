@@ -97,12 +97,12 @@ func (c *contestant) stop() {
 	c.cluster.stop()
 }
 
-// patience is how much longer than planned a measurement may take. etcd's client has no limit.
-const patience = time.Minute
+// extraTime is how much longer than planned a measurement may take. etcd's client has no limit.
+const extraTime = time.Minute
 
 // measure measures the cluster once. It fails if a single operation or check fails.
 func (c *contestant) measure(ctx context.Context, o options) (r result, err error) {
-	ctx, cancel := context.WithTimeout(ctx, o.warmUp+o.duration+patience)
+	ctx, cancel := context.WithTimeout(ctx, o.warmUp+o.duration+extraTime)
 	defer cancel()
 	if c.once != nil {
 		return c.once(ctx)
