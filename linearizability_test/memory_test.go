@@ -301,8 +301,8 @@ func (m *memoryRun) addNode() {
 
 // expiringKeys opens as many sessions as the cluster allows. Each node has them in memory.
 func (m *memoryRun) expiringKeys() {
-	m.each(512, 180_000, func(ctx context.Context, n int) error {
-		_, err := m.single.PutExpiring(ctx, fmt.Appendf(nil, "expiring/%d", n), nil, time.Hour)
+	m.each(128, 180_000, func(ctx context.Context, n int) error {
+		_, err := m.client.PutExpiring(ctx, fmt.Appendf(nil, "expiring/%d", n), nil, time.Hour)
 		return err
 	})
 	m.write(64, 4<<10)
