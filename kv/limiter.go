@@ -80,11 +80,11 @@ func (l *limiter) enter(requests, bytes int) (queue int, ok bool) {
 
 // accepts reports whether there is space for more requests. The caller must hold l.mu.
 //
-// A write or a group of reads that exceeds the whole limit is accepted when no other one
-// waits; otherwise it could never be executed. Reads have no size, because they add nothing to
-// the log. They are accepted even while the limit is below the size of the waiting writes.
+// A write that exceeds the whole limit is accepted when little else waits, and such a group of
+// reads when nothing does; otherwise they could never be executed. Reads have no size, because they
+// add nothing to the log. They are accepted even while the limit is below the size of the waiting writes.
 func (l *limiter) accepts(requests, bytes int) bool {
-	fits := bytes == 0 || l.bytes == 0 || l.bytes+bytes <= l.limit
+	fits := bytes == 0 || l.bytes <= l.limit/8 || l.bytes+bytes <= l.limit
 	return fits && (l.requests == 0 || l.requests+requests <= l.maxRequests)
 }
 

@@ -116,3 +116,15 @@ func TestReadsAreAcceptedWhileWritesAreRejected(t *testing.T) {
 		t.Error("the store rejects a write although no other one waits")
 	}
 }
+
+func TestSmallWritesDoNotKeepOutLargeOne(t *testing.T) {
+	const limit = 4 << 20
+	l := newLimiter(DefaultMaxRequests, limit)
+	l.enter(64, 64<<12)
+	if _, ok := l.enter(1, 2*limit); !ok {
+		t.Error("the large write was rejected")
+	}
+	if _, ok := l.enter(1, 2*limit); ok {
+		t.Error("a second one was accepted")
+	}
+}
