@@ -10,6 +10,8 @@ import (
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"balsa/raft/pebblefs"
 )
 
 // failure records that the disk of the state store has failed. Pebble itself would
@@ -80,7 +82,7 @@ func exit(logger *slog.Logger) func(error) {
 // block, the store has not failed: the read returns an error. If a compaction finds it,
 // Pebble reports a background error.
 func eventListener(f *failure, logger *slog.Logger) *pebble.EventListener {
-	return &pebble.EventListener{
+	listener := &pebble.EventListener{
 		BackgroundError: func(err error) {
 			// Pebble cancels a flush during which a snapshot is installed. That is no
 			// failure of the disk.
@@ -91,10 +93,9 @@ func eventListener(f *failure, logger *slog.Logger) *pebble.EventListener {
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
 			logger.Error("state store is damaged", "file", info.Path, "detail", firstLine(info.Details))
 		},
-		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
-			logger.Info("state store is slower than the log; applying entries is delayed", "reason", info.Reason)
-		},
 	}
+	pebblefs.LogStalls(listener, logger, "state store is slower than the log; applying entries is delayed", "applying entries continues")
+	return listener
 }
 
 // firstLine returns the first line of an error. In Pebble's corruption reports, the

@@ -110,7 +110,7 @@ func (l logger) Fatalf(format string, args ...any) {
 // eventListener logs events that an operator can act on. Pebble calls it while it holds
 // locks, so it must not call Pebble.
 func eventListener(log *slog.Logger, f *failure) *pebble.EventListener {
-	return &pebble.EventListener{
+	listener := &pebble.EventListener{
 		BackgroundError: func(err error) {
 			if errors.Is(err, pebble.ErrCancelledCompaction) {
 				return // reclaim has excised entries during a flush, which Pebble repeats
@@ -132,11 +132,7 @@ func eventListener(log *slog.Logger, f *failure) *pebble.EventListener {
 		LowDiskSpace: func(info pebble.LowDiskSpaceInfo) {
 			log.Warn("the disk of the log is nearly full", "space", info.String())
 		},
-		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
-			log.Warn("writes to the log are stalled", "reason", info.Reason)
-		},
-		WriteStallEnd: func() {
-			log.Warn("writes to the log continue")
-		},
 	}
+	pebblefs.LogStalls(listener, log, "writes to the log are stalled", "writes to the log continue")
+	return listener
 }

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -27,8 +29,17 @@ func TestStoreLogsOnlyImportantEvents(t *testing.T) {
 	}
 
 	listener := eventListener(log, newFailure(testDir))
-	listener.WriteStallBegin(pebble.WriteStallBeginInfo{Reason: "memtable count limit reached"})
-	listener.WriteStallEnd()
+	synctest.Test(t, func(t *testing.T) {
+		for _, took := range []time.Duration{time.Millisecond, time.Minute} {
+			if output.Len() > 0 {
+				t.Errorf("a short stall is logged:\n%s", &output)
+			}
+			listener.WriteStallBegin(pebble.WriteStallBeginInfo{Reason: "memtable count limit reached"})
+			time.Sleep(took)
+			synctest.Wait()
+			listener.WriteStallEnd()
+		}
+	})
 	listener.LowDiskSpace(pebble.LowDiskSpaceInfo{PercentThreshold: 5})
 	logger{log, newFailure(testDir)}.Errorf("something %s", "odd")
 	for _, want := range []string{

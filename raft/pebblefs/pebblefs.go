@@ -1,5 +1,5 @@
 // Package pebblefs contains what the Pebble stores of the log and of the state machine share:
-// their use of the file system and of batches, and the scheduler of their compactions.
+// their use of the file system and of batches, the scheduler of their compactions, and the log of stalls.
 package pebblefs
 
 import (
