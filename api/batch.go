@@ -72,13 +72,16 @@ func (h *handler) batch(ctx context.Context, w http.ResponseWriter, r *request) 
 	if contentType := r.Header.Get("Content-Type"); !acceptsAsJSON(contentType) {
 		return newProblem(wire.UnsupportedMediaType, "the body must be JSON, not "+quoteShort(contentType))
 	}
+	b := &batch{handler: h, store: r.store, client: w.(*recorder).client, response: transfer{memory: &h.memory, w: w}}
+	defer b.response.end()
+	if p := b.response.reserveOperations(r.body); p != nil {
+		return p
+	}
 	operations, err := decodeBatch(r.body)
 	if err != nil {
 		return err
 	}
-	b := &batch{handler: h, store: r.store, client: w.(*recorder).client, operations: operations, results: make([]batchResult, len(operations))}
-	b.response = transfer{memory: &h.memory, w: w}
-	defer b.response.end()
+	b.operations, b.results = operations, make([]batchResult, len(operations))
 	began := time.Now()
 	b.sort()
 	b.write(ctx)
@@ -139,7 +142,7 @@ type batch struct {
 	client     access.Client
 	operations []wire.BatchOperation
 	results    []batchResult
-	// response holds the memory for the values. A read without space fails alone, because the
+	// response holds the memory for the operations and the values. A read without space fails alone, because the
 	// writes have been executed by then.
 	response transfer
 

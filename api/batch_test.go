@@ -209,7 +209,7 @@ func TestResponseToBatchIsLimited(t *testing.T) {
 // When a read finds no memory for its value, the writes have been executed, so the request as
 // a whole must not fail.
 func TestReadWithoutMemoryFailsAlone(t *testing.T) {
-	server := serveConfig(t, api.Config{Store: apitest.Always(apitest.NewStore(t)), Cluster: &apitest.Cluster{}, MaxBodyMemory: apitest.MaxValue + 10})
+	server := serveConfig(t, api.Config{Store: apitest.Always(apitest.NewStore(t)), Cluster: &apitest.Cluster{}, MaxBodyMemory: apitest.MaxValue + 10_000})
 	wantBody(t, send(t, "PUT", server.URL+"/api/kv/long", strings.Repeat("v", apitest.MaxValue)), 200, `{"revision":1}`)
 	for range 2 {
 		wantTypes(t, sendBatch(t, server.URL, `{"op":"get","key":"long"}`, `{"op":"get","key":"long"}`, `{"op":"put","key":"k","value":"v"}`, `{"op":"get","key":"k"}`),

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"io"
 	"net/http"
 	"slices"
@@ -19,6 +20,9 @@ const (
 	// partSize is the length of the parts in which a large body is sent. Each part that the
 	// client has accepted is progress.
 	partSize = 64 << 10
+	// operationSize is what an operation of a batch or a transaction counts in addition to its
+	// text, which can be much shorter than the structures that it becomes.
+	operationSize = 256
 )
 
 // memory is the budget for the bodies that clients send and receive at the same time.
@@ -65,6 +69,11 @@ func (t *transfer) advance(n int, more bool) *problem {
 	return nil
 }
 
+// reserveOperations makes space for the decoded form of a batch or a transaction.
+func (t *transfer) reserveOperations(body []byte) *problem {
+	return t.advance(operationSize*min(bytes.Count(body, []byte("{")), wire.MaxBatchOperations), false)
+}
+
 func tooManyLargeBodies() *problem {
 	return newProblem(wire.Busy, "too many large requests and responses at the same time; try again in a moment")
 }
@@ -78,7 +87,8 @@ func (m *memory) add(t *transfer, n int64, more bool) bool {
 	}
 	t.progress = time.Time{}
 	needed := t.size + n - t.used
-	for m.used+needed > m.limit {
+	// Another node may have accepted a value that exceeds the whole budget. It can be read alone.
+	for needed > 0 && m.used+needed > m.limit && (n <= m.limit || m.used > t.used) {
 		if !m.interruptStalled() {
 			return false
 		}

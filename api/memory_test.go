@@ -103,6 +103,36 @@ func liveHeap() int {
 	return int(stats.HeapAlloc)
 }
 
+func TestOperationsCountAgainstMemory(t *testing.T) {
+	server := serveConfig(t, api.Config{Store: apitest.Always(txnStore(t)), Cluster: &apitest.Cluster{}, MaxBodyMemory: 100_000})
+	for path, field := range map[string]string{"/api/batch": "operations", "/api/txn": "then"} {
+		body := func(operations int) string {
+			const put = `{"op":"put","key":"k%d","value":""}`
+			all := fmt.Sprintf(put, 0)
+			for i := 1; i < operations; i++ {
+				all += "," + fmt.Sprintf(put, i)
+			}
+			return `{"` + field + `":[` + all + `]}`
+		}
+		wantProblem(t, send(t, "POST", server.URL+path, body(380)), wire.Busy) // 14,000 bytes
+		if got := send(t, "POST", server.URL+path, body(200)); got.status != 200 {
+			t.Errorf("%s with fewer operations: %d %s", path, got.status, got.body)
+		}
+	}
+}
+
+func TestValueThatExceedsAllMemoryCanBeRead(t *testing.T) {
+	store, value := apitest.Always(apitest.NewStore(t)), strings.Repeat("v", 200_000)
+	large := serveConfig(t, api.Config{Store: store, Cluster: &apitest.Cluster{}})
+	small := serveConfig(t, api.Config{Store: store, Cluster: &apitest.Cluster{}, MaxBodyMemory: 100_000})
+	send(t, "PUT", large.URL+"/api/kv/a", value)
+	for _, path := range []string{"/api/kv/a", "/api/read/a", "/api/kv", "/api/watch?after=0&wait=0s"} {
+		if got := send(t, "GET", small.URL+path, ""); !strings.Contains(got.body, value) {
+			t.Errorf("%s: %d %.200s", path, got.status, got.body)
+		}
+	}
+}
+
 // It would be rejected as busy however often the client tried.
 func TestWriteThatExceedsAllMemoryIsTooLarge(t *testing.T) {
 	server := serveConfig(t, api.Config{Store: apitest.Always(apitest.NewStore(t)), Cluster: &apitest.Cluster{}, MaxBodyMemory: 100_000})

@@ -52,6 +52,11 @@ func (h *handler) txn(ctx context.Context, w http.ResponseWriter, r *request) er
 	if contentType := r.Header.Get("Content-Type"); !acceptsAsJSON(contentType) {
 		return newProblem(wire.UnsupportedMediaType, "the body must be JSON, not "+quoteShort(contentType))
 	}
+	decoded := transfer{memory: &h.memory, w: w}
+	defer decoded.end()
+	if p := decoded.reserveOperations(r.body); p != nil {
+		return p
+	}
 	txn, err := decodeTxn(r.body)
 	if err != nil {
 		return err
