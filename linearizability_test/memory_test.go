@@ -39,6 +39,8 @@ func TestNodeStaysWithinItsMemory(t *testing.T) {
 		{"64 writers of 128 bytes", func(m *memoryRun) { m.write(64, 128) }, false},
 		{"256 writers of 1 MiB", func(m *memoryRun) { m.write(256, 1<<20) }, true},
 		{"large transactions", (*memoryRun).transactions, false},
+		{"many short operations", (*memoryRun).shortOperations, false},
+		{"slow readers of metrics", func(m *memoryRun) { m.stall(1000, "GET /metrics", "", 0) }, false},
 		{"lists", (*memoryRun).lists, false},
 		{"slow readers of lists", func(m *memoryRun) { m.stall(300, "GET /api/kv?prefix=4096/", "", 0) }, false},
 		{"slow writers", func(m *memoryRun) { m.stall(300, "PUT /api/kv/slow", strings.Repeat("v", 600<<10), 1<<20) }, false},
@@ -218,6 +220,10 @@ func (m *memoryRun) putAll(ctx context.Context, prefix string, size int) error {
 
 func (m *memoryRun) transactions() {
 	m.repeat(16, func(ctx context.Context, n int) error { return m.putAll(ctx, fmt.Sprint("txn/", n%10), 4000) })
+}
+
+func (m *memoryRun) shortOperations() {
+	m.repeat(500, func(ctx context.Context, _ int) error { return m.putAll(ctx, "short", 0) })
 }
 
 func (m *memoryRun) lists() {

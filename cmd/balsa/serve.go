@@ -151,6 +151,9 @@ balsa remove first, then start the new node with an empty data directory.`,
 	flags.IntVar(&cfg.MaxInFlight, "max-in-flight", cfg.MaxInFlight, "maximum number of pending `requests`; further ones fail with status 429")
 	flags.IntVar(&cfg.MaxConnections, "max-connections", 0, "maximum number of client `connections`; watches may use half of them (default 4096, or 9 for each MiB of --memory if that is less)")
 	flags.Var(&watched, "watch-history", "memory for recent changes, from which a watch continues after it has lost its connection (default 1/32 of --memory)")
+	for _, name := range []string{"memory", "max-connections", "watch-history"} {
+		flags.Lookup(name).Value = notZero{flags.Lookup(name).Value}
+	}
 	log.addFlags(flags)
 	flags.StringVar(&config, configFlag, "", "TOML `file` with settings; its keys are the names of the flags, such as rpc-addr; - means stdin")
 	fromEnvironment(cmd, "")

@@ -34,7 +34,7 @@ func FuzzConfigFile(f *testing.F) {
 			if _, list := flag.Value.(pflag.SliceValue); list {
 				return // formatted with brackets, but parsed without
 			}
-			if flag.Name == "id" && written == "0" {
+			if _, derived := flag.Value.(notZero); (derived || flag.Name == "id") && written == "0" {
 				return // missing
 			}
 			if err := flag.Value.Set(written); err != nil || flag.Value.String() != written {

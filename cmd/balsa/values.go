@@ -66,6 +66,16 @@ func (b *byteSize) Set(text string) error {
 	return nil
 }
 
+// notZero is a limit whose default follows from other flags. A user might expect 0 to switch it off.
+type notZero struct{ pflag.Value }
+
+func (v notZero) Set(text string) error {
+	if err := v.Value.Set(text); err != nil || v.String() != "0" {
+		return err
+	}
+	return errors.New("this limit cannot be switched off: omit it for the default")
+}
+
 // ownID is the value of --id. It is 0 if the flag is missing.
 type ownID uint64
 

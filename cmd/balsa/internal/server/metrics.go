@@ -73,10 +73,15 @@ func newMetrics(s *server) *metrics {
 	return m
 }
 
+// maxScrapes limits the requests for metrics that are served at the same time, because each has all of
+// them in memory. Further ones get 503.
+const maxScrapes = 64
+
 // handler returns the handler that serves the metrics.
 func (m *metrics) handler() http.Handler {
 	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{
-		ErrorLog: slog.NewLogLogger(m.log.Handler(), slog.LevelWarn),
+		ErrorLog:            slog.NewLogLogger(m.log.Handler(), slog.LevelWarn),
+		MaxRequestsInFlight: maxScrapes,
 	})
 }
 
