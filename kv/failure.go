@@ -70,10 +70,9 @@ func (f *failure) err() error {
 // exit returns the default for [Options.Fatal]. The logger may be nil.
 func exit(logger *slog.Logger) func(error) {
 	return func(err error) {
+		fmt.Fprintln(os.Stderr, "kv: exiting because the state store has failed:", err) // the logger may discard or buffer it
 		if logger != nil {
 			logger.Error("exiting because the state store has failed", "error", err)
-		} else {
-			fmt.Fprintln(os.Stderr, "kv: exiting because the state store has failed:", err)
 		}
 		os.Exit(1)
 	}

@@ -253,7 +253,7 @@ func TestFailedDiskExitsProcessByDefault(t *testing.T) {
 	if os.Getenv("KV_TEST_FAILED_DISK") != "" {
 		disk := newFailingDisk(vfs.NewMem(), errorfs.OpIsWrite, syscall.EIO)
 		opts := testOptions(t, disk)
-		opts.Fatal = nil
+		opts.Fatal, opts.Logger = nil, slog.New(slog.DiscardHandler)
 		s := mustOpen(t, opts)
 		mustApply(t, s, logOf(put("a", "1")))
 		disk.toggle.On()

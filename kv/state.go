@@ -40,7 +40,7 @@ type Options struct {
 	// Fatal is called once, when the disk has failed: a write, sync, flush or
 	// compaction returned an error. The process must exit soon after, because Pebble
 	// keeps retrying. Fatal must not call the State, whose locks may be held. Nil means
-	// to log the error (or print it if there is no Logger) and exit with status 1.
+	// to write the error to standard error and to the Logger, and exit with status 1.
 	Fatal func(error)
 	// OnSnapshotDamage, if set, is called when a snapshot or a backup finds a damaged record. The
 	// store continues. The function must not call the State.

@@ -3,6 +3,7 @@ package logstore
 import (
 	"bufio"
 	"fmt"
+	"log/slog"
 	"os"
 	"runtime/debug"
 	"strings"
@@ -69,7 +70,7 @@ func writeWhileFailing(dir, on string) error {
 		}
 		return nil
 	}))
-	s, err := Open(dir, Options{NodeID: 1, FS: fs})
+	s, err := Open(dir, Options{NodeID: 1, FS: fs, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return err
 	}

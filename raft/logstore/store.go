@@ -32,9 +32,8 @@ type Options struct {
 	// Logger receives warnings and errors for the operator. Nil discards them.
 	Logger *slog.Logger
 	// Fatal is called when the open store has failed, possibly by several goroutines.
-	// It must not return, because the node must not continue. The default logs the
-	// message, to standard error if there is no Logger, and exits the process with
-	// status 1.
+	// It must not return, because the node must not continue. The default writes the
+	// message to standard error and to the Logger, and exits the process with status 1.
 	Fatal func(message string)
 	// LazyMarker saves one of the two syncs of a write that only appends entries: SyncMarker
 	// writes the tail marker, and the store syncs it about 50 ms later. The entries themselves are
@@ -123,15 +122,12 @@ func Open(dir string, opts Options) (*Store, error) {
 	if opts.NodeID == raft.None {
 		return nil, errors.New("the id of the node is missing: set Options.NodeID")
 	}
-	log, lastWords := opts.Logger, opts.Logger
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-		lastWords = slog.New(slog.NewTextHandler(os.Stderr, nil))
-	}
+	log := cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	fatal := opts.Fatal
 	if fatal == nil {
 		fatal = func(message string) {
-			lastWords.Error(message)
+			fmt.Fprintln(os.Stderr, "balsa: exiting:", message) // the logger may discard or buffer it
+			log.Error(message)
 			os.Exit(1)
 		}
 	}
