@@ -48,7 +48,11 @@ func (e unsentError) Unwrap() error { return e.error }
 // request at a time.
 func (c *clientCodec) WriteRequest(r *netrpc.Request, args any) error {
 	m := c.protocol.named(r.ServiceMethod)
-	if err := c.writer.put(m.request, r.Seq, m.maxRequest, args); err != nil {
+	sequence := r.Seq
+	if m.name == methodExecute {
+		sequence |= revision << revisionShift
+	}
+	if err := c.writer.put(m.request, sequence, m.maxRequest, args); err != nil {
 		return unsentError{err}
 	}
 	if c.flushed {
@@ -68,7 +72,7 @@ func (c *clientCodec) ReadResponseHeader(r *netrpc.Response) error {
 	if err != nil {
 		return c.stop(err)
 	}
-	r.Seq, c.body = f.sequence, f.body
+	r.Seq, c.body = f.sequence&callNumber, f.body
 	return nil
 }
 
@@ -120,8 +124,9 @@ type serverCodec struct {
 	// are not ready when the method returns.
 	open *openCalls
 	// body is the body of the current request, between ReadRequestHeader and
-	// ReadRequestBody.
-	body []byte
+	// ReadRequestBody, and revision is that of its caller.
+	body     []byte
+	revision uint8
 	// received is called with the size of each frame.
 	received func(bytes int)
 }
@@ -159,7 +164,7 @@ func (c *serverCodec) ReadRequestHeader(r *netrpc.Request) error {
 		}
 	}
 	r.ServiceMethod = c.protocol.requestedBy(f.kind)
-	r.Seq, c.body = f.sequence, f.body
+	r.Seq, c.body, c.revision = f.sequence, f.body, uint8(f.sequence>>revisionShift)
 	return nil
 }
 
@@ -170,6 +175,9 @@ func (c *serverCodec) ReadRequestBody(args any) error {
 	err := decodeBody(body, args)
 	if err != nil {
 		c.fail(err)
+	}
+	if request, ok := args.(*command); ok {
+		request.revision = c.revision
 	}
 	return err
 }

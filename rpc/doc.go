@@ -78,5 +78,5 @@
 // codec.go; the sending side in sender.go, forward.go, snapshot.go and ask.go; the
 // receiving side in accept.go, service.go, open_calls.go and snapshot_server.go; and
 // disconnect.go for connections that a node ends deliberately. Helpers: peer.go, links.go,
-// inflight_limit.go, rejection_log.go and stats.go.
+// inflight_limit.go, rejection_log.go, revision.go and stats.go.
 package rpc

@@ -64,7 +64,7 @@ const (
 //	0   length    4   of kind, sequence number and body
 //	4   checksum  4   CRC-32C of kind, sequence number and body
 //	8   kind      1
-//	9   sequence  8   net/rpc's number of the call
+//	9   sequence  8   net/rpc's number of the call; see also revision.go
 //	17  body
 type frame struct {
 	kind     frameKind

@@ -194,7 +194,7 @@ func (s commandService) run(execute func(context.Context, []byte) []byte, c *com
 	}
 	ctx, cancel := node.WithDeadline(s.in.ctx, time.Now().Add(timeout))
 	defer cancel()
-	r.Payload = execute(ctx, c.Payload)
+	r.Payload = execute(context.WithValue(ctx, revisionKey{}, c.revision), c.Payload)
 	if len(r.Payload) > MaxCommand {
 		r.Status, r.Payload = statusReplyTooLarge, nil
 	}
