@@ -183,7 +183,7 @@ func (h *handler) failed(err error) *problem {
 // readFailed is like failed, for a request that writes nothing: its outcome is never
 // unknown.
 func (h *handler) readFailed(err error) *problem {
-	if ended(err) {
+	if ended(err) && !errors.Is(err, node.ErrNotApplied) {
 		err = node.ErrNoQuorum
 	}
 	return h.failed(err)

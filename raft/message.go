@@ -82,7 +82,8 @@ type AppendEntriesReply struct {
 	// recognizes a late rejection.
 	RejectedPrev Index
 	// Hint, in a rejection, is the last entry of the receiver's log that can still
-	// agree with the leader's log: see Core.nextAfterRejection.
+	// agree with the leader's log: see Core.nextAfterRejection. After a success, the core
+	// ignores it, and hosts may use it: see raft/node/followers.go.
 	Hint EntryID
 }
 

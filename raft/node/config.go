@@ -30,6 +30,13 @@ type Config struct {
 	// keeps the log up to it even if the state machine has lost its effects in a crash: see
 	// raft/diverged.go.
 	WasApplied raft.EntryID
+	// Preloaded means that the state machine may contain data before its first command. New members
+	// then get a snapshot instead of the beginning of the log: see preloaded.go. The members that
+	// bootstrap a cluster together must still have the same data.
+	Preloaded bool
+	// BusyWith, if set, names the code that keeps the state machine busy at the moment, or returns "".
+	// Warnings and errors contain the result. It must not block. See [InMemory.BusyWith].
+	BusyWith func() string
 
 	// Tick is the unit of Heartbeat and Election. Default 10 ms.
 	Tick time.Duration
@@ -98,6 +105,9 @@ func (cfg Config) withDefaults() (Config, error) {
 	cfg.MaxSnapshots = orDefault(cfg.MaxSnapshots, 2)
 	cfg.MaxWaiting = orDefault(cfg.MaxWaiting, 16384)
 	cfg.MaxInboxBytes = orDefault(cfg.MaxInboxBytes, 64<<20)
+	if cfg.BusyWith == nil {
+		cfg.BusyWith = func() string { return "" }
+	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}

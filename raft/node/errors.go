@@ -21,6 +21,9 @@ var (
 	// ErrNoQuorum means that a linearizable read was not confirmed in time, because no
 	// leader was known or the leader could not reach a majority.
 	ErrNoQuorum = errors.New("no leader confirmed the read in time: check that a majority of the voters is running and connected")
+	// ErrNotApplied means that a leader has confirmed a linearizable read, but that this node did not
+	// apply the entries before it in time. It is wrapped with the reason.
+	ErrNotApplied = errors.New("this node has not applied the latest writes in time; ask another node")
 	// ErrLeftBehind means that this node cannot serve a linearizable read, because its disk
 	// is full and it no longer receives new entries.
 	ErrLeftBehind = errors.New("the disk of this node is full, so it lacks the latest writes: " +

@@ -2,6 +2,8 @@ package node
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"encoding"
 	"errors"
 	"fmt"
@@ -21,6 +23,8 @@ import (
 //     node stops, and so does every other node that applies the command.
 //   - UnmarshalBinary replaces the whole state with one that MarshalBinary has returned.
 //   - Reads and writes wait during MarshalBinary. So a large state should implement [StateMachine].
+//
+// The methods may keep and change the slices that they receive and return.
 type Machine interface {
 	Apply(command []byte) (result []byte)
 	encoding.BinaryMarshaler
@@ -37,7 +41,11 @@ type InMemory struct {
 	disk      sync.Mutex
 	receiving *inMemorySink
 
-	mu        sync.RWMutex
+	// interrupted is closed by Interrupt.
+	interrupted   chan struct{}
+	interruptOnce sync.Once
+
+	mu        machineLock
 	machine   Machine
 	applied   raft.Snapshot
 	installed bool
@@ -57,7 +65,8 @@ func OpenInMemory(file string, m Machine) (*InMemory, error) {
 }
 
 func openInMemory(file snapshotFile, m Machine) (*InMemory, error) {
-	s := &InMemory{file: file, machine: m}
+	s := &InMemory{file: file, machine: m, interrupted: make(chan struct{})}
+	s.mu.turn = make(chan struct{}, 1)
 	data, err := file.ReadFile(file.name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return s, nil
@@ -78,13 +87,38 @@ func openInMemory(file snapshotFile, m Machine) (*InMemory, error) {
 // View calls f while no command is applied, so that f can read the machine. Several calls may run at
 // the same time. If the machine has failed, View returns that error instead.
 func (s *InMemory) View(f func()) error {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
+	s.mu.lockForReading(nil, nil)
+	return s.viewAndUnlock(f)
+}
+
+// ViewContext is like View, but stops waiting for the machine when ctx ends, or with [ErrStopped] at
+// Interrupt. After an error, f was not called and never will be. Once f has started, ViewContext waits for it.
+func (s *InMemory) ViewContext(ctx context.Context, f func()) error {
+	switch {
+	case s.mu.lockForReading(ctx.Done(), s.interrupted):
+		return s.viewAndUnlock(f)
+	case ctx.Err() != nil:
+		return fmt.Errorf("the read has waited for %s (%w)", cmp.Or(s.BusyWith(), "the state machine"), ctx.Err())
+	}
+	return ErrStopped
+}
+
+func (s *InMemory) viewAndUnlock(f func()) error {
+	defer s.mu.unlockForReading()
 	if s.broken == nil {
 		f()
 	}
 	return s.broken
 }
+
+// BusyWith names the method of the machine, or the function of a reader, that is running. It returns ""
+// if there is none, and does not block. See [Config].BusyWith.
+func (s *InMemory) BusyWith() string { return s.mu.holder() }
+
+// Interrupt lets a stopping node end sooner: Apply fails with [ErrStopped] before the next command of its
+// batch, and so do ViewContext, Snapshot and Install instead of waiting for another method of the machine.
+// View and Flush still work. Call it only after [Node.Done] is closed.
+func (s *InMemory) Interrupt() { s.interruptOnce.Do(func() { close(s.interrupted) }) }
 
 // AppliedState implements [StateMachine].
 func (s *InMemory) AppliedState() (state raft.Snapshot, installed bool, err error) {
@@ -94,19 +128,25 @@ func (s *InMemory) AppliedState() (state raft.Snapshot, installed bool, err erro
 
 // Apply implements [StateMachine].
 func (s *InMemory) Apply(entries []raft.Entry) ([]any, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	if !s.mu.lock("Apply", s.interrupted) {
+		return nil, ErrStopped
+	}
+	defer s.mu.unlock()
 	if s.broken != nil {
 		return nil, s.broken
 	}
 	results := make([]any, len(entries))
 	for i, e := range entries {
+		if isClosed(s.interrupted) {
+			return nil, ErrStopped
+		}
+		s.broken = errNoReturn
 		var err error
 		if results[i], err = s.apply(e); err != nil {
 			s.broken = fmt.Errorf("entry %d: %w", e.Index, err)
 			return nil, s.broken
 		}
-		s.applied.Last, s.installed = e.ID(), false
+		s.applied.Last, s.installed, s.broken = e.ID(), false, nil
 	}
 	return results, nil
 }
@@ -139,6 +179,10 @@ func callMachine(method string, call func() error) (err error) {
 	return nil
 }
 
+// errNoReturn is the value of broken while the machine changes its state. It remains if the method ends
+// its goroutine, which no recover notices.
+var errNoReturn = errors.New("the state machine has called runtime.Goexit, as t.Fatal does; correct it, and start the node again")
+
 // machineError is a failure of a [Machine], as opposed to one of the disk.
 type machineError struct{ error }
 
@@ -155,7 +199,7 @@ func (s *InMemory) Flush() error {
 	if err != nil || uint64(applied.Last.Index) == s.flushed.Load() {
 		return err
 	}
-	applied, data, err := s.encode(false)
+	applied, data, err := s.encode(false, nil)
 	if err == nil {
 		err = s.file.write(flushSuffix, data)
 	}
@@ -170,7 +214,7 @@ func (s *InMemory) Flush() error {
 
 // Snapshot implements [StateMachine].
 func (s *InMemory) Snapshot() (SnapshotSource, error) {
-	applied, data, err := s.encode(true)
+	applied, data, err := s.encode(true, s.interrupted)
 	if err != nil {
 		return nil, err
 	}
@@ -199,9 +243,12 @@ func (s *InMemory) Install(sink SnapshotSink) error {
 		return errors.New("the snapshot was not received completely")
 	}
 	s.receiving = nil
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	if !s.mu.lock("UnmarshalBinary", s.interrupted) {
+		return ErrStopped
+	}
+	defer s.mu.unlock()
 	if s.broken == nil {
+		s.broken = errNoReturn
 		s.broken = s.restore(received.data)
 	}
 	if s.broken == nil {
@@ -214,9 +261,11 @@ func (s *InMemory) Install(sink SnapshotSink) error {
 }
 
 // encode returns the current state in the format of the file.
-func (s *InMemory) encode(installed bool) (raft.Snapshot, []byte, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (s *InMemory) encode(installed bool, interrupt <-chan struct{}) (raft.Snapshot, []byte, error) {
+	if !s.mu.lock("MarshalBinary", interrupt) {
+		return raft.Snapshot{}, nil, ErrStopped
+	}
+	defer s.mu.unlock()
 	if s.broken != nil {
 		return raft.Snapshot{}, nil, s.broken
 	}

@@ -121,7 +121,8 @@ type Proposer interface {
 	// acknowledged anywhere in the cluster before the call (thesis 6.4). A read of the
 	// local state is then linearizable. It works on every member, not only on the
 	// leader. It fails with ErrNoQuorum if the context ends first, with raft.ErrBusy,
-	// with ErrLeftBehind, or with ErrStopped.
+	// with ErrLeftBehind, or with ErrStopped. If the context ends after a leader has confirmed the
+	// read, the error matches ErrNotApplied, too.
 	ReadIndex(ctx context.Context) (raft.Index, error)
 }
 

@@ -18,6 +18,11 @@ type loop struct {
 	waiters waiters
 	reads   reads
 
+	now       int64 // in ticks
+	room      raft.Room
+	machine   machineCheck
+	followers followers
+
 	comparison comparison
 	diverged   *raft.DivergedError // ends the loop before the output of this turn
 
@@ -85,21 +90,27 @@ func (l *loop) letRequestsArrive() {
 func (l *loop) advance(clock *clock, in inputs) {
 	quiet, due := clock.passed()
 	for range quiet { // they only count, so that the inputs find the right time
-		l.core.Tick()
+		l.tick()
 	}
 	l.deliver(in)
 	if due {
 		// Tick after the messages: if this process was paused, the leader's
 		// heartbeat may be among them, and must reset the election timer first.
-		l.core.Tick()
+		l.tick()
 	}
 	if due || quiet > 0 {
-		l.waiters.endIfDone(&l.node.abandoned)
-		l.reads.endIfDone()
+		l.waiters.endIfDone(&l.node.abandoned, l.waitsFor)
+		l.reads.endIfDone(l.waitsFor)
 		l.reads.ask(l.core)
 		l.reads.refuse(l.core)
+		l.checkMachine()
 	}
 	l.node.abandoned.prune(raft.Index(l.node.appliedIndex.Load()), l.core.Role() == raft.Leader)
+}
+
+func (l *loop) tick() {
+	l.now++
+	l.core.Tick()
 }
 
 // quietTicks returns how many of the next ticks have no effect, so that the loop can sleep
@@ -128,7 +139,8 @@ func (l *loop) clientsWait() bool {
 // entries come first, because they can free capacity for the rest.
 func (l *loop) deliver(in inputs) {
 	if in.room != nil {
-		l.core.SetRoom(*in.room)
+		l.room = *in.room
+		l.core.SetRoom(l.room)
 	}
 	if in.written != 0 {
 		l.core.Written(in.written)
@@ -205,6 +217,8 @@ func (l *loop) propose(proposals []*proposal) {
 // processOutput distributes the core's output to the goroutines that carry it out. It
 // does not block.
 func (l *loop) processOutput(out raft.Output) {
+	l.reportApplied(out.Send)
+	l.reportApplied(out.SendAfterWrite)
 	if len(out.Send) > 0 {
 		l.node.cfg.Transport.Send(out.Send)
 	}
@@ -215,6 +229,7 @@ func (l *loop) processOutput(out raft.Output) {
 	if out.Apply.First != 0 {
 		l.waiters.apply(out.Apply.Last)
 		l.node.apply.add(applyJob{apply: out.Apply})
+		l.watchApplier(out.Apply.Last)
 	}
 	for _, load := range out.Load {
 		l.node.load.add(load)

@@ -33,8 +33,9 @@
 //   - Messages that must not reach the core: refused.go, compare.go.
 //   - Requests that wait for a result: waiters.go and abandoned.go (proposals), reads.go,
 //     membership.go, transfer.go.
+//   - A state machine that is slow or stuck: slow_machine.go, followers.go.
 //   - Snapshots and compaction: snapshot.go (types), snapshot_send.go,
-//     snapshot_receive.go, compaction.go.
+//     snapshot_receive.go, compaction.go, preloaded.go.
 //   - A state machine with three methods: in_memory.go.
 package node
 
@@ -117,6 +118,7 @@ func Start(cfg Config) (*Node, error) {
 	n.senders = newSenders(n)
 	n.receiver = newReceiver(n)
 	n.loop = newLoop(n, core)
+	n.hideFirstEntry(core)
 
 	for _, run := range []func() error{n.loop.run, n.writer.run, n.markerWriter.run, n.apply.run, n.load.run, n.comparer.run, n.compactor.checks.run} {
 		n.goroutines.Go(func() {
@@ -137,6 +139,9 @@ func (n *Node) newCore() (*raft.Core, error) {
 	hardState, log, err := n.cfg.Log.State()
 	if err != nil {
 		return nil, fmt.Errorf("node: cannot read the log: %w", err)
+	}
+	if err := n.applyFirstEntry(log); err != nil {
+		return nil, err
 	}
 	state, installed, err := n.cfg.StateMachine.AppliedState()
 	if err != nil {

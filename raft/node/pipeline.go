@@ -153,10 +153,11 @@ func (n *Node) syncMarkers(jobs []markerJob) error {
 }
 
 // applyJob is a range of committed entries. If install is set, the job instead installs a
-// snapshot.
+// snapshot. For savePreloaded, see preloaded.go.
 type applyJob struct {
-	apply   raft.Apply
-	install *incomingSnapshot
+	apply         raft.Apply
+	install       *incomingSnapshot
+	savePreloaded bool
 }
 
 const (
@@ -177,6 +178,8 @@ func (n *Node) applyJobs(jobs []applyJob) error {
 	for _, job := range jobs {
 		var err error
 		switch {
+		case job.savePreloaded:
+			n.savePreloaded()
 		case job.install != nil:
 			err = n.installSnapshot(job.install)
 		case job.apply.Entries != nil:
@@ -236,11 +239,4 @@ func (n *Node) loadEntries(loads []raft.Load) error {
 	return nil
 }
 
-func (n *Node) isStopping() bool {
-	select {
-	case <-n.stopping:
-		return true
-	default:
-		return false
-	}
-}
+func (n *Node) isStopping() bool { return isClosed(n.stopping) }

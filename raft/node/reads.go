@@ -86,33 +86,46 @@ func (r *reads) finish(w *readWaiter, o readOutcome) {
 	w.done <- o
 }
 
-// endIfDone finishes the reads whose contexts have ended.
-func (r *reads) endIfDone() {
-	r.deleteFunc(func(w *readWaiter) bool {
-		if w.ctx.Err() == nil {
+// endIfDone finishes the reads whose contexts have ended. waitsFor describes why an entry is not applied.
+func (r *reads) endIfDone(waitsFor func(raft.Index) string) {
+	r.deleteFunc(func(w *readWaiter, confirmed raft.Index) bool {
+		switch err := w.ctx.Err(); {
+		case err == nil:
 			return false
+		case confirmed == 0:
+			r.finish(w, readOutcome{err: fmt.Errorf("%w (%w)", ErrNoQuorum, err)})
+		default:
+			r.finish(w, readOutcome{err: lateRead{fmt.Errorf("%w: %s (%w)", ErrNotApplied, waitsFor(confirmed), err)}})
 		}
-		r.finish(w, readOutcome{err: fmt.Errorf("%w (%w)", ErrNoQuorum, w.ctx.Err())})
 		return true
 	})
 }
 
+// lateRead adds ErrNoQuorum to an error but not to its text: [Proposer] promises that error whenever the
+// context of a read ends.
+type lateRead struct{ error }
+
+func (e lateRead) Is(target error) bool { return target == ErrNoQuorum }
+func (e lateRead) Unwrap() error        { return e.error }
+
 // stop finishes all reads, because the node stops.
 func (r *reads) stop() {
-	r.deleteFunc(func(w *readWaiter) bool {
+	r.deleteFunc(func(w *readWaiter, _ raft.Index) bool {
 		r.finish(w, readOutcome{err: ErrStopped})
 		return true
 	})
 }
 
-// deleteFunc removes the reads that it reports as finished.
-func (r *reads) deleteFunc(finished func(*readWaiter) bool) {
-	r.queued = slices.DeleteFunc(r.queued, finished)
+// deleteFunc removes the reads that it reports as finished. It passes their read index, or zero if they
+// have none yet.
+func (r *reads) deleteFunc(finished func(w *readWaiter, confirmed raft.Index) bool) {
+	unconfirmed := func(w *readWaiter) bool { return finished(w, 0) }
+	r.queued = slices.DeleteFunc(r.queued, unconfirmed)
 	for id, waiters := range r.requested {
-		r.requested[id] = slices.DeleteFunc(waiters, finished)
+		r.requested[id] = slices.DeleteFunc(waiters, unconfirmed)
 	}
 	for i, c := range r.confirmed {
-		r.confirmed[i].waiters = slices.DeleteFunc(c.waiters, finished)
+		r.confirmed[i].waiters = slices.DeleteFunc(c.waiters, func(w *readWaiter) bool { return finished(w, c.index) })
 	}
 }
 

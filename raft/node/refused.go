@@ -21,6 +21,7 @@ const refusalLogInterval = time.Minute
 func (l *loop) step(m raft.Message) {
 	if l.diverged == nil && !l.refuses(m, l.guard.Check(m)) && !l.holdForComparison(m) {
 		l.core.Step(m)
+		l.noteApplied(m)
 	}
 }
 

@@ -242,6 +242,7 @@ func (l *loop) snapshotsReceived(received []*incomingSnapshot) {
 func (l *loop) install(snapshot *raft.Snapshot) {
 	if snapshot != nil {
 		l.node.apply.add(applyJob{install: l.installing})
+		l.watchApplier(snapshot.Last.Index)
 	}
 }
 

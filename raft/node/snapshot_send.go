@@ -38,6 +38,8 @@ type outgoingSnapshot struct {
 	// maxOffset is the highest number of bytes that the follower has acknowledged. Only
 	// the sending goroutine uses it.
 	maxOffset uint64
+	// took is how long the state machine needed to take the snapshot.
+	took time.Duration
 
 	// The following fields are guarded by senders.mu.
 
@@ -46,6 +48,8 @@ type outgoingSnapshot struct {
 	// keepsLog reports whether the log must keep the entries after keepAfter.
 	keepsLog  bool
 	keepAfter raft.Index
+	// taken reports whether the call of the state machine has returned.
+	taken bool
 }
 
 // recentInstall records that a follower needs the entries after an index, until a
@@ -59,6 +63,10 @@ const (
 	// sendAttempts is how many times a snapshot is offered without progress before this
 	// node gives up. The core requests another one if the follower still needs it.
 	sendAttempts = 20
+	// pausePerSnapshot is how many times longer than it took to take a snapshot the next one for the
+	// same follower waits. The core requests one after the other while the follower installs the first,
+	// and an [InMemory] applies nothing while it takes them.
+	pausePerSnapshot = 4
 	// keepLogAfterInstall is the minimum time for which the log keeps the entries after
 	// a snapshot that a follower has just received: the follower must install it before
 	// it asks for them.
@@ -82,6 +90,10 @@ func (s *senders) start(to raft.NodeID, term raft.Term) {
 	s.node.goroutines.Go(func() {
 		defer cancel()
 		s.send(ctx, x)
+		select {
+		case <-time.After(pausePerSnapshot * x.took):
+		case <-ctx.Done():
+		}
 		s.node.inbox.snapshotEnded(x)
 	})
 }
@@ -155,6 +167,18 @@ func (s *senders) progress() []SnapshotProgress {
 	return all
 }
 
+// taking reports whether a follower waits for the state machine to take a snapshot.
+func (s *senders) taking() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, x := range s.current {
+		if x.keepsLog && !x.taken {
+			return true
+		}
+	}
+	return false
+}
+
 // change changes an outgoingSnapshot under the lock.
 func (s *senders) change(alter func()) {
 	s.mu.Lock()
@@ -174,9 +198,14 @@ func (s *senders) send(ctx context.Context, x *outgoingSnapshot) {
 	// Set keepAfter before the snapshot is taken: from here on, the log must keep the
 	// entries that the snapshot will not contain.
 	s.change(func() { x.keepsLog, x.keepAfter = true, raft.Index(s.node.appliedIndex.Load()) })
+	began := time.Now()
 	source, err := s.node.cfg.StateMachine.Snapshot()
+	x.took = time.Since(began)
+	s.change(func() { x.taken = true })
 	if err != nil {
-		log.Warn("cannot take a snapshot for a follower; trying again if it still needs one", "error", err)
+		if ctx.Err() == nil {
+			log.Warn("cannot take a snapshot for a follower; trying again if it still needs one", "error", err)
+		}
 		return
 	}
 	defer func() {

@@ -22,8 +22,8 @@ type transferRequest struct {
 }
 
 // TransferLeadership transfers leadership to a voter and returns when this node follows
-// another leader. For raft.None it chooses the voter with the longest log. Success does
-// not guarantee that the chosen node leads, only that another node does. During the
+// another leader. For raft.None it chooses the voter that has applied the most. Success
+// does not guarantee that the chosen node leads, only that another node does. During the
 // transfer, proposals fail with raft.ErrTransferring. It fails with
 //
 //   - raft.ErrNoLeader: this node does not lead
@@ -53,7 +53,11 @@ func (l *loop) transferLeadership(requests []*transferRequest) {
 		if r.ctx.Err() != nil {
 			continue // the caller has given up, and nothing was done
 		}
-		if err := l.core.TransferLeadership(r.to); err != nil {
+		to := r.to
+		if to == raft.None {
+			to = l.successor(func(follower) bool { return true })
+		}
+		if err := l.core.TransferLeadership(to); err != nil {
 			r.done <- err
 			continue
 		}

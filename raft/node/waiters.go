@@ -136,14 +136,16 @@ func (w *waiters) apply(last raft.Index) {
 	})
 }
 
-// endIfDone finishes the proposals whose contexts have ended, and records their entries.
-func (w *waiters) endIfDone(entries *abandonedEntries) {
+// endIfDone finishes the proposals whose contexts have ended, and records their entries. waitsFor
+// describes why an entry is not applied.
+func (w *waiters) endIfDone(entries *abandonedEntries, waitsFor func(raft.Index) string) {
 	ended := func(waiting waiter) bool {
 		if waiting.proposal.ctx.Err() == nil {
 			return false
 		}
 		entries.add(waiting.id.Index, len(waiting.proposal.command)) // before its caller can send the next one
-		return waiting.proposal.endIfDone()
+		waiting.proposal.finish(Outcome{Err: fmt.Errorf("%w, because %s", abandoned(waiting.proposal.ctx), waitsFor(waiting.id.Index))})
+		return true
 	}
 	w.current = slices.DeleteFunc(w.current, ended)
 	w.earlier = slices.DeleteFunc(w.earlier, ended)
