@@ -62,7 +62,7 @@ var filledIn = []struct{ part, fields string }{
 	{"Log", "NodeID Logger ForRecovery"},
 	{"Gossip", "ID InstanceID Bind ClusterID Generation Expect Seeds Logger"},
 	{"RPC", "Node Instance Cluster Handler Resolver Admit IsMember OnConnectionLost OnRefused OnReceiving Logger"},
-	{"Node", "ID Instance Log Transport StateMachine WasApplied Logger"},
+	{"Node", "ID Instance Log Transport StateMachine WasApplied Preloaded BusyWith Logger"},
 	{"Autopilot", "Raft View ClusterID Enabled Changed Logger"},
 }
 

@@ -36,10 +36,14 @@ type Replica struct {
 
 var errClosed = errors.New("the replica was closed")
 
-// Replicate starts a node, which runs until Close. m must be in its initial state, and from now on,
-// only the function that is passed to [Replica.Read] may use it.
+// Replicate starts a node, which runs until Close. From now on, only the function that is passed to
+// [Replica.Read] may use m.
+//
+// The content of m is the initial state of the cluster if this node creates one; nodes that do so together
+// must have the same. Otherwise a snapshot replaces it: that in the data directory, or the leader's.
 //
 // Replicate does not wait for other nodes, and ctx applies only to this call. An error loses no data.
+// If ctx ends during UnmarshalBinary, that method continues, so do not use m again.
 func Replicate(ctx context.Context, cfg Config, m node.Machine) (*Replica, error) {
 	r := &Replica{started: make(chan struct{}), stopped: make(chan struct{}), failed: make(chan error, 1)}
 	r.running, r.stop = context.WithCancelCause(context.Background())
@@ -74,9 +78,10 @@ func (r *Replica) start(ctx context.Context, cfg *Config, m node.Machine) (err e
 	if r.log, err = logstore.Open(filepath.Join(cfg.DataDir, "log"), cfg.Log); err != nil {
 		return err
 	}
-	if r.state, err = openState(cfg.DataDir, r.log, m); err != nil {
+	if r.state, err = openStateWithin(ctx, cfg.DataDir, r.log, m); err != nil {
 		return err
 	}
+	cfg.Node.Preloaded, cfg.Node.BusyWith = true, r.state.BusyWith
 	if r.server, err = Open(ctx, *cfg, r.log); err != nil {
 		if e, ok := errors.AsType[*gossip.FieldError](err); ok {
 			return fmt.Errorf("Config.Gossip.%s: %w", e.Field, err)
@@ -103,11 +108,7 @@ func (r *Replica) startNode() (err error) {
 func (r *Replica) run() {
 	r.stop(r.serve())
 	reason := context.Cause(r.running)
-	if reason == errClosed {
-		r.server.StepDown()
-		r.closeErr = r.state.Flush() // so that the next start applies fewer commands
-	}
-	r.closeErr = errors.Join(r.closeErr, r.closeParts())
+	r.closeErr = r.shutDownWithin(closeLimit, reason)
 	if reason != errClosed {
 		r.failed <- rewordedError{reason}
 	}
@@ -154,6 +155,9 @@ func (r *Replica) Failed() <-chan error { return r.failed }
 // Close stops the replica. If it leads, it transfers leadership first. The node stays a member, and
 // rejoins when it starts with the same data directory. Close may be called more than once. It returns
 // an error of the last snapshot, but not the reason that Failed receives.
+//
+// Close waits for the machine and for callbacks of Read, and logs a warning if they are slow. After 30
+// seconds it returns an error that names them. The data directory then stays locked until they return.
 func (r *Replica) Close() error {
 	r.stop(errClosed)
 	<-r.stopped

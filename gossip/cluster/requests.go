@@ -14,7 +14,8 @@ import (
 )
 
 // Propose replicates a command of at most 16 MiB, and returns the result of Apply, which must be
-// shorter than that.
+// shorter than that. Otherwise the command is applied, but the error is [rpc.ErrReplyTooLarge] and
+// [node.ErrOutcomeUnknown], on every node.
 //
 // After [node.ErrOutcomeUnknown], the command may have been applied, or may be later. Propose never
 // repeats such a command. After any other error, it was not applied and never will be.
@@ -22,12 +23,20 @@ func (r *Replica) Propose(ctx context.Context, command []byte) ([]byte, error) {
 	if err := raft.CheckSize("the command", len(command), rpc.MaxCommand); err != nil {
 		return nil, err
 	}
-	return r.onLeader(ctx, command, r.propose, r.server.Transport.Forward)
+	result, err := r.onLeader(ctx, command, r.propose, r.server.Transport.Forward)
+	if len(result) >= rpc.MaxCommand { // as on a follower, whose reply has one more byte
+		return nil, fmt.Errorf("%w: %w", node.ErrOutcomeUnknown, rpc.ErrReplyTooLarge)
+	}
+	return result, err
 }
 
 // Read calls f once the machine has applied every command that was acknowledged before the call, on any
 // node. So what f reads is linearizable. Commands wait while f runs, but other reads do not: f must be
-// quick, change nothing, and not call the replica. After an error, f was not called.
+// quick, change nothing, and not call the replica.
+//
+// After an error, f was not called and never will be. If ctx has ended, the error names what the read
+// waited for: a leader ([node.ErrNoQuorum]), earlier commands ([node.ErrNotApplied]), or a method of the
+// machine. Once f has started, Read waits for it, even beyond the end of ctx.
 func (r *Replica) Read(ctx context.Context, f func()) error {
 	select {
 	case <-r.started:
@@ -40,10 +49,12 @@ func (r *Replica) Read(ctx context.Context, f func()) error {
 	if err := cmp.Or(r.checkRunning(), checkContext(ctx)); err != nil {
 		return err
 	}
-	if _, err := r.node.ReadIndex(ctx); err != nil {
+	if _, err := r.node.ReadIndex(ctx); errors.Is(err, node.ErrNotApplied) {
+		return errors.Unwrap(err) // without ErrNoQuorum: a majority has answered
+	} else if err != nil {
 		return err
 	}
-	return r.state.View(f)
+	return r.state.ViewContext(ctx, f)
 }
 
 // Remove removes a member for good, even one that is down. A removed replica stops with a
@@ -189,7 +200,11 @@ func (s replicaService) reply(ctx context.Context, request []byte, local operati
 	if !s.hasStarted() {
 		return encodeReply(nil, raft.ErrNoLeader)
 	}
-	return encodeReply(local(ctx, request))
+	result, err := local(ctx, request)
+	if err == nil && result != nil && len(result) == 0 && rpc.CallerRevision(ctx) >= 1 {
+		return []byte{emptyResult}
+	}
+	return encodeReply(result, err)
 }
 
 // A reply is one byte, the position of its error in replyErrors, followed by the result or by the text
@@ -198,6 +213,10 @@ var replyErrors = []error{
 	nil, node.ErrOutcomeUnknown, raft.ErrNoLeader, raft.ErrBusy, raft.ErrTooLarge, raft.ErrNoRoom, raft.ErrInvalidChange,
 	raft.ErrChangePending, raft.ErrLeaderNotReady, raft.ErrConfigurationChanged, raft.ErrNoLiveMajority,
 }
+
+// emptyResult is the whole reply for a result that is empty but not nil. Older nodes do not know it: to
+// them, both results are the single byte 0.
+const emptyResult = 255
 
 func encodeReply(result []byte, err error) []byte {
 	if errors.Is(err, node.ErrStopped) {
@@ -215,6 +234,10 @@ func encodeReply(result []byte, err error) []byte {
 
 func decodeReply(reply []byte) ([]byte, error) {
 	switch {
+	case len(reply) == 1 && reply[0] == 0:
+		return nil, nil
+	case len(reply) == 1 && reply[0] == emptyResult:
+		return []byte{}, nil
 	case len(reply) == 0 || int(reply[0]) >= len(replyErrors):
 		return nil, fmt.Errorf("%w: the reply of the leader is invalid", node.ErrOutcomeUnknown)
 	case reply[0] != 0:

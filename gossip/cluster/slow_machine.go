@@ -1,0 +1,81 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"balsa/raft/logstore"
+	"balsa/raft/node"
+)
+
+// Starting and stopping a replica runs the user's code, which may be slow or never return. Nothing can end
+// that code, so it runs on a goroutine that the replica can stop waiting for.
+
+// openStateWithin is openState, but returns when ctx ends. openState writes nothing, so it may outlast the
+// lock of the directory.
+func openStateWithin(ctx context.Context, dir string, log *logstore.Store, m node.Machine) (*node.InMemory, error) {
+	var state *node.InMemory
+	done := make(chan error, 1)
+	go func() {
+		err := errors.New("UnmarshalBinary of the state machine has called runtime.Goexit")
+		defer func() { done <- err }()
+		state, err = openState(dir, log, m)
+	}()
+	select {
+	case err := <-done:
+		return state, err
+	case <-ctx.Done():
+		return nil, fmt.Errorf("the start has waited for the snapshot to be read, and for UnmarshalBinary of the state machine (%w)", ctx.Err())
+	}
+}
+
+const (
+	// closeLimit is how long a replica waits for its parts to stop. It warns after closeWarning, and then
+	// at intervals that double.
+	closeLimit   = 30 * time.Second
+	closeWarning = time.Second
+)
+
+// shutDownWithin is shutDown, but reports what it waits for, and returns after the limit.
+func (r *Replica) shutDownWithin(limit time.Duration, reason error) error {
+	done := make(chan error, 1)
+	go func() { done <- r.shutDown(reason) }()
+	waitsFor := func() string { return cmp.Or(r.state.BusyWith(), "the disk or the network") }
+	began, timeout := time.Now(), time.After(limit)
+	for pause := closeWarning; ; pause *= 2 {
+		select {
+		case err := <-done:
+			return err
+		case <-time.After(pause):
+			r.server.log.Warn("the replica is stopping, and waits for "+waitsFor(), "for", time.Since(began).Round(time.Second))
+		case <-timeout:
+			return fmt.Errorf("the replica has waited %v for %s; its data directory stays locked until that ends, "+
+				"but the process can exit without losing data", limit, waitsFor())
+		}
+	}
+}
+
+// shutDown stops all parts. The last snapshot comes after the node has stopped, so that it does not have to
+// wait for a batch of slow commands, and the node cannot become the leader meanwhile.
+func (r *Replica) shutDown(reason error) error {
+	if reason == errClosed {
+		r.server.StepDown()
+	}
+	var interrupting sync.WaitGroup
+	if r.hasStarted() {
+		interrupting.Go(func() {
+			<-r.node.Done()
+			r.state.Interrupt()
+		})
+	}
+	err := r.server.Close()
+	interrupting.Wait()
+	if reason == errClosed {
+		err = errors.Join(err, r.state.Flush()) // so that the next start applies fewer commands
+	}
+	return errors.Join(err, r.log.Close())
+}

@@ -1,0 +1,123 @@
+package compat
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"balsa/gossip/cluster"
+	"balsa/linearizability_test/testcluster"
+	"balsa/raft"
+	"balsa/raft/platform"
+)
+
+// counters is the machine of the example, except that its result for the counter "/empty" is empty.
+type counters map[string]int
+
+func (c counters) Apply(command []byte) []byte {
+	name, amount := "", 0
+	_, _ = fmt.Sscan(string(command), &name, &amount)
+	if c[name] += amount; name == "/empty" {
+		return []byte{}
+	}
+	return fmt.Appendln(nil, c[name])
+}
+
+func (c counters) MarshalBinary() ([]byte, error) { return json.Marshal(c) }
+func (c counters) UnmarshalBinary(b []byte) error { clear(c); return json.Unmarshal(b, &c) }
+
+// logLines is the log of replicas.
+type logLines struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (l *logLines) Write(line []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(line)
+}
+
+func (l *logLines) count(text string) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return strings.Count(l.text.String(), text)
+}
+
+func (l *logLines) await(t *testing.T, text string) {
+	t.Helper()
+	eventually(t, "the log contains "+text, func() error {
+		if l.count(text) == 0 {
+			return fmt.Errorf("it has %d other lines", l.count("\n"))
+		}
+		return nil
+	})
+}
+
+// Node 2 is of fe347baa, the first release with replicas. It does not report what it has applied.
+func TestSlowMachinesInClusterWithOldReplica(t *testing.T) {
+	t.Parallel()
+	program := filepath.Join(t.TempDir(), platform.Program("counter"))
+	mustRun(t, releases[2].source(t), "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, "./docs/example/counter")
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	a, logs := testcluster.FreeAddresses(t, 7), map[raft.NodeID]*logLines{1: {}, 3: {}}
+	start := func(id raft.NodeID, c counters, rpc, gossip string, seeds ...string) *cluster.Replica {
+		cfg := cluster.Config{ID: id, DataDir: t.TempDir(), RPCAddr: rpc, GossipAddr: gossip, Seeds: seeds, Logger: slog.New(slog.NewTextHandler(logs[id], nil))}
+		cfg.Autopilot.StabilizationTime = 200 * time.Millisecond
+		r, err := cluster.Replicate(ctx, cfg, c)
+		check(t, err)
+		t.Cleanup(func() { _ = r.Close() })
+		return r
+	}
+	first, third, old := start(1, counters{"/a": 100}, a[0], a[1]), start(3, counters{}, a[2], a[3], a[1]), a[4]
+	testcluster.Start(t, exec.Command(program, "-id", "2", "-dir", t.TempDir(), "-http", old, "-rpc", a[5], "-gossip", a[6], "-seed", a[1]))
+	logs[3].await(t, `voters="[n1 n2 n3]" old_voters=[]`)
+
+	// The old node has the initial state, and understands the reply for an empty result.
+	if got := send(t, old, "GET /a", "").body; got != "100\n" {
+		t.Fatalf("the old node reads %q", got)
+	}
+	if got := send(t, old, "POST /empty?add=1", ""); got.status != http.StatusOK || got.body != "" {
+		t.Fatalf("an empty result reaches the old node as %+v", got)
+	}
+
+	// blockAndWrite blocks the machine of a leader until ctx ends, and leaves a command for it to apply.
+	blockAndWrite := func(ctx context.Context, r *cluster.Replica) {
+		blocked := make(chan struct{})
+		go r.Read(ctx, func() { close(blocked); <-ctx.Done() })
+		<-blocked
+		go r.Propose(ctx, []byte("/b 1"))
+	}
+	blocking, unblock := context.WithCancel(ctx)
+	defer unblock()
+	blockAndWrite(blocking, first)
+	logs[3].await(t, "raft: is leader")
+	add(t, old, 101)
+	blockAndWrite(blocking, third)
+	logs[3].await(t, "slow to apply entries")
+	time.Sleep(time.Second) // longer than a transfer would need
+	if logs[3].count("transferring leadership") > 0 {
+		t.Error("node 3 has transferred leadership, although no voter is known to have applied more")
+	}
+
+	// Close still chooses the old node over one that is known to be behind.
+	unblock()
+	blocking, unblock = context.WithCancel(ctx)
+	defer unblock()
+	blockAndWrite(blocking, first)
+	add(t, old, 102)
+	check(t, third.Close())
+	logs[3].await(t, "transferred leadership to node 2")
+	if result, err := first.Propose(ctx, []byte("/a 1")); err != nil || string(result) != "103\n" {
+		t.Errorf("the result of the old leader is %q, %v", result, err)
+	}
+}
