@@ -98,6 +98,9 @@ var faultGroups = []struct {
 		{event: "Valid messages of a process that is not a member, which no server can send", expected: "They are ignored and logged. The leader stays the same."},
 		{event: "One client fills the queues or the memory of the nodes", expected: "Other clients keep their locks, and can release and hand them over. The lock of a dead client expires."},
 	}},
+	{"State machines", []fault{
+		{event: "The leader's state machine is slow or stuck", expected: "It warns. If another voter has applied clearly more, it transfers leadership. If all are slow, writes take longer, without an election."},
+	}},
 }
 
 const faultsIntroduction = `# Faults

@@ -10,8 +10,8 @@
 //
 // A seed determines the configuration of the cluster, the requests of the clients, and
 // the faults and their times: power failures at a given time or at the n-th operation
-// on a disk; disks that fail, fill up or are slow; killed and stopped processes;
-// partitions; messages that are lost, delayed, duplicated or reordered; membership
+// on a disk; disks that fail, fill up or are slow; state machines that stall; killed and
+// stopped processes; partitions; messages that are lost, delayed, duplicated or reordered; membership
 // changes and leadership transfers. It does not determine the order in which goroutines
 // run. Therefore the same seed may fail in one run and pass in the next. To reproduce a
 // failure, run the seed several times with "-hostseed" and "-hostseeds". A failed run

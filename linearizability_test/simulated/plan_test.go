@@ -57,6 +57,9 @@ func newPlan(rng *rand.Rand) plan {
 		p.duration, p.pause, p.thinkTime = 6*p.duration, 3*p.pause, 4*p.thinkTime
 		p.clients = 3
 	}
+	if rng.IntN(2) == 0 { // last, so that it changes nothing else in the plan of a seed
+		p.faults = append(p.faults, fault{"state machine stalls", (*world).machineStalls})
+	}
 	return p
 }
 

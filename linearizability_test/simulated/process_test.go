@@ -50,6 +50,8 @@ type process struct {
 	stopping atomic.Bool
 	saving   atomic.Int64 // number of calls of Save in progress
 	slow     atomic.Int64 // maximum duration of a write, in nanoseconds
+	// stalledUntil is the time, in Unix nanoseconds, before which the state machine applies nothing.
+	stalledUntil atomic.Int64
 }
 
 // testCluster is the cluster that all servers belong to.
@@ -252,6 +254,7 @@ type machineOf struct {
 
 func (m machineOf) Apply(entries []raft.Entry) ([]any, error) {
 	m.p.wait()
+	m.p.waitWhileStalled()
 	results, err := m.State.Apply(m.p.w.bugs.applied(m.p.id, entries))
 	if err == nil {
 		m.p.w.checker.applied(m.p, entries)

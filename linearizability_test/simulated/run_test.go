@@ -69,6 +69,7 @@ func (w *world) heal() {
 	for _, p := range w.running() {
 		p.disk.repair()
 		p.slow.Store(0)
+		p.stalledUntil.Store(0)
 	}
 }
 

@@ -52,7 +52,7 @@ type world struct {
 type coverage struct {
 	crashes, crashesAtWrite, crashesInSave, blackouts, stops    atomic.Int64
 	diskFailures, failuresInReceived                            atomic.Int64
-	partitions, transfers, changes, leaderChanges               atomic.Int64
+	partitions, stalls, transfers, changes, leaderChanges       atomic.Int64
 	snapshots, resumedSnapshots, brokenSnapshots, statesChecked atomic.Int64
 	answered, operations, entries, acknowledged, runs, leaks    atomic.Int64
 	repeated, copies                                            atomic.Int64 // requests sent again, and copies of requests in the log

@@ -1,0 +1,71 @@
+package simulated_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// machineStalls stops one state machine, or all of them, for up to five seconds. Disks and heartbeats continue.
+func (w *world) machineStalls() {
+	stalled, length := w.running(), w.upTo(5*time.Second)
+	if p := w.random(); p != nil && w.below(4) > 0 {
+		stalled = []*process{p}
+	}
+	for _, p := range stalled {
+		p.stall(length)
+	}
+}
+
+func (p *process) stall(length time.Duration) {
+	p.w.logf("n%d applies nothing for %v", p.id, length)
+	p.w.seen.stalls.Add(1)
+	p.stalledUntil.Store(time.Now().Add(length).UnixNano())
+}
+
+func (p *process) waitWhileStalled() {
+	for time.Now().UnixNano() < p.stalledUntil.Load() && !p.stopping.Load() {
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+// Fault 68.
+func TestStoreOutlastsStalledStateMachine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(1, bugs{}, nil)
+		w.plan.voters = 3
+		w.heal()
+		w.bootstrap()
+		defer w.background.Wait()
+		defer close(w.over)
+		w.raiseVersion()
+		members, old := w.waitForAgreement("at the start"), w.leader()
+		put := func(p *process, limit time.Duration) error {
+			ctx, cancel := context.WithTimeout(t.Context(), limit)
+			defer cancel()
+			_, err := p.store.Put(ctx, []byte("key"), nil)
+			return err
+		}
+
+		for _, p := range members {
+			p.stall(10 * time.Second)
+		}
+		if err := put(old, time.Minute); err != nil || w.leader() != old {
+			t.Errorf("all state machines have stalled, and leadership has moved: %v", err)
+		}
+
+		old.stall(time.Hour)
+		if put(old, 2*time.Second) == nil {
+			t.Error("the stalled state machine has applied a command")
+		}
+		for _, p := range members {
+			if err := put(p, time.Second); err != nil {
+				t.Errorf("a write through n%d, 2 s after the leader has stalled: %v", p.id, err)
+			}
+		}
+		if len(w.violations) > 0 {
+			t.Error(w.violations)
+		}
+	})
+}
