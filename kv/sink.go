@@ -18,6 +18,9 @@ const (
 	// tableBytes is the approximate size at which a table is finished and the next one
 	// begun, in bytes. After a restart, at most this much must be sent again.
 	tableBytes = 32 << 20
+	// largeChunk is the size of a chunk that also ends its table, in bytes. Pebble's writer
+	// would keep several copies of a large value, and make more for the next one.
+	largeChunk = 4 << 20
 	// minFreeSpace is the disk space that a transfer leaves for the state and the log,
 	// in bytes. The transfer can wait until an operator frees space; they cannot.
 	minFreeSpace = 64 << 20
@@ -120,7 +123,7 @@ func (k *sink) Write(c node.Chunk) error {
 	}
 	k.position.Offset += uint64(len(c.Data))
 	k.due, k.complete = due, c.Last
-	if k.table != nil && k.table.Raw().EstimatedSize() >= k.r.tableBytes {
+	if k.table != nil && (k.table.Raw().EstimatedSize() >= k.r.tableBytes || len(c.Data) >= largeChunk) {
 		if err := k.finishTable(); err != nil {
 			return k.fail(err)
 		}

@@ -2,7 +2,10 @@ package kv
 
 import (
 	"bytes"
+	"cmp"
+	"crypto/rand"
 	"reflect"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -354,4 +357,49 @@ func TestObsoleteSnapshotIsDeletedAtStart(t *testing.T) {
 	if names := received(t, s); len(names) > 0 {
 		t.Errorf("kept: %q", names)
 	}
+}
+
+// A node that may write a large value only now and then still gets them without a pause in a snapshot.
+func TestSinkKeepsNoCopiesOfLargeValues(t *testing.T) {
+	const size = 8 << 20
+	value := make([]byte, size)
+	rand.Read(value)
+	l := logBuilder{term: 1}
+	l.configuration(3)
+	for _, key := range []string{"a", "b", "c"} {
+		l.command(put(key, string(value)))
+	}
+	leader := leaderAt(t, l.entries)
+	src := mustSnapshot(t, leader)
+	offer, all, want := offerOf(src, 1), chunks(t, src, node.Position{}), contentHash(t, leader)
+	leader.Close() // its compactions would change the heap
+	s, err := OpenState(t.TempDir(), testOptions(t, vfs.Default))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	k := mustReceive(t, s, offer)
+	liveHeap := func() int {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.GC() // also empties the pools
+		runtime.ReadMemStats(&stats)
+		return int(stats.HeapAlloc)
+	}
+	before := liveHeap()
+	for _, c := range all {
+		if err := k.Write(c); err != nil {
+			t.Fatal(err)
+		}
+		if grown := liveHeap() - before; grown >= size {
+			t.Errorf("the sink holds %d MiB after the chunk at offset %d", grown>>20, c.Offset)
+		}
+	}
+	if err := cmp.Or(k.Finish(), s.Install(k)); err != nil {
+		t.Fatal(err)
+	}
+	if contentHash(t, s) != want {
+		t.Error("the state differs from the snapshot")
+	}
+	runtime.KeepAlive(all)
 }

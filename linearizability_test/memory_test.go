@@ -99,7 +99,7 @@ var readersOfLargeValues = memoryTable{budget: 128, flags: []string{"--max-value
 		const body = `{"operations":[{"op":"get","key":"large/text"}]}`
 		m.stall(150, "POST /api/batch", body, len(body))
 	}, false},
-	{"snapshot", (*memoryRun).addNode, false},
+	{"snapshot", (*memoryRun).snapshotOfLargeValues, false},
 }}
 
 // With less memory, a node warns of this load.
@@ -421,6 +421,15 @@ func (m *memoryRun) locks() {
 // snapshot adds a node to a cluster with a million keys.
 func (m *memoryRun) snapshot() {
 	m.each(4, 1000, func(ctx context.Context, n int) error { return m.putAll(ctx, fmt.Sprint("many/", n), 128) })
+	m.addNode()
+}
+
+// snapshotOfLargeValues adds a node, which receives without a pause what was written now and then.
+func (m *memoryRun) snapshotOfLargeValues() {
+	for n := range 8 {
+		m.put(fmt.Sprint("more/", n), randomValue(largeValue))
+		load.Pause(m.t.Context(), *duration/5)
+	}
 	m.addNode()
 }
 
