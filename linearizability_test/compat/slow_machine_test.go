@@ -72,7 +72,7 @@ func TestSlowMachinesInClusterWithOldReplica(t *testing.T) {
 	a, logs := testcluster.FreeAddresses(t, 7), map[raft.NodeID]*logLines{1: {}, 3: {}}
 	start := func(id raft.NodeID, c counters, rpc, gossip string, seeds ...string) *cluster.Replica {
 		cfg := cluster.Config{ID: id, DataDir: t.TempDir(), RPCAddr: rpc, GossipAddr: gossip, Seeds: seeds, Logger: slog.New(slog.NewTextHandler(logs[id], nil))}
-		cfg.Autopilot.StabilizationTime = 200 * time.Millisecond
+		cfg.Node.Election, cfg.Autopilot.StabilizationTime = time.Second, 2*time.Second // so that the leader stays on a busy machine
 		r, err := cluster.Replicate(ctx, cfg, c)
 		check(t, err)
 		t.Cleanup(func() { _ = r.Close() })
@@ -104,7 +104,7 @@ func TestSlowMachinesInClusterWithOldReplica(t *testing.T) {
 	add(t, old, 101)
 	blockAndWrite(blocking, third)
 	logs[3].await(t, "slow to apply entries")
-	time.Sleep(time.Second) // longer than a transfer would need
+	time.Sleep(3 * time.Second) // longer than a transfer would need
 	if logs[3].count("transferring leadership") > 0 {
 		t.Error("node 3 has transferred leadership, although no voter is known to have applied more")
 	}
