@@ -115,7 +115,9 @@ type Cluster interface {
 	SetMember(ctx context.Context, request wire.MemberRequest) (wire.MemberResult, error)
 	// RemoveMember removes a member permanently and returns when the removal is
 	// committed; Done is always true. A leader transfers leadership first. If this node
-	// removes itself, it then stops serving requests and exits.
+	// removes itself, it then stops serving requests and exits. A learner that is waiting
+	// for a vote takes that of a running voter; until it is ready, the error is
+	// wire.ChangeInProgress.
 	//
 	// It also fails with wire.MemberNotFound, wire.InvalidChange (the last voter cannot
 	// be removed), wire.ConfigurationChanged, wire.WouldLoseQuorum, and

@@ -54,6 +54,10 @@ func (c *Client) setMember(ctx context.Context, member wire.MemberRequest) (wire
 // data directory. A node that removes itself exits. RemoveMember fails with
 // ErrMemberNotFound if the node is not a member, with ErrRejected if it is the last
 // voter, or with ErrChangeRejected.
+//
+// A new node that is waiting for a vote takes that of a running voter in the same change. It
+// is usually ready ten seconds after its start. If the timeout ends before that, RemoveMember
+// fails with ErrUnavailable, and can be repeated.
 func (c *Client) RemoveMember(ctx context.Context, id uint64) (wire.MemberResult, error) {
 	return c.changeMember(ctx, request{method: http.MethodDelete, path: "/api/members/" + strconv.FormatUint(id, 10)})
 }

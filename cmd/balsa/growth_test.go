@@ -106,6 +106,25 @@ func loseDisk(t *testing.T, args ...string) {
 	lost.ready(t)
 }
 
+// Without the exchange, the cluster would have two voters until the new node has been stable.
+func TestRemoveExchangesVoterForWaitingNode(t *testing.T) {
+	t.Parallel()
+	nodes := grow(t, 3)
+	added := startNode(t, 4, filepath.Join(t.TempDir(), "n4"), "--stabilization-time", "1s", "--seed-gossip-addrs", nodes[0].gossip)
+	added.ready(t)
+	var out strings.Builder
+	if code := run([]string{"remove", "1", "--endpoints", added.api}, strings.NewReader(""), &out, &out); code != exitOK {
+		t.Fatalf("exit code %d: %s", code, &out)
+	}
+	added.waitForVoters(t, 3)
+	eventually(t, "the leader has logged the exchange", func(context.Context) error {
+		if !strings.Contains(nodes[1].out.String()+nodes[2].out.String(), "n1 is removed, n4 is promoted to voter in its place") {
+			return errors.New("not yet")
+		}
+		return nil
+	})
+}
+
 func TestRemovedNodeExitsAndStaysOut(t *testing.T) {
 	t.Parallel()
 	nodes := grow(t, 3)

@@ -30,8 +30,11 @@ func (o *memberCommand) addFlags(cmd *cobra.Command) {
 	fromEnvironment(cmd, cmd.Name())
 }
 
+// memberChange sends the request of a command.
+type memberChange = func(*client.Client) (wire.MemberResult, error)
+
 // change runs do with a client and adds advice to its error.
-func (o *memberCommand) change(cmd *cobra.Command, do func(*client.Client) (wire.MemberResult, error)) (wire.MemberResult, error) {
+func (o *memberCommand) change(cmd *cobra.Command, do memberChange) (wire.MemberResult, error) {
 	c, err := o.open(cmd)
 	if err != nil {
 		return wire.MemberResult{}, err
@@ -39,6 +42,24 @@ func (o *memberCommand) change(cmd *cobra.Command, do func(*client.Client) (wire
 	defer c.Close()
 	result, err := do(c)
 	return result, o.withAdvice(err)
+}
+
+// successorWait is how much longer a removal waits by default if the cluster has postponed it. The
+// usual timeout is shorter than the time until a new node may vote.
+const successorWait = 30 * time.Second
+
+// remove is like change, but waits longer for the cluster unless the user has set a timeout.
+func (o *memberCommand) remove(cmd *cobra.Command, do memberChange) (wire.MemberResult, error) {
+	result, err := o.change(cmd, do)
+	e, ok := errors.AsType[*client.Error](err)
+	if !ok || e.Problem == nil || e.Problem.Type != wire.ChangeInProgress || cmd.Flags().Changed(timeoutFlag) {
+		return result, err
+	}
+	if o.output != outputJSON {
+		notice(cmd.ErrOrStderr(), "waiting up to %v longer: %s", successorWait, e.Problem.Detail)
+	}
+	o.timeout = successorWait
+	return o.change(cmd, do)
 }
 
 // print prints the result of a membership change.
@@ -176,7 +197,7 @@ func newDemote() *cobra.Command {
 votes. It stays a learner until you run balsa promote; the autopilot does not promote it.
 Demoting a learner keeps the autopilot from promoting it.`,
 		Example: `  balsa demote 4`,
-	}, (*client.Client).Demote, wire.RoleLeader, wire.RoleFollower, wire.RoleLearner)
+	}, (*memberCommand).change, (*client.Client).Demote, wire.RoleLeader, wire.RoleFollower, wire.RoleLearner)
 }
 
 func newRemove() *cobra.Command {
@@ -187,17 +208,21 @@ func newRemove() *cobra.Command {
 		Long: `Remove a member from the cluster, whether it is running or not. A leader transfers
 leadership first.
 
+If the member is a running voter and a new node is waiting for a vote, the new node takes
+its place in the same change. Without --timeout, the command waits 35 seconds for that.
+
 The node can never rejoin with its current data directory. With an empty one it can join
 again, under the same ID or a new one.
 
 If the node is running, use balsa leave instead: the node then exits without an error.`,
 		Example: `  balsa remove 4`,
-	}, (*client.Client).RemoveMember, wire.RoleLeader, wire.RoleFollower, wire.RoleLearner)
+	}, (*memberCommand).remove, (*client.Client).RemoveMember, wire.RoleLeader, wire.RoleFollower, wire.RoleLearner)
 }
 
 // newMemberChange completes a command that changes one member. Shell completion suggests
 // the members that have one of the roles.
-func newMemberChange(cmd *cobra.Command, change func(*client.Client, context.Context, uint64) (wire.MemberResult, error), roles ...string) *cobra.Command {
+func newMemberChange(cmd *cobra.Command, run func(*memberCommand, *cobra.Command, memberChange) (wire.MemberResult, error),
+	change func(*client.Client, context.Context, uint64) (wire.MemberResult, error), roles ...string) *cobra.Command {
 	var o memberCommand
 	cmd.Args = exactly("a node ID")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -205,7 +230,7 @@ func newMemberChange(cmd *cobra.Command, change func(*client.Client, context.Con
 		if err != nil {
 			return err
 		}
-		result, err := o.change(cmd, func(c *client.Client) (wire.MemberResult, error) { return change(c, cmd.Context(), id) })
+		result, err := run(&o, cmd, func(c *client.Client) (wire.MemberResult, error) { return change(c, cmd.Context(), id) })
 		if err != nil {
 			return err
 		}
@@ -267,7 +292,8 @@ func newLeave() *cobra.Command {
 		Use:   "leave --endpoints ADDRESS",
 		Short: "Remove a running node from the cluster and stop it",
 		Long: `Remove the node at the given API address from its cluster and stop it. A leader transfers
-leadership first. The node can never rejoin with its current data directory.
+leadership first. The node can never rejoin with its current data directory. As with balsa
+remove, a new node that is waiting for a vote takes its place.
 
 To stop a node temporarily, send it SIGTERM or press Ctrl-C instead: it stays a member.`,
 		Example: `  balsa leave --endpoints 127.0.0.1:3003`,
@@ -277,7 +303,7 @@ To stop a node temporarily, send it SIGTERM or press Ctrl-C instead: it stays a 
 			if !cmd.Flags().Changed(endpointsFlag) || len(o.endpoints) != 1 {
 				return usageErrorf(cmd, "set --endpoints to the API address of the one node that leaves")
 			}
-			result, err := o.change(cmd, func(c *client.Client) (wire.MemberResult, error) {
+			result, err := o.remove(cmd, func(c *client.Client) (wire.MemberResult, error) {
 				status, err := c.Status(cmd.Context())
 				if err != nil {
 					return wire.MemberResult{}, err

@@ -13,9 +13,12 @@ import (
 // leader. Its methods are safe for concurrent use.
 type Autopilot struct {
 	config Config
-	memory *memory // used only by run; nil while this node does not lead
 	stop   context.CancelFunc
 	wg     sync.WaitGroup
+
+	// observing guards memory, which is nil while this node does not lead.
+	observing sync.Mutex
+	memory    *memory
 
 	mu    sync.Mutex
 	notes []Note
@@ -95,25 +98,45 @@ func wait(ctx context.Context, at time.Duration, a, b <-chan struct{}) bool {
 func (a *Autopilot) runOnce(ctx context.Context) (acted bool) {
 	ctx, cancel := context.WithTimeout(ctx, raftTimeout)
 	defer cancel()
-	w, err := a.survey(ctx)
-	if err != nil || w.status.Role != raft.Leader {
-		a.memory = nil
-		a.setNotes(nil)
-		return false
-	}
-	if a.memory == nil || a.memory.term != w.status.CurrentTerm {
-		a.memory = newMemory(w.status.CurrentTerm)
-	}
-	servers := survey(w, a.config.ClusterID)
-	a.memory.observe(a.config, w, servers)
-	action := decide(a.config, w, a.memory, servers)
-	a.setNotes(notes(servers))
-	logNewNotes(a.config.Logger, a.memory, w.time, servers)
+	action := a.plan(ctx)
 	if action == nil {
 		return false
 	}
 	a.execute(ctx, action)
 	return true
+}
+
+// plan updates the notes, and returns the next action or nil.
+func (a *Autopilot) plan(ctx context.Context) *action {
+	a.observing.Lock()
+	defer a.observing.Unlock()
+	w, servers, err := a.observe(ctx)
+	if err != nil {
+		a.memory = nil
+		a.setNotes(nil)
+		return nil
+	}
+	action := decide(a.config, w, a.memory, servers)
+	a.setNotes(notes(servers))
+	logNewNotes(a.config.Logger, a.memory, w.time, servers)
+	return action
+}
+
+// observe returns the state of the cluster, and adds it to the memory. It fails unless this node
+// leads. The caller holds observing.
+func (a *Autopilot) observe(ctx context.Context) (clusterState, []*server, error) {
+	w, err := a.survey(ctx)
+	switch {
+	case err != nil:
+		return w, nil, err
+	case w.status.Role != raft.Leader:
+		return w, nil, &raft.NotLeaderError{Leader: w.status.Leader}
+	case a.memory == nil || a.memory.term != w.status.CurrentTerm:
+		a.memory = newMemory(w.status.CurrentTerm)
+	}
+	servers := survey(w, a.config.ClusterID)
+	a.memory.observe(a.config, w, servers)
+	return w, servers, nil
 }
 
 func (a *Autopilot) survey(ctx context.Context) (clusterState, error) {
@@ -145,7 +168,9 @@ func (a *Autopilot) execute(ctx context.Context, action *action) {
 		a.config.Logger.Info("autopilot: " + action.String())
 		return
 	}
+	a.observing.Lock()
 	first := a.memory.refused(a.config, action, err, time.Now())
+	a.observing.Unlock()
 	if _, rejected := errors.AsType[rejection](err); first && !rejected && context.Cause(ctx) != context.Canceled {
 		a.config.Logger.Info("autopilot: action failed and will be repeated: "+action.String(), "error", err)
 	}

@@ -71,6 +71,7 @@
 //	planner.go    the decision: rules make proposals, one of them is chosen
 //	votes.go      the rules about voters
 //	members.go    the rules about members
+//	remove.go     a removal that an operator asks for
 //	report.go     the notes for operators
 //	autopilot.go  the loop that runs it all
 package autopilot

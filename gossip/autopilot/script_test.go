@@ -61,6 +61,8 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		s.raft(t, d)
 	case "by-hand":
 		return s.byHand(t, d)
+	case "remove":
+		return s.remove(ids(t, d, "id")[0])
 	case "run":
 		return s.advance(t, d)
 	case "notes":
@@ -244,6 +246,19 @@ func (s *script) byHand(t *testing.T, d *datadriven.TestData) string {
 		}
 	}
 	s.apply(change)
+	return s.world.status.Configuration.String()
+}
+
+// remove asks for a removal, as [Autopilot.Remove] does.
+func (s *script) remove(id raft.NodeID) string {
+	servers := survey(s.world, s.cfg.ClusterID)
+	s.memory.observe(s.cfg, s.world, servers)
+	d := &planner{cfg: s.cfg, now: s.world.time, status: s.world.status, memory: s.memory, servers: servers}
+	a, err := d.remove(id)
+	if err != nil {
+		return err.Error()
+	}
+	s.apply(a.change)
 	return s.world.status.Configuration.String()
 }
 

@@ -290,7 +290,7 @@ func (s *server) removeMember(ctx context.Context, m *member, status raft.Status
 		reply, err := s.executeOnLeader(ctx, memberRequest{Remove: new(uint64(id))})
 		return reply.Result, err
 	}
-	if err := m.node.ChangeMembers(ctx, raft.Change{BaseIndex: status.ConfigurationIndex, Remove: []raft.NodeID{id}}); err != nil {
+	if err := m.autopilot.Remove(ctx, id); err != nil {
 		return result, err
 	}
 	return removed(uint64(id)), nil

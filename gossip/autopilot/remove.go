@@ -1,0 +1,91 @@
+package autopilot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"balsa/raft"
+)
+
+// Removing a member at the request of an operator.
+//
+// Operators replace nodes one by one: they start a new node, wait until it serves, and remove an old
+// one. But a learner serves long before it votes. If each removal took effect at once, a cluster of
+// three would be down to one voter before the first learner is promoted.
+
+// Remove removes a member, if this node leads. If the member is a voter that still answers, and a
+// learner is waiting for a vote, Remove promotes that learner in the same change. Until the learner
+// is ready, it changes nothing and returns [raft.ErrChangePending]: call it again.
+//
+// Its other errors are those of [Raft].ChangeMembers.
+func (a *Autopilot) Remove(ctx context.Context, id raft.NodeID) error {
+	removal, err := a.planRemoval(ctx, id)
+	if err != nil {
+		return err
+	}
+	err = a.config.Raft.ChangeMembers(ctx, removal.change)
+	switch {
+	case errors.Is(err, raft.ErrNotCaughtUp):
+		return postponedError(fmt.Sprintf("node %d was not removed yet, because its successor has fallen behind: try again", id))
+	case err == nil && len(removal.parts) > 0:
+		a.config.Logger.Info("autopilot: " + removal.String())
+	}
+	return err
+}
+
+func (a *Autopilot) planRemoval(ctx context.Context, id raft.NodeID) (*action, error) {
+	a.observing.Lock()
+	defer a.observing.Unlock()
+	w, servers, err := a.observe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	d := &planner{cfg: a.config, now: w.time, status: w.status, memory: a.memory, servers: servers}
+	return d.remove(id)
+}
+
+// remove returns the action that removes a member, or the reason to wait.
+func (d *planner) remove(id raft.NodeID) (*action, error) {
+	removal := &action{change: raft.Change{BaseIndex: d.status.ConfigurationIndex, Remove: []raft.NodeID{id}}}
+	answering := d.filter(func(s *server) bool { return s.id == id && s.votes() && s.silent <= d.cfg.Silence })
+	if len(answering) == 0 || !d.cfg.Enabled || len(d.voters()) > d.cfg.MaxVoters {
+		return removal, nil
+	}
+	if ready := d.ready(); len(ready) > 0 {
+		removal.change.Set = []raft.Member{ready[0].setVote(true)}
+		removal.parts = []part{{answering[0], "removed"}, {ready[0], "promoted to voter in its place"}}
+		return removal, nil
+	}
+	d.describe()
+	d.admit()
+	if waiting := d.filter(d.waitsForVote); len(waiting) > 0 {
+		next := waiting[0]
+		state := next.note.message
+		if next.member == nil {
+			state = "not added yet"
+		}
+		return nil, postponedError(fmt.Sprintf("node %d was not removed yet, because node %d is not ready to take over its vote (%s): "+
+			"try again later or, to continue with fewer voters, stop node %[2]d", id, next.id, state))
+	}
+	return removal, nil
+}
+
+// waitsForVote reports whether a node can be expected to become ready for a promotion.
+func (d *planner) waitsForVote(s *server) bool {
+	switch {
+	case s.votes() || s.duplicateID || s.hasLeft():
+		return false
+	case s.member == nil:
+		return s.note.topic != "refused" // see admit
+	}
+	// A short pause of the learner must not cost the cluster a voter. So it counts as dead only
+	// if gossip agrees, or after a long silence.
+	return !s.member.StayLearner && (s.silent <= d.cfg.Silence || s.alive() && s.silent < d.cfg.StabilizationTime)
+}
+
+// postponedError is a [raft.ErrChangePending], which the callers of all versions repeat.
+type postponedError string
+
+func (e postponedError) Error() string { return string(e) }
+func (postponedError) Unwrap() error   { return raft.ErrChangePending }
