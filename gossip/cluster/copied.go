@@ -37,8 +37,8 @@ func (s *Server) stopIfCopied(ctx context.Context) {
 // and again. Without the file, it would take the place of the original when that restarts.
 func (s *Server) copyFile() string { return filepath.Join(s.cfg.DataDir, "is-copy") }
 
-// checkNotCopy returns an error if an earlier run with this log has written copyFile. balsa serve also
-// does so after a second restore of one backup.
+// checkNotCopy returns an error if an earlier run with this log has written copyFile. A second restore of one
+// backup writes it, too.
 func (s *Server) checkNotCopy() error {
 	conflict, err := os.ReadFile(s.copyFile())
 	if err != nil {

@@ -24,10 +24,15 @@ func claimDataDir(dir string) error {
 	}
 	if _, logErr := os.Stat(filepath.Join(dir, "log")); err == nil || logErr == nil {
 		return fmt.Errorf("Config.DataDir %q has a log or a state, but not the file %q that marks a replica. "+
-			"It probably belongs to balsa serve: choose another directory", dir, marker)
+			"It probably belongs to balsa serve, or Restore was interrupted: choose another directory", dir, marker)
 	}
+	return markDataDir(dir)
+}
+
+// markDataDir creates the directory and the file that marks it as a replica's.
+func markDataDir(dir string) (err error) {
 	if err = os.MkdirAll(dir, 0o700); err == nil {
-		err = os.WriteFile(marker, []byte("This directory belongs to a program that embeds balsa. Do not delete this file.\n"), 0o600)
+		err = os.WriteFile(filepath.Join(dir, "state"), []byte("This directory belongs to a program that embeds balsa. Do not delete this file.\n"), 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("Config.DataDir: %w", err)

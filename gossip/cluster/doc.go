@@ -20,6 +20,10 @@
 //
 //	replica.go    starting and stopping a replica; data_dir.go has its files
 //	requests.go   its requests, and how they reach the leader
+//	remove.go     removing and replacing a member
+//	local.go      what it answers without a majority
+//	leading.go    work that only the leader does
+//	backup.go     backups; restore.go creates a cluster from one, or from a node's directory (survivor.go)
 //	config.go     the settings; wording.go names them in messages
 //	server.go     starting and stopping gossip and the transport
 //	bootstrap.go  creating a cluster
@@ -27,5 +31,5 @@
 //	member.go     the Raft node and the autopilot, once this server belongs to a cluster
 //	peers.go      messages and requests from other nodes
 //	leave.go      leaving the cluster
-//	copied.go     stopping a copy of another node
+//	copied.go     stopping a copy of another node; restored_twice.go stops a second restore
 package cluster

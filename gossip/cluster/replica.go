@@ -34,6 +34,9 @@ type Replica struct {
 	failed   chan error
 }
 
+// defaultName is the default of Config.Gossip.Cluster.
+const defaultName = "balsa-replica"
+
 var errClosed = errors.New("the replica was closed")
 
 // Replicate starts a node, which runs until Close. From now on, only the function that is passed to
@@ -73,7 +76,7 @@ func (r *Replica) start(ctx context.Context, cfg *Config, m node.Machine) (err e
 		return err
 	}
 	cfg.Logger = slog.New(rewordingHandler{cmp.Or(cfg.Logger, slog.Default()).Handler()})
-	cfg.Gossip.Cluster = cmp.Or(cfg.Gossip.Cluster, "balsa-replica")
+	cfg.Gossip.Cluster = cmp.Or(cfg.Gossip.Cluster, defaultName)
 	cfg.Log.NodeID, cfg.Log.Logger = cfg.ID, cfg.Logger
 	if r.log, err = logstore.Open(filepath.Join(cfg.DataDir, "log"), cfg.Log); err != nil {
 		return err
@@ -89,7 +92,7 @@ func (r *Replica) start(ctx context.Context, cfg *Config, m node.Machine) (err e
 		return err
 	}
 	cfg.Logger.Info("listening", "rpc", cfg.Gossip.RPCAddr, "gossip", r.server.Gossip.Self().GossipAddr, "data", cfg.DataDir)
-	isMember := !r.log.Empty()
+	isMember := !r.log.Empty() && !r.server.mayBeSecondRestore()
 	if err = r.server.Start(replicaService{r}); err != nil || !isMember {
 		return err
 	}

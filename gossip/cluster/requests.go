@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -55,24 +54,6 @@ func (r *Replica) Read(ctx context.Context, f func()) error {
 		return err
 	}
 	return r.state.ViewContext(ctx, f)
-}
-
-// Remove removes a member for good, even one that is down. A removed replica stops with a
-// [*RemovedError]. For an ID that is no member, and for the last voter, the error is
-// [raft.ErrInvalidChange]. Only after [node.ErrOutcomeUnknown] may a failed call have had an effect.
-func (r *Replica) Remove(ctx context.Context, id raft.NodeID) error {
-	remove := func() error {
-		_, err := r.onLeader(ctx, binary.LittleEndian.AppendUint64(nil, uint64(id)), r.remove, r.server.Transport.ForwardChange)
-		return err
-	}
-	if id != r.server.cfg.ID {
-		return remove()
-	}
-	err := r.server.Leave(ctx, remove)
-	if err == nil {
-		r.stop(&RemovedError{removedMessage(id)})
-	}
-	return err
 }
 
 // operation carries out a request if this node leads, and forwarder sends it to another node.
@@ -162,25 +143,6 @@ func (r *Replica) propose(ctx context.Context, command []byte) ([]byte, error) {
 	return b, err
 }
 
-// remove removes the member whose ID the request contains. The leader lets its successor remove it.
-func (r *Replica) remove(ctx context.Context, request []byte) ([]byte, error) {
-	if len(request) != 8 {
-		return nil, fmt.Errorf("%w: the request has %d bytes", raft.ErrInvalidChange, len(request))
-	}
-	id, self := raft.NodeID(binary.LittleEndian.Uint64(request)), r.server.cfg.ID
-	index, configuration := r.node.Configuration()
-	switch _, known := configuration.Member(id); {
-	case r.node.Leader() != self:
-		return nil, raft.ErrNoLeader
-	case !known:
-		return nil, fmt.Errorf("%w: node %d is not a member", raft.ErrInvalidChange, id)
-	case id == self && len(configuration.Voters()) > 1:
-		_ = r.node.TransferLeadership(ctx, raft.None) // the next attempt shows who leads
-		return nil, raft.ErrTransferring
-	}
-	return nil, r.node.ChangeMembers(ctx, raft.Change{BaseIndex: index, Remove: []raft.NodeID{id}})
-}
-
 // replicaService carries out forwarded requests. It never forwards them again: during an election,
 // they could otherwise travel in circles.
 type replicaService struct{ *Replica }
@@ -193,7 +155,7 @@ func (s replicaService) ChangeMembers(ctx context.Context, request []byte) []byt
 	return s.reply(ctx, request, s.remove)
 }
 
-func (replicaService) Report(context.Context) []byte                           { return nil }
+func (replicaService) Report(context.Context) []byte                           { return []byte("{}") } // not empty: see holdBack
 func (replicaService) CheckSnapshot(context.Context, node.SnapshotOffer) error { return nil }
 
 func (s replicaService) reply(ctx context.Context, request []byte, local operation) []byte {

@@ -1,15 +1,25 @@
 package compat
 
 import (
+	"cmp"
+	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"testing"
+	"time"
 
+	"balsa/gossip/autopilot"
+	"balsa/gossip/cluster"
 	"balsa/linearizability_test/testcluster"
+	"balsa/raft"
 	"balsa/raft/platform"
 )
 
@@ -23,19 +33,29 @@ const (
 
 // counter returns a function that starts the counter of a module, as the only node of its cluster.
 func counter(t *testing.T, module, dir string) (start func() *testcluster.Process, address string) {
-	program, a := filepath.Join(t.TempDir(), platform.Program("counter")), testcluster.FreeAddresses(t, 3)
-	mustRun(t, module, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, "./docs/example/counter")
+	program, a := buildCounter(t, module), testcluster.FreeAddresses(t, 3)
 	return func() *testcluster.Process {
 		p := testcluster.Start(t, exec.Command(program, "-id", "1", "-expect", "1", "-dir", dir, "-http", a[0], "-rpc", a[1], "-gossip", a[2]))
-		eventually(t, "the counter responds", func() error {
-			r, err := http.Get("http://" + a[0] + "/a")
-			if err == nil && (r.Body.Close() != nil || r.StatusCode != http.StatusOK) {
-				return errors.New(r.Status)
-			}
-			return err
-		})
+		awaitCounter(t, a[0])
 		return p
 	}, a[0]
+}
+
+func buildCounter(t *testing.T, module string) (program string) {
+	program = filepath.Join(t.TempDir(), platform.Program("counter"))
+	mustRun(t, module, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, "./docs/example/counter")
+	return program
+}
+
+func awaitCounter(t *testing.T, address string) {
+	t.Helper()
+	eventually(t, "the counter responds", func() error {
+		r, err := http.Get("http://" + address + "/a")
+		if err == nil && (r.Body.Close() != nil || r.StatusCode != http.StatusOK) {
+			return errors.New(r.Status)
+		}
+		return err
+	})
 }
 
 func add(t *testing.T, address string, want int) {
@@ -73,4 +93,92 @@ func TestDirectoriesOfReplicasOpen(t *testing.T) {
 			p.Kill()
 		}
 	})
+}
+
+// sum is today's machine for the commands of the counter, as far as the tests use it.
+type sum map[string]int
+
+func (s sum) Apply([]byte) []byte            { s["/a"]++; return fmt.Appendln(nil, s["/a"]) }
+func (s sum) MarshalBinary() ([]byte, error) { return json.Marshal(s) }
+func (s sum) UnmarshalBinary(b []byte) error { clear(s); return json.Unmarshal(b, &s) }
+
+func replicaConfig(t *testing.T, id raft.NodeID) cluster.Config {
+	a := testcluster.FreeAddresses(t, 2)
+	return cluster.Config{ID: id, DataDir: t.TempDir(), RPCAddr: a[0], GossipAddr: a[1], Logger: slog.New(slog.DiscardHandler)}
+}
+
+// replicate starts today's replica, and waits until it serves a sum.
+func replicate(t *testing.T, cfg cluster.Config, want int) *cluster.Replica {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	s, got := sum{}, 0
+	r, err := cluster.Replicate(ctx, cfg, s)
+	check(t, err)
+	t.Cleanup(func() { _ = r.Close() })
+	if check(t, r.Read(ctx, func() { got = s["/a"] })); got != want {
+		t.Fatalf("the sum on node %d is %d, want %d", cfg.ID, got, want)
+	}
+	return r
+}
+
+func TestDirectoriesOfReplicasAreRestored(t *testing.T) {
+	t.Parallel()
+	forEachArchive(t, replicaArchive, func(t *testing.T, dir string) {
+		cfg := replicaConfig(t, 2)
+		check(t, cluster.Restore(t.Context(), cfg, sum{}, dir))
+		replicate(t, cfg, additions)
+	})
+}
+
+// Today's replicas replace those of the release. The first one finds only old voters, so it cannot lead.
+func TestReplicasOfReleaseAreReplaced(t *testing.T) {
+	t.Parallel()
+	program := buildCounter(t, newestRelease().source(t))
+	startOld := func(id int, seed string, flags ...string) (web, gossip string) {
+		a := testcluster.FreeAddresses(t, 3)
+		testcluster.Start(t, exec.Command(program, append(flags,
+			"-id", strconv.Itoa(id), "-dir", t.TempDir(), "-http", a[0], "-rpc", a[1], "-gossip", a[2], "-seed", cmp.Or(seed, a[2]))...))
+		return a[0], a[2]
+	}
+	web, seed := startOld(1, "", "-expect", "3")
+	startOld(2, seed, "-expect", "3")
+	startOld(3, seed, "-expect", "3")
+	awaitCounter(t, web)
+	add(t, web, 1)
+
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	var r *cluster.Replica
+	for old := raft.NodeID(1); old <= 3; old++ {
+		cfg := replicaConfig(t, old+3)
+		cfg.Seeds, seed = []string{seed}, cfg.GossipAddr
+		r = replicate(t, cfg, int(old))
+		check(t, r.Remove(ctx, old))
+		removed := time.Now()
+		eventually(t, "there are three voters", func() error {
+			status, err := r.Status(ctx)
+			if voters := status.Configuration.Voters(); err == nil && len(voters) < 3 {
+				err = fmt.Errorf("the voters are %v", voters)
+			}
+			return err
+		})
+		// Without the wait in Remove, that takes the whole stabilization time.
+		if took := time.Since(removed); took > autopilot.DefaultStabilizationTime/2 {
+			t.Errorf("after the removal of node %d, a voter was missing for %v", old, took)
+		}
+		_, err := r.Propose(ctx, []byte("/a 1"))
+		check(t, err)
+	}
+
+	// An old node can join a restored cluster, although its terms are high.
+	file, cfg := filepath.Join(t.TempDir(), "backup"), replicaConfig(t, 1)
+	var backup strings.Builder
+	check(t, r.Backup(ctx, &backup))
+	writeFile(t, file, backup.String())
+	check(t, cluster.Restore(ctx, cfg, sum{}, file))
+	replicate(t, cfg, 4)
+	web, _ = startOld(2, cfg.GossipAddr)
+	awaitCounter(t, web)
+	add(t, web, 5)
 }

@@ -85,7 +85,7 @@ func (s clusterView) Status(ctx context.Context) (wire.ClusterStatus, error) {
 	}
 	if m == nil {
 		out.State, out.Message = stateWaiting, s.describeWaiting()
-		if s.hasJoined() {
+		if out.ClusterID != "" {
 			out.State = stateStarting
 		}
 		out.Members = mergeMembers(raft.Status{}, 0, s.gossip.Members())

@@ -14,6 +14,7 @@ import (
 	"balsa/gossip"
 	"balsa/gossip/autopilot"
 	"balsa/gossip/bootstrap"
+	"balsa/gossip/cluster"
 	"balsa/kv"
 	"balsa/raft"
 	"balsa/raft/node"
@@ -128,6 +129,10 @@ type Config struct {
 	Fatal func(message string)
 	// Listening, if set, is called with the addresses of the ports, once they are open.
 	Listening func(Addresses)
+	// AdjustCluster and WrapAPI, if set, let package balsatest control the connections to other nodes,
+	// and those of clients.
+	AdjustCluster func(*cluster.Config) error
+	WrapAPI       func(net.Listener) net.Listener
 }
 
 // Addresses are those at which others reach a node. Health is empty without that port.

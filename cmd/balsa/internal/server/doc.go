@@ -34,7 +34,6 @@
 //	peers.go       requests from other nodes
 //	missing_members.go finding members that gossip has lost
 //	members.go     membership changes and leadership transfers
-//	restored_twice.go stopping a second restore of one backup
 //	diverged.go    a node whose log conflicts with the leader's; applied.go helps to detect that
 //	cluster.go     the status of the cluster; notes.go adds the autopilot's notes
 //	readiness.go   logs why this node is not ready; systemd.go reports its start

@@ -271,3 +271,14 @@ func recoveredClusterID(identity logstore.Identity, log raft.LogState) gossip.UU
 	id[8] = id[8]&0x3f | 0x80
 	return id
 }
+
+// originOffset is where the part of a cluster ID begins that names the cluster which it continues.
+const originOffset = 10
+
+// withOrigin returns the ID of a cluster that continues the one with the ID origin. By that part, a
+// node recognizes a second restore: see gossip/cluster/restored_twice.go.
+func withOrigin(id gossip.UUID, origin string) gossip.UUID {
+	hash := sha256.Sum256([]byte(origin))
+	copy(id[originOffset:], hash[:])
+	return id
+}

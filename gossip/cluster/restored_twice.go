@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"context"
@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"time"
 
 	"balsa/gossip"
@@ -24,8 +23,8 @@ import (
 const originOffset = 10
 
 // withOrigin returns the ID of a cluster that continues the one with the ID origin.
-func withOrigin(id gossip.UUID, origin string) gossip.UUID {
-	hash := sha256.Sum256([]byte(origin))
+func withOrigin(id, origin gossip.UUID) gossip.UUID {
+	hash := sha256.Sum256([]byte(origin.String()))
 	copy(id[originOffset:], hash[:])
 	return id
 }
@@ -51,36 +50,30 @@ const (
 	seedPause = 250 * time.Millisecond
 )
 
-// startKnownMember starts a server whose log already belongs to a cluster.
-func (s *server) startKnownMember() error {
+// mayBeSecondRestore reports whether this server must call checkOnlyRestore before it serves.
+func (s *Server) mayBeSecondRestore() bool {
 	_, log, err := s.logStore.State()
-	if err != nil {
-		return err
-	}
-	if len(s.cfg.Seeds) == 0 || !hasNeverServed(log) {
-		return s.startMember()
-	}
+	return err == nil && len(s.cfg.Seeds) > 0 && hasNeverServed(log) // StartNode reports an error
+}
+
+// joinIfOnlyRestore announces that this server has a cluster, or stops it.
+func (s *Server) joinIfOnlyRestore(ctx context.Context) {
 	s.log.Info("asking the seeds whether another node was restored or recovered from the same cluster")
-	s.background.run(func(ctx context.Context) {
-		err := s.checkOnlyRestore(ctx)
-		if err == nil {
-			err = s.startMember()
-		}
-		if err != nil {
-			s.fail(err)
-		}
-	})
-	return nil
+	if err := s.checkOnlyRestore(ctx); err != nil {
+		s.fail(err)
+		return
+	}
+	s.announceJoined()
 }
 
 // checkOnlyRestore returns an error if the seeds lead to another cluster with the same origin. Each
 // node answers before it asks, so of two that start together, at least one finds the other.
-func (s *server) checkOnlyRestore(ctx context.Context) error {
+func (s *Server) checkOnlyRestore(ctx context.Context) error {
 	waiting, cancel := context.WithTimeout(ctx, seedWait)
 	defer cancel()
 	for {
-		unreached := s.gossip.CallSeeds(waiting)
-		for _, c := range s.gossip.Conflicts() {
+		unreached := s.Gossip.CallSeeds(waiting)
+		for _, c := range s.Gossip.Conflicts() {
 			if c.Kind == gossip.ConflictCluster && sameOrigin(c.Cluster, s.logStore.Identity().ClusterID) {
 				err := s.refuseSecondRestore(c)
 				<-waiting.Done() // other restored nodes may have this one as their only seed
@@ -104,11 +97,11 @@ func (s *server) checkOnlyRestore(ctx context.Context) error {
 
 // refuseSecondRestore marks the data directory like a copy, and returns the reason. Otherwise, a
 // supervisor would start this node until the other one happens to be down.
-func (s *server) refuseSecondRestore(other gossip.Conflict) error {
+func (s *Server) refuseSecondRestore(other gossip.Conflict) error {
 	conflict := fmt.Sprintf("this data directory (%s) and that of node %d at %s were restored or recovered from the same cluster, "+
 		"and would be two clusters that grant the same locks. Restore on one node only: "+
 		"start all others with an empty --data-dir and --seed-gossip-addrs, and they receive the data from it",
 		gossip.UUID(s.logStore.Identity().InstanceID), other.ID, other.Addr)
 	err := fmt.Errorf("this node must not run: %s. If none of them serves, choose one, delete the file is-copy in its data directory, and start it again", conflict)
-	return errors.Join(err, os.WriteFile(filepath.Join(s.cfg.DataDir, "is-copy"), []byte(conflict), 0o600))
+	return errors.Join(err, os.WriteFile(s.copyFile(), []byte(conflict), 0o600))
 }

@@ -1,0 +1,135 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"balsa/gossip"
+	"balsa/gossip/autopilot"
+	"balsa/raft"
+	"balsa/raft/node"
+)
+
+// Remove removes a member for good, even one that is down. A removed replica stops with a
+// [*RemovedError].
+//
+// If the member is a running voter, and a new node is waiting for a vote, Remove waits until that node
+// has kept up for Config.Autopilot.StabilizationTime, by default 10 s. Then it replaces one voter with
+// the other in a single change. If ctx ends before that, the error is [raft.ErrChangePending].
+//
+// For an ID that is no member, and for the last voter if no node can replace it, the error is
+// [raft.ErrInvalidChange]. Only after [node.ErrOutcomeUnknown] may a failed call have removed the member.
+func (r *Replica) Remove(ctx context.Context, id raft.NodeID) error {
+	removal := &removal{Replica: r, id: id}
+	remove := func() error {
+		_, err := r.onLeader(ctx, binary.LittleEndian.AppendUint64(nil, uint64(id)), r.remove, removal.forward)
+		return err
+	}
+	if id == r.server.cfg.ID {
+		err := r.server.Leave(ctx, remove)
+		if err == nil {
+			r.stop(&RemovedError{removedMessage(id)})
+		}
+		return err
+	}
+	err := remove()
+	if (err == nil || errors.Is(err, node.ErrOutcomeUnknown)) && removal.isSeen(ctx) {
+		return nil
+	}
+	return err
+}
+
+// remove removes the member whose ID the request contains. The leader lets its successor remove it.
+func (r *Replica) remove(ctx context.Context, request []byte) ([]byte, error) {
+	if len(request) != 8 {
+		return nil, fmt.Errorf("%w: the request has %d bytes", raft.ErrInvalidChange, len(request))
+	}
+	id, self, m := raft.NodeID(binary.LittleEndian.Uint64(request)), r.server.cfg.ID, r.server.member.Load()
+	_, configuration := r.node.Configuration()
+	switch _, known := configuration.Member(id); {
+	case m == nil || r.node.Leader() != self:
+		return nil, raft.ErrNoLeader
+	case !known:
+		return nil, fmt.Errorf("%w: node %d is not a member", raft.ErrInvalidChange, id)
+	case id == self && len(configuration.Voters()) > 1:
+		_ = r.node.TransferLeadership(ctx, raft.None) // the next attempt shows who leads
+		return nil, raft.ErrTransferring
+	}
+	return nil, m.autopilot.Remove(ctx, id)
+}
+
+// removal is a call of Remove that another node carries out.
+type removal struct {
+	*Replica
+	id raft.NodeID
+	// member is the one with that ID when the request was last sent.
+	member raft.Member
+	// successor has been waiting under this leader since that time: see holdBack.
+	leader, successor raft.NodeID
+	since             time.Time
+}
+
+// forward is the forwarder of the request.
+func (r *removal) forward(ctx context.Context, leader raft.NodeID, request []byte) (reply []byte, sent bool, err error) {
+	_, configuration := r.node.Configuration()
+	r.member, _ = configuration.Member(r.id)
+	if reason := r.holdBack(leader, configuration); reason != nil {
+		report, err := r.server.Transport.AskReport(ctx, leader)
+		if err != nil {
+			return nil, false, err
+		}
+		if len(report) == 0 {
+			return encodeReply(nil, reason), false, nil
+		}
+	}
+	return r.server.Transport.ForwardChange(ctx, leader, request)
+}
+
+// holdBack returns the reason why a leader of the release fe347baa, whose report is empty, must not get
+// the request yet. Such a leader removes a voter at once. But if the number of voters is even, it promotes
+// a learner that is ready. So the request waits until that promotion can follow the removal immediately.
+func (r *removal) holdBack(leader raft.NodeID, configuration raft.Configuration) error {
+	i := slices.IndexFunc(configuration.Members, func(m raft.Member) bool { return !m.Voter && !m.StayLearner && r.isAlive(m) })
+	voters, settings := len(configuration.Voters()), r.server.cfg.autopilot()
+	if i < 0 || !r.member.Voter || !r.isAlive(r.member) || r.id == leader ||
+		!settings.Enabled || voters > cmp.Or(settings.MaxVoters, autopilot.DefaultMaxVoters) {
+		return nil
+	}
+	if successor := configuration.Members[i].ID; leader != r.leader || successor != r.successor {
+		r.leader, r.successor, r.since = leader, successor, time.Now()
+	}
+	if voters%2 == 1 && time.Since(r.since) > cmp.Or(settings.StabilizationTime, autopilot.DefaultStabilizationTime) {
+		return nil
+	}
+	return fmt.Errorf("%w: node %d must become ready to take over the vote of node %d", raft.ErrChangePending, r.successor, r.id)
+}
+
+func (r *Replica) isAlive(m raft.Member) bool {
+	return slices.ContainsFunc(r.server.Gossip.Members(), func(g gossip.Member) bool {
+		return g.InstanceID == gossip.UUID(m.Instance) && g.Status == gossip.StatusAlive
+	})
+}
+
+// confirmTimeout is how long isSeen waits.
+const confirmTimeout = 10 * time.Second
+
+// isSeen waits until this node knows that the removal is committed, so that Status shows it. That also
+// settles an unknown outcome: a leader that has removed itself often cannot reply.
+func (r *removal) isSeen(ctx context.Context) (seen bool) {
+	if r.member.ID == raft.None {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	node.Retry(ctx, func() bool {
+		configuration, committed := r.server.configuration()
+		seen = committed && configuration.Excludes(r.member.ID, r.member.Instance)
+		return !seen && r.checkRunning() == nil
+	})
+	return seen
+}

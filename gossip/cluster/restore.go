@@ -1,0 +1,157 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
+
+	"balsa/gossip"
+	"balsa/raft"
+	"balsa/raft/logstore"
+	"balsa/raft/node"
+)
+
+// Restore creates the data directory of a node that is the only member of a new cluster. Start that node
+// with [Replicate] and the same cfg and m, and let the others join it with empty directories. m must be
+// in its initial state, and after an error it is in an unknown one.
+//
+// source is a file that [Replica.Backup] has written, or the data directory of a stopped node whose
+// cluster has lost its majority. Restore applies all commands in the log of that node, even those that
+// may not have been committed. The source remains usable.
+//
+// The new cluster has a new ID, so the nodes of the old one cannot join it with their data. Its terms
+// continue from the current time in microseconds, so that they exceed those that the old cluster has
+// reached after the backup.
+//
+// If Config.DataDir is not empty, the error is [fs.ErrExist]. For a damaged source, and for a file that
+// is no backup, it is [raft.ErrCorrupt]. A failed call leaves no data behind.
+func Restore(ctx context.Context, cfg Config, m node.Machine, source string) error {
+	if m == nil {
+		return errors.New("the state machine is nil")
+	}
+	if err := cmp.Or(ctx.Err(), cfg.validate(), checkEmpty(cfg.DataDir)); err != nil {
+		return err
+	}
+	cfg.Logger = slog.New(rewordingHandler{cmp.Or(cfg.Logger, slog.Default()).Handler()})
+	cfg.Log.NodeID, cfg.Log.Logger = cfg.ID, cfg.Logger
+	load := loadBackup
+	if info, err := os.Stat(source); err == nil && info.IsDir() {
+		load = loadSurvivor
+	}
+	from, err := load(ctx, cfg, m, source)
+	if err = cmp.Or(err, ctx.Err()); err != nil {
+		return fmt.Errorf("cannot restore from %q: %w", source, err)
+	}
+	if err := createRestored(cfg, m, from); err != nil {
+		return fmt.Errorf("cannot restore into Config.DataDir %q: %w", cfg.DataDir, rewordedError{err})
+	}
+	cfg.Logger.Info("restored the state into a new single-node cluster",
+		"source", source, "old_cluster", from.cluster.String(), "last_index", uint64(from.index), "data", cfg.DataDir)
+	return nil
+}
+
+// origin describes where a restored state comes from.
+type origin struct {
+	cluster gossip.UUID
+	// term is the highest known term of that cluster, and index is that of the last applied entry.
+	term  raft.Term
+	index raft.Index
+}
+
+func checkEmpty(dir string) error {
+	entries, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("Config.DataDir: %w", err)
+	}
+	for _, e := range entries {
+		if e.Name() != "lost+found" { // the directory may be the root of a file system
+			return fmt.Errorf("Config.DataDir %q is not empty (%q: %w): restore into a new directory", dir, e.Name(), fs.ErrExist)
+		}
+	}
+	return nil
+}
+
+// loadBackup gives m the state in a backup.
+func loadBackup(_ context.Context, cfg Config, m node.Machine, file string) (origin, error) {
+	b, err := readBackup(file)
+	if err != nil {
+		return origin{}, err
+	}
+	// UnmarshalBinary may not notice the state of another program: JSON, for example, ignores unknown fields.
+	if name := cmp.Or(cfg.Gossip.Cluster, defaultName); b.name != name {
+		return origin{}, fmt.Errorf("it is a backup of the cluster %q, but Config.Gossip.Cluster is %q. "+
+			"If it is the right file, restore it under its own name: Replicate may use another one", b.name, name)
+	}
+	return origin{b.Cluster, b.Last.Term, b.Last.Index}, unmarshal(m, b.state)
+}
+
+func unmarshal(m node.Machine, state []byte) (err error) {
+	defer func() {
+		if reason := recover(); reason != nil {
+			err = fmt.Errorf("UnmarshalBinary of the state machine panicked: %v", reason)
+		}
+	}()
+	if err := m.UnmarshalBinary(state); err != nil {
+		return fmt.Errorf("UnmarshalBinary of the state machine failed: %w", err)
+	}
+	return nil
+}
+
+// createRestored writes the data directory. The file that marks a replica comes last, so that
+// Replicate rejects what a crash leaves behind.
+func createRestored(cfg Config, m node.Machine, from origin) (err error) {
+	logDir := filepath.Join(cfg.DataDir, "log")
+	if err := os.MkdirAll(cfg.DataDir, 0o700); err != nil {
+		return err
+	}
+	if err := os.Mkdir(logDir, 0o700); err != nil { // fails if another process was faster
+		return err
+	}
+	defer func() {
+		if err != nil {
+			for _, name := range []string{"state", "snapshot", "log.marker", "log"} {
+				err = errors.Join(err, os.RemoveAll(filepath.Join(cfg.DataDir, name)))
+			}
+		}
+	}()
+	log, err := logstore.Open(logDir, cfg.Log)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(beginCluster(cfg.DataDir, log, m, from), log.Close()); err != nil {
+		return err
+	}
+	return markDataDir(cfg.DataDir)
+}
+
+// beginCluster stores the state of m as the snapshot after which the log of a new cluster begins.
+func beginCluster(dir string, log *logstore.Store, m node.Machine, from origin) error {
+	var cluster gossip.UUID
+	rand.Read(cluster[:])               // never fails
+	cluster[6] = cluster[6]&0x0f | 0x80 // RFC 9562: version 8, a custom format
+	cluster[8] = cluster[8]&0x3f | 0x80
+
+	// An election takes longer than a microsecond, so the terms of no cluster overtake the clock.
+	last := raft.EntryID{Term: max(from.term, raft.Term(max(time.Now().UnixMicro(), 0))), Index: from.index}
+	self := log.Identity()
+	alone := raft.Configuration{Members: []raft.Member{{ID: self.NodeID, Instance: self.InstanceID, Voter: true}}}
+	state, err := node.OpenInMemory(filepath.Join(dir, "snapshot"), clusterMachine{m, log})
+	if err != nil {
+		return err
+	}
+	if _, err := state.Apply([]raft.Entry{raft.NewEntry(last, raft.EntryConfiguration, alone.Encode())}); err != nil {
+		return err
+	}
+	snapshot := raft.Snapshot{Last: last, Configuration: raft.IndexedConfiguration{Index: last.Index, Configuration: alone}}
+	if err := log.Recover(withOrigin(cluster, from.cluster), snapshot, true); err != nil {
+		return err
+	}
+	return state.Flush()
+}
