@@ -55,7 +55,7 @@ var layers = map[string]struct{ internal, external []string }{
 	"balsa/docs":                 {},
 	"balsa/docs/browser":         {external: []string{"github.com/chromedp/chromedp", "github.com/chromedp/cdproto"}},
 	"balsa/docs/drivers":         {},
-	"balsa/docs/example/counter": {internal: []string{"balsa/gossip/cluster", "balsa/raft"}},
+	"balsa/docs/example/counter": {internal: []string{"balsa/gossip/cluster", "balsa/raft", "balsa/raft/node"}},
 	"balsa/docs/example/driver":  {},
 
 	"balsa/cmd/balsa":                      {internal: anyPackage, external: []string{"github.com/BurntSushi/toml", "github.com/HdrHistogram/hdrhistogram-go", "github.com/KimMachineGun/automemlimit", "github.com/cockroachdb/pebble/v2", "github.com/lmittmann/tint", "github.com/prometheus/client_golang", "github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/go-json-experiment/json", "golang.org/x/sys", "golang.org/x/term", "golang.org/x/text"}},
@@ -71,7 +71,7 @@ var layers = map[string]struct{ internal, external []string }{
 	"balsa/cmd/balsa-mutants/hunt":         {internal: []string{"balsa/raft", "balsa/raft/sim"}},
 	"balsa/cmd/balsa-mutants/matrix":       {internal: []string{"balsa/raft/mutants"}},
 	"balsa/cmd/balsa-mutants/run":          {internal: []string{"balsa/raft/mutants"}},
-	"balsa/cmd/balsa/balsatest":            {internal: []string{"balsa/api/client", "balsa/cmd/balsa/internal/server", "balsa/rpc/ports", "balsa/raft"}},
+	"balsa/cmd/balsa/balsatest":            {internal: []string{"balsa/api/client", "balsa/cmd/balsa/internal/server", "balsa/gossip/cluster", "balsa/rpc/ports", "balsa/raft"}, external: []string{"github.com/hashicorp/memberlist"}},
 	"balsa/cmd/internal/checking":          {internal: []string{"balsa/api/torture", "balsa/cmd/internal/english", "balsa/cmd/internal/shell", "balsa/kv/history", "balsa/kv/history/timeline"}, external: []string{"github.com/spf13/cobra", "github.com/spf13/pflag"}},
 	"balsa/cmd/internal/child":             {},
 	"balsa/cmd/internal/logqueue":          {},

@@ -26,9 +26,10 @@ const timeout = time.Minute
 
 // Cluster is a running cluster.
 type Cluster struct {
-	t      testing.TB
-	nodes  []*node
-	client *client.Client
+	t       testing.TB
+	network *network
+	nodes   []*node
+	client  *client.Client
 }
 
 type node struct {
@@ -44,7 +45,7 @@ func Start(t testing.TB, nodes int) *Cluster {
 	if nodes < 1 {
 		t.Fatalf("balsatest: a cluster needs at least 1 node, not %d", nodes)
 	}
-	c, cfg := &Cluster{t: t}, server.DefaultConfig()
+	c, cfg := &Cluster{t: t, network: newNetwork()}, server.DefaultConfig()
 	var reserved ports.Set
 	t.Cleanup(reserved.Release)
 	cfg.BootstrapExpect, cfg.MaxVoters = nodes, nodes|1
@@ -60,6 +61,7 @@ func Start(t testing.TB, nodes int) *Cluster {
 				t.Fatalf("balsatest: %v", err)
 			}
 		}
+		c.network.attach(&cfg)
 		n := &node{cfg: cfg}
 		t.Cleanup(n.halt)
 		c.start(n)
@@ -86,15 +88,16 @@ func (c *Cluster) Addresses() []string {
 	return addresses
 }
 
-// Leader waits until a node leads, and returns its ID. The test fails if no majority runs.
+// Leader waits until a node leads that is not isolated, and returns its ID. The test fails if no
+// majority runs and is connected.
 func (c *Cluster) Leader() (id int) {
 	c.t.Helper()
 	if !c.hasMajority() {
-		c.t.Fatal("balsatest: there is no leader, because no majority of the nodes runs")
+		c.t.Fatal("balsatest: there is no leader, because no majority of the nodes runs and is connected")
 	}
 	c.await("a leader", func(ctx context.Context) error {
 		id = 1 + slices.IndexFunc(c.nodes, func(n *node) bool {
-			if n.stop == nil {
+			if !c.takesPart(n) {
 				return false
 			}
 			status, err := n.client.Status(ctx)
@@ -114,14 +117,45 @@ func (c *Cluster) Stop(id int) {
 	c.node(id).halt()
 }
 
-// Restart stops a node if it runs, and starts it with its data. If a majority runs then, Restart
-// returns when the node accepts reads and writes.
+// Crash stops a node as SIGKILL does: its connections break, running requests get no response, and a
+// leader transfers nothing. Unlike after a power failure, its disk loses no data. If the node is
+// stopped already, nothing happens.
+func (c *Cluster) Crash(id int) {
+	c.t.Helper()
+	n := c.node(id)
+	c.network.setCrashed(id, true)
+	n.halt() // nothing of that reaches the others
+	c.network.setCrashed(id, false)
+}
+
+// Isolate cuts a node off from all other nodes until Reconnect, even across a restart. Messages are
+// lost without notice, so a leader continues to believe for a moment that it leads. Clients still
+// reach the node.
+func (c *Cluster) Isolate(id int) {
+	c.t.Helper()
+	c.node(id)
+	c.network.setIsolated(id, true)
+}
+
+// Reconnect ends the isolation of a node. If the node is then part of a running majority, Reconnect
+// returns when it accepts reads and writes.
+func (c *Cluster) Reconnect(id int) {
+	c.t.Helper()
+	n := c.node(id)
+	c.network.setIsolated(id, false)
+	if c.takesPart(n) && c.hasMajority() {
+		c.awaitReady(n)
+	}
+}
+
+// Restart stops a node if it runs, and starts it with its data. If the node is then connected to a
+// running majority, Restart returns when it accepts reads and writes.
 func (c *Cluster) Restart(id int) {
 	c.t.Helper()
 	n := c.node(id)
 	n.halt()
 	c.start(n)
-	if c.hasMajority() {
+	if c.takesPart(n) && c.hasMajority() {
 		c.awaitReady(n)
 	}
 }
@@ -176,10 +210,15 @@ func (c *Cluster) newClient(addresses ...string) *client.Client {
 	return made
 }
 
+// takesPart reports whether a node runs and is not isolated.
+func (c *Cluster) takesPart(n *node) bool {
+	return n.stop != nil && (len(c.nodes) == 1 || !c.network.isIsolated(int(n.cfg.ID)))
+}
+
 func (c *Cluster) hasMajority() bool {
 	running := 0
 	for _, n := range c.nodes {
-		if n.stop != nil {
+		if c.takesPart(n) {
 			running++
 		}
 	}
