@@ -7,11 +7,15 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
+	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -24,6 +28,7 @@ const asCounter = "BALSA_TEST_COUNTER"
 func TestMain(m *testing.M) {
 	if os.Getenv(asCounter) != "" {
 		main()
+		return
 	}
 	os.Exit(m.Run())
 }
@@ -120,6 +125,22 @@ func increments(ctx context.Context, t *testing.T, p *process, path string, ackn
 		acknowledged.Add(1)
 	}
 	return least, most
+}
+
+func TestSignalClosesTheReplica(t *testing.T) {
+	if testing.Short() || runtime.GOOS == "windows" {
+		t.Skip("starts a process, and needs signals")
+	}
+	t.Parallel()
+	p := newProcess(t, 1)
+	p.read(t, "/debug/vars") // a counter like any other
+	p.Signal(syscall.SIGTERM)
+	if code := p.Wait(); code != 0 {
+		t.Errorf("the exit code is %d", code)
+	}
+	if _, err := os.Stat(filepath.Join(p.args[slices.Index(p.args, "-dir")+1], "snapshot")); err != nil {
+		t.Errorf("Close has written no snapshot: %v", err)
+	}
 }
 
 func TestIncrementsSurviveKills(t *testing.T) {

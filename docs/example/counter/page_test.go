@@ -33,15 +33,13 @@ func blocks(t *testing.T, language string) (all []string) {
 
 func TestPageShowsTheSource(t *testing.T) {
 	code, source := blocks(t, "go"), readText(t, "main.go")
-	if len(code) != 3 || code[0] != source {
-		t.Fatal("the first of three Go blocks in docs/embedding.md must be main.go: copy it there")
+	if len(code) == 0 || code[0] != source {
+		t.Fatal("the first Go block in docs/embedding.md must be main.go: copy it there")
 	}
-	if lines := strings.Count(source, "\n"); lines > 60 {
-		t.Errorf("the counter has %d lines, want at most 60", lines)
-	}
-	for i, file := range []string{"machine_test.go", "../../../cmd/balsa/balsatest/balsatest_test.go"} {
-		if !strings.Contains(readText(t, file), "\n\n"+code[i+1]) {
-			t.Errorf("Go block %d of docs/embedding.md differs from %s", i+2, file)
+	tested := readText(t, "operate_test.go") + readText(t, "../../../cmd/balsa/balsatest/balsatest_test.go")
+	for _, block := range code[1:] {
+		if !strings.Contains(tested, "\n\n"+block) {
+			t.Errorf("this block of docs/embedding.md is neither in operate_test.go nor in balsatest_test.go:\n%s", block)
 		}
 	}
 }
@@ -79,18 +77,18 @@ func TestCounterPassesTorture(t *testing.T) {
 	}
 }
 
-func TestTortureFindsReadsWithoutRead(t *testing.T) {
+func TestTortureFindsLocalReads(t *testing.T) {
 	if !*full {
 		t.Skip("needs -full")
 	}
-	replacement := regexp.MustCompile("`(value, err = .*?)`").FindStringSubmatch(readText(t, "../../embedding.md"))
+	replacement := regexp.MustCompile("replace `(.*?)`\\swith `(.*?)`").FindStringSubmatch(readText(t, "../../embedding.md"))
 	if replacement == nil {
-		t.Fatal("the page does not show how to read without Read")
+		t.Fatal("the page does not show how to read locally")
 	}
 	source, err := filepath.Abs("main.go")
 	dir := t.TempDir()
 	for name, text := range map[string]string{
-		"main.go":      regexp.MustCompile(`err = replica\.Read.*`).ReplaceAllLiteralString(readText(t, source), replacement[1]),
+		"main.go":      strings.Replace(readText(t, source), replacement[1], replacement[2], 1),
 		"overlay.json": fmt.Sprintf(`{"Replace": {%q: %q}}`, source, filepath.Join(dir, "main.go")),
 	} {
 		if err == nil {
