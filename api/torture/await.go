@@ -14,25 +14,23 @@ import (
 )
 
 const (
-	// storeTimeout is how long a run waits for a store that was started just before.
-	storeTimeout = 30 * time.Second
 	// storeRetryPause is the pause between two attempts.
 	storeRetryPause = 500 * time.Millisecond
 	// usualStart is how long the Nodes may take to start without a warning.
 	usualStart = 5 * time.Second
 )
 
-// await repeats an attempt until the store responds. It does not wait if the driver itself is wrong.
+// await repeats an attempt until the store responds. It does not wait if the command itself is wrong.
 func (r *Run) await(ctx context.Context, attempt func() error) error {
-	waiting, cancel := context.WithTimeout(ctx, storeTimeout)
+	waiting, cancel := context.WithTimeout(ctx, r.cfg.RecoveryTimeout)
 	defer cancel()
 	for began, warned := time.Now(), false; ; {
 		err := attempt()
-		if err == nil || errors.Is(err, ErrDriver) || errors.Is(err, errUnsupported) {
+		if err == nil || errors.Is(err, ErrDriver) || errors.Is(err, errUnsupported) || errors.Is(err, errNoCommand) {
 			return err
 		}
 		if !warned && ctx.Err() == nil && (r.cluster == nil || time.Since(began) > usualStart) {
-			r.cfg.Logger.Warn("waiting for the store", "timeout", storeTimeout, "error", err)
+			r.cfg.Logger.Warn("waiting for the store", "timeout", r.cfg.RecoveryTimeout, "error", err)
 			warned = true
 		}
 		if load.Pause(waiting, storeRetryPause); waiting.Err() != nil {

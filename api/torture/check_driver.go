@@ -84,6 +84,9 @@ func (cfg Config) CheckDriver(ctx context.Context, trace, errs io.Writer) (Drive
 	defer r.close()
 	ctx, cancel := r.cluster.whileHealthy(ctx)
 	defer cancel()
+	if err := r.setUp(ctx); err != nil {
+		return DriverReport{}, cmp.Or(r.cluster.failure(), err)
+	}
 	if r.cluster != nil {
 		_, _ = r.awaitDriver(ctx) // the next check shows an error with its request
 	}

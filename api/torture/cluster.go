@@ -95,7 +95,7 @@ func (c *cluster) expand(cfg *Config) (err error) {
 			cfg.Addresses = append(cfg.Addresses, address)
 		}
 	}
-	cfg.Driver, cfg.Nemesis = expand(cfg.Driver, 0), slices.Clone(cfg.Nemesis)
+	cfg.Driver, cfg.Setup, cfg.Nemesis = expand(cfg.Driver, 0), expand(cfg.Setup, 0), slices.Clone(cfg.Nemesis)
 	for i, command := range cfg.Nemesis {
 		cfg.Nemesis[i] = expand(command, 0)
 	}
@@ -104,18 +104,30 @@ func (c *cluster) expand(cfg *Config) (err error) {
 
 func (c *cluster) startProxies(*Config) error {
 	for _, m := range c.members {
-		address, target := c.placeholders.values[placeholder{"proxy", m.id}], c.placeholders.behindProxy(m.id)
-		if address == "" {
-			continue
-		}
-		if target == "" {
-			return fmt.Errorf("torture: {proxy%d} leads nowhere: let node %d listen on {rpc}", m.id, m.id)
-		}
-		if err := c.network.listen(c.running, address, m.id, target); err != nil {
-			return err
+		for name, targets := range proxyTargets {
+			proxy := placeholder{name, m.id}
+			address, target := c.placeholders.values[proxy], c.placeholders.behindProxy(proxy)
+			if address == "" {
+				continue
+			}
+			if target == "" {
+				return fmt.Errorf("torture: {%s%d} leads nowhere: let node %d listen on {%s}", name, m.id, m.id, targets[0])
+			}
+			if err := c.network.listen(c.running, address, m.id, target); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
+}
+
+// disturb holds back the data in some directions between the nodes.
+func (c *cluster) disturb(affects func(direction) bool, delay time.Duration) (*disturbance, error) {
+	dialerOf, err := dialers(c.groups())
+	if err != nil {
+		return nil, err
+	}
+	return c.network.disturb(dialerOf, affects, delay), nil
 }
 
 func (c *cluster) createLogs(cfg *Config) (err error) {
@@ -140,6 +152,9 @@ func (c *cluster) start(members []*member) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, m := range members {
+		if m.groups != nil {
+			continue // it has survived a kill
+		}
 		m.note("starting " + m.command)
 		begin, _ := m.log.Seek(0, io.SeekEnd)
 		cmd := shellCommand(m.command)
@@ -224,17 +239,18 @@ func (c *cluster) track(members []*member) (all []int) {
 	return all
 }
 
-// groupsOf returns the known process groups of a node, and those of the other nodes.
-func (c *cluster) groupsOf(node *member) (own, others []int) {
+// groups returns the known process groups of each node.
+func (c *cluster) groups() (groups [][]int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, m := range c.members {
-		if m != node {
-			others = append(others, m.groups...)
-		}
+		groups = append(groups, m.groups)
 	}
-	return node.groups, others
+	return groups
 }
+
+// killTimeout is how long a node may take to end after SIGKILL.
+const killTimeout = 30 * time.Second
 
 // kill kills nodes at the same moment, and waits for their end.
 func (c *cluster) kill(members []*member) {
@@ -245,9 +261,16 @@ func (c *cluster) kill(members []*member) {
 	}
 	c.mu.Unlock()
 	signalGroups(c.track(members), sigKill)
+	waiting, cancel := context.WithTimeout(context.Background(), killTimeout)
+	defer cancel()
 	for _, m := range members {
-		if m.ended != nil {
-			<-m.ended
+		if m.ended == nil {
+			continue
+		}
+		select {
+		case <-m.ended:
+		case <-waiting.Done():
+			c.fail(fmt.Errorf("node %d did not end within %v after SIGKILL; it must not run as another user", m.id, killTimeout))
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -44,6 +45,7 @@ func TestInvalidNodesAreRefused(t *testing.T) {
 	for want, cfg := range map[string]Config{
 		"give it --api-addr {api}":             {Nodes: []string{idle}},
 		"{proxy1} leads nowhere":               {Nodes: []string{idle + " # {proxy}"}, Driver: driver},
+		"let node 1 listen on {gossip}":        {Nodes: []string{idle + " # {api} {gossip-proxy}"}, Driver: driver},
 		"a partition needs proxies":            {Nodes: []string{idle}, Driver: driver, Faults: []string{"partition"}},
 		`invalid fault "crash"`:                {Nodes: []string{idle}, Driver: driver, Faults: []string{"crash"}},
 		"--faults needs --node":                {Driver: driver, Faults: []string{"kill"}},
@@ -141,36 +143,34 @@ func TestPartitionCutsOnlyConnectionsOfItsNode(t *testing.T) {
 		killGroup(node)
 		_ = node.Wait()
 	}()
-	groups := []int{node.Process.Pid}
+	groups := [][]int{{node.Process.Pid}}
 	if _, err := exec.LookPath("lsof"); err == nil {
 		for _, conn := range []net.Conn{from, other} {
-			l := &link{dialer: conn.LocalAddr().(*net.TCPAddr), proxy: conn.RemoteAddr().(*net.TCPAddr)}
-			if listed := lsofLists(groups, l); listed != (conn == from) {
-				t.Errorf("lsof lists %v: %v", l.dialer, listed)
+			s := socket{conn.LocalAddr().(*net.TCPAddr).Port, conn.RemoteAddr().(*net.TCPAddr).Port}
+			if owner := lsofOwners(groups)[s]; (owner == 1) != (conn == from) {
+				t.Errorf("for lsof, %v belongs to node %d", s, owner)
 			}
 		}
 	}
-	hasDialed, err := dialedBy(groups, nil)
+	dialerOf, err := dialers(groups)
 	if err != nil {
 		t.Skip(err)
 	}
 
-	heal := n.isolate(1, hasDialed)
+	d := n.disturb(dialerOf, func(d direction) bool { return d.from == 1 || d.to == 1 }, 0)
 	for _, conn := range []net.Conn{to, from, other} {
 		_, _ = conn.Write([]byte("x"))
 	}
 	if _, err := other.Read(make([]byte, 1)); err != nil {
 		t.Error(err)
 	}
-	for p := n.partition.Load(); p.in.Load() == 0 || p.out.Load() == 0; {
-		time.Sleep(time.Millisecond)
-	}
+	awaitAffected(d, 2)
 	_ = to.SetReadDeadline(time.Now().Add(20 * time.Millisecond))
 	if _, err := to.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("a read during the partition: %v", err)
 	}
-	if in, out := heal(); in != 1 || out != 1 {
-		t.Errorf("cut %d connections to the node and %d from it, want 1 each", in, out)
+	if _, cut := d.end(); len(cut) != 2 || !slices.Contains(cut, direction{0, 1}) || !slices.Contains(cut, direction{1, 2}) {
+		t.Errorf("cut %v, want one connection to the node and one from it", cut)
 	}
 	for _, conn := range []net.Conn{to, from} {
 		_ = conn.SetReadDeadline(time.Time{})
@@ -178,5 +178,37 @@ func TestPartitionCutsOnlyConnectionsOfItsNode(t *testing.T) {
 		if late, err := io.ReadAll(conn); err != nil || string(late) != "x" {
 			t.Errorf("after the partition: %q, %v", late, err)
 		}
+	}
+}
+
+func awaitAffected(d *disturbance, connections int) {
+	for affected := 0; affected < connections; time.Sleep(time.Millisecond) {
+		d.mu.Lock()
+		affected = len(d.affected)
+		d.mu.Unlock()
+	}
+}
+
+func TestOneDirectionIsCutOrDelayed(t *testing.T) {
+	t.Parallel()
+	for _, delay := range []time.Duration{0, 50 * time.Millisecond} {
+		var n network
+		ctx, stop := context.WithCancel(t.Context())
+		conn := connectThrough(t, ctx, &n, 2)
+		d := n.disturb(func(*link) int { return 1 }, func(d direction) bool { return d == direction{2, 1} }, delay)
+		began := time.Now()
+		_, _ = conn.Write([]byte("x"))
+		awaitAffected(d, 1) // so the request has arrived
+		if delay == 0 {
+			_ = conn.SetReadDeadline(time.Now().Add(20 * time.Millisecond))
+		}
+		if _, err := conn.Read(make([]byte, 1)); (err == nil) != (delay > 0) || time.Since(began) < delay {
+			t.Errorf("with a delay of %v, the response: %v, after %v", delay, err, time.Since(began))
+		}
+		if sent, _ := d.end(); sent[direction{1, 2}] != 1 || sent[direction{2, 1}] != 1 {
+			t.Errorf("traffic: %v", sent)
+		}
+		stop()
+		n.running.Wait()
 	}
 }

@@ -22,7 +22,8 @@
 // Reading order: run.go (start and end of a run), workloads.go (what the clients do),
 // transfers.go, locks.go, expiry.go, worker.go (one client), key.go, old_keys.go, tasks.go,
 // checks.go (checks of the final values), checker.go, report.go, nodes.go, balsa.go, streams.go
-// (watches). Other stores: driver.go, check_driver.go, await.go. Faults: nemesis.go. Both run
-// commands with process.go. Nodes that a run starts: cluster.go, placeholders.go, node_faults.go,
-// proxy.go, sockets.go, procfs.go, watchdog.go. Package load counts the operations.
+// (watches). Other stores: driver.go, check_driver.go, await.go, setup.go. Faults: nemesis.go. These
+// run commands with process.go. What a fault did: writes.go, effects.go. Nodes that a run starts:
+// cluster.go, placeholders.go, node_faults.go, partitions.go, proxy.go, sockets.go, procfs.go,
+// watchdog.go. Package load counts the operations.
 package torture

@@ -102,10 +102,7 @@ func (d *driver) start() error {
 // wait waits for the end of the process.
 func (d *driver) wait() error {
 	err := d.process.wait()
-	if d.watchdog != nil {
-		d.process.kill() // those that it has started
-		d.watchdog.guard(d.process.Process.Pid)
-	}
+	d.watchdog.release(d.process)
 	d.process = nil
 	return err
 }

@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -21,13 +23,44 @@ import (
 	"balsa/kv/history"
 )
 
-// TestMain turns this program into a driver if its arguments are "driver URL".
+// TestMain turns this program into a driver if its arguments are "driver URL", and into a node if
+// they are "node SIZE RPC GOSSIP PEER...".
 func TestMain(m *testing.M) {
 	if len(os.Args) == 3 && os.Args[1] == "driver" {
 		forward(os.Args[2])
 		return
 	}
+	if len(os.Args) > 5 && os.Args[1] == "node" {
+		size, _ := strconv.Atoi(os.Args[2])
+		chat(size, os.Args[3:5], os.Args[5:])
+	}
 	os.Exit(m.Run())
+}
+
+// chat regularly sends some bytes to each peer, and discards what it receives. It never returns.
+func chat(size int, own, peers []string) {
+	for _, address := range own {
+		l, err := net.Listen("tcp", address)
+		if err != nil {
+			panic(err)
+		}
+		go func() {
+			for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+				go func() { _, _ = io.Copy(io.Discard, conn) }()
+			}
+		}()
+	}
+	conns := map[string]net.Conn{}
+	for ; ; time.Sleep(10 * time.Millisecond) {
+		for _, peer := range peers {
+			if conns[peer] == nil {
+				conns[peer], _ = net.Dial("tcp", peer) // the peer may still be starting
+			} else if _, err := conns[peer].Write(make([]byte, size)); err != nil {
+				conns[peer].Close()
+				conns[peer] = nil
+			}
+		}
+	}
 }
 
 // forward sends each request line to a URL and writes the response as the answer. It ends

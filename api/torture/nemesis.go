@@ -27,13 +27,11 @@ func KillCommand(id string) string {
 // nemesisTimeout is how long a nemesis may take to end its fault.
 const nemesisTimeout = 30 * time.Second
 
-// recoveryTimeout is how long the Nodes may take to work again after a fault.
-const recoveryTimeout = 30 * time.Second
-
 // nemesis is one of the requested faults.
 type nemesis struct {
 	name   string
 	kind   string // of Config.Faults; empty for a command
+	label  string // its name in the summary
 	inject func() error
 
 	// Run.mu guards these.
@@ -46,8 +44,8 @@ func (r *Run) chooseNemeses() (err error) {
 	if r.cluster != nil {
 		r.nemeses, err = r.nodeFaults()
 	}
-	for _, command := range r.cfg.Nemesis {
-		r.nemeses = append(r.nemeses, &nemesis{name: command, inject: func() error { return r.injectFault(command) }})
+	for i, command := range r.cfg.Nemesis {
+		r.nemeses = append(r.nemeses, &nemesis{name: command, label: fmt.Sprint("nemesis ", i+1), inject: func() error { return r.injectFault(command) }})
 	}
 	return err
 }
@@ -58,22 +56,30 @@ func (r *Run) injectFaults() {
 	var last *nemesis
 	for i := 0; ; i = (i + 1) % len(r.nemeses) {
 		load.Pause(r.working, r.cfg.FaultInterval/2)
-		if r.cluster != nil && last != nil {
-			// A fault proves nothing while the store is down. A restarted node has also missed the
-			// first reads of the old keys.
-			if r.readOldKeys(); !r.awaitTasks(recoveryTimeout) {
-				r.abort(fmt.Errorf("the store did not read and write again within %v after this fault: %s", recoveryTimeout, last.name))
-			}
+		if last != nil {
+			r.awaitRecovery(last)
+			r.recordEffect(r.fault)
 		}
 		if r.working.Err() != nil {
 			return
 		}
-		began := time.Now()
 		last = r.nemeses[i]
+		r.fault = &attempt{kind: last.kind, name: last.label, writes: r.writes.begin()}
 		r.runNemesis(last)
+		r.fault.writes.endAtNextWrite()
 		r.FaultEnded()
-		// A nemesis that kills a process ends at once.
-		load.Pause(r.working, time.Until(began.Add(r.cfg.FaultInterval/2)))
+		r.awaitEndOfFault() // a nemesis that kills a process ends at once
+	}
+}
+
+// awaitRecovery waits until the Nodes work again, because a fault proves nothing while the store is
+// down. A restarted node has also missed the first reads of the old keys.
+func (r *Run) awaitRecovery(after *nemesis) {
+	if r.cluster == nil {
+		return
+	}
+	if r.readOldKeys(); !r.awaitTasks(r.cfg.RecoveryTimeout) {
+		r.abort(fmt.Errorf("the store did not read and write again within %v after this fault: %s; if it needs longer, raise --recovery-timeout", r.cfg.RecoveryTimeout, after.name))
 	}
 }
 
@@ -94,6 +100,7 @@ func (r *Run) runNemesis(n *nemesis) {
 	defer r.mu.Unlock()
 	n.tried, n.failure = true, err
 	if err == nil {
+		r.fault.injected = true
 		n.injected++
 		r.faults.Injected++
 	} else if n.injected > 0 {

@@ -8,9 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
-
-	"balsa/api/load"
 )
 
 // The values of [Config.Faults].
@@ -20,12 +17,16 @@ const (
 	pauseOne  = "pause"
 	pauseAll  = "pause-all"
 	isolation = "partition"
+	cutLink   = "cut-link"
+	oneWay    = "one-way"
+	slowLink  = "slow-link"
+	allFaults = "all"
 	noFaults  = "none"
 )
 
 // checkFaults returns an error if [Config.Faults] is invalid.
 func checkFaults(cfg Config) error {
-	known := []string{killOne, killAll, pauseOne, pauseAll, isolation}
+	known := []string{killOne, killAll, pauseOne, pauseAll, isolation, cutLink, oneWay, slowLink, allFaults}
 	if len(cfg.Faults) > 0 && len(cfg.Nodes) == 0 {
 		return errors.New("torture: --faults needs --node")
 	}
@@ -37,11 +38,13 @@ func checkFaults(cfg Config) error {
 	return nil
 }
 
-// nodeFaults returns one round of faults for the nodes of the cluster.
-func (r *Run) nodeFaults() ([]*nemesis, error) {
-	c, kinds := r.cluster, r.cfg.Faults
-	if len(kinds) == 0 {
-		kinds = []string{killOne, pauseOne}
+// chooseKinds returns the kinds of faults to inject. It fails if one that is named is not possible.
+func (r *Run) chooseKinds() ([]string, error) {
+	c, named := r.cluster, r.cfg.Faults
+	all := slices.Contains(named, allFaults)
+	kinds := slices.Clone(named)
+	if all || len(named) == 0 {
+		kinds = append(kinds, killOne, pauseOne)
 		if len(c.members) > 1 {
 			kinds = append(kinds, killAll, pauseAll)
 		}
@@ -49,30 +52,75 @@ func (r *Run) nodeFaults() ([]*nemesis, error) {
 			kinds = append(kinds, isolation)
 		}
 	}
-	if slices.Contains(kinds, isolation) && c.network.proxies == 0 {
-		return nil, errors.New("torture: a partition needs proxies: let the nodes reach each other at {proxy1}, {proxy2} and so on")
+	partial := []string{cutLink, oneWay, slowLink}
+	isNamed := func(kind string) bool { return slices.Contains(named, kind) }
+	var obstacle error
+	switch {
+	case c.network.proxies == 0:
+		partial = slices.Insert(partial, 0, isolation)
+		obstacle = errors.New("a partition needs proxies: let the nodes reach each other at {proxy1}, {proxy2} and so on")
+	case len(c.members) == 1:
+		obstacle = errors.New("a partial partition needs several nodes")
+	}
+	switch {
+	case obstacle != nil && slices.ContainsFunc(partial, isNamed):
+		return nil, fmt.Errorf("torture: %w", obstacle)
+	case obstacle != nil && all:
+		r.leaveOut(strings.Join(partial, ", "), obstacle)
+	case all:
+		kinds = append(kinds, partial...)
+	}
+	return kinds, nil
+}
+
+// leaveOut tells the user, at once and in the summary, that some of all faults are not possible.
+func (r *Run) leaveOut(kinds string, reason error) {
+	text := fmt.Sprintf("--faults %s leaves out %s", allFaults, kinds)
+	r.cfg.Logger.Warn(text, "reason", reason)
+	r.warn(fmt.Sprintf("%s: %v", text, reason))
+}
+
+// nodeFaults returns one round of faults for the nodes of the cluster.
+func (r *Run) nodeFaults() ([]*nemesis, error) {
+	c := r.cluster
+	kinds, err := r.chooseKinds()
+	if err != nil {
+		return nil, err
 	}
 	rng := rand.New(rand.NewPCG(r.cfg.Seed, uint64(r.cfg.Clients))) // the clients use the lower numbers
 	all := func() []*member { return c.members }
 	anyOne := func() []*member { return []*member{c.members[rng.IntN(len(c.members))]} }
 	var round []*nemesis
-	add := func(kind, name string, inject func([]*member) error, victims func() []*member) {
+	addFault := func(kind, name string, inject func() error) {
 		if slices.Contains(kinds, kind) {
-			round = append(round, &nemesis{kind: kind, name: name, inject: func() error { return inject(victims()) }})
+			round = append(round, &nemesis{kind: kind, name: name, label: kind, inject: inject})
 		}
+	}
+	add := func(kind, name string, inject func([]*member) error, victims func() []*member) {
+		addFault(kind, name, func() error {
+			members := victims()
+			if len(members) < len(c.members) {
+				r.fault.name += fmt.Sprint(" of node ", members[0].id)
+			}
+			return inject(members)
+		})
 	}
 	add(killAll, killAll, r.kill, all)
 	add(killOne, killOne, r.kill, anyOne)
 	for i, m := range c.members {
-		candidates := slices.Concat(c.members[i:], c.members[:i])
+		inject := func() error { return r.isolateLeader(i) }
 		if i == len(c.members)-1 {
-			candidates = candidates[:1] // probably a follower
+			inject = r.isolateFollower
 		}
-		add(isolation, fmt.Sprintf("%s %d of %d", isolation, i+1, len(c.members)), r.isolateLeader, func() []*member { return candidates })
+		addFault(isolation, fmt.Sprintf("%s %d of %d", isolation, i+1, len(c.members)), inject)
 		if !slices.Contains(kinds, isolation) { // then a pause must hit the leader
-			add(pauseOne, fmt.Sprintf("%s of node %d", pauseOne, m.id), r.pause, func() []*member { return candidates[:1] })
+			add(pauseOne, fmt.Sprintf("%s of node %d", pauseOne, m.id), r.pause, func() []*member { return []*member{m} })
 		}
 	}
+	addFault(cutLink, cutLink, func() error { return r.disturbLink(rng, "link cut", 0) })
+	addFault(oneWay, oneWay+" from a node", func() error { return r.cutOneWay(rng, false) })
+	addFault(oneWay, oneWay+" to a node", func() error { return r.cutOneWay(rng, true) })
+	addFault(slowLink, slowLink, func() error { return r.disturbLink(rng, "slow link", slowLinkDelay) })
 	if slices.Contains(kinds, isolation) {
 		add(pauseOne, pauseOne, r.pause, anyOne)
 	}
@@ -96,8 +144,6 @@ func (r *Run) annotate(members []*member, text string) (end func()) {
 	}
 }
 
-func (r *Run) awaitEndOfFault() { load.Pause(r.working, r.cfg.FaultInterval/2) }
-
 func (r *Run) kill(members []*member) error {
 	if len(members) == len(r.cluster.members) {
 		r.killAfterWrites()
@@ -105,7 +151,7 @@ func (r *Run) kill(members []*member) error {
 	}
 	defer r.annotate(members, "killed")()
 	r.cluster.kill(members)
-	r.awaitEndOfFault() // the node falls behind the others
+	r.holdUntilWrite() // the node falls behind the others
 	r.cluster.start(members)
 	return nil
 }
@@ -151,63 +197,19 @@ func (r *Run) pause(members []*member) error {
 	defer r.annotate(members, "paused")()
 	groups := r.cluster.track(members)
 	signalGroups(groups, sigStop)
+	defer signalGroups(groups, sigContinue)
+	if len(members) < len(r.cluster.members) {
+		r.holdUntilWrite()
+		return nil
+	}
+	p := r.writes.begin()
+	defer p.end()
 	r.awaitEndOfFault()
-	signalGroups(groups, sigContinue)
+	// A process stops only a moment after the signal.
+	if p.writes().lastSent > max(r.faultTime()/2, noticeableGap) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.ignoresSignals = true
+	}
 	return nil
-}
-
-// errNothingCut means that a partition had no effect.
-var errNothingCut = errors.New("cut no connection; the nodes must reach each other at their {proxy} addresses")
-
-// minStall is the shortest time without writes that suggests that the leader is cut off.
-const minStall = 100 * time.Millisecond
-
-// isolateLeader isolates the first candidate without which the writes stall, or else the first.
-// To try a follower takes only as long as a write, which is too short to start an election. It
-// would not do to isolate each node in turn: the leader often changes when a node returns.
-func (r *Run) isolateLeader(candidates []*member) error {
-	if len(candidates) > 1 {
-		stall := max(minStall, 4*r.awaitWrite(r.cfg.FaultInterval/16))
-		for _, m := range candidates {
-			if kept, err := r.isolate(m, func() bool { return r.awaitWrite(stall) >= stall }); kept || err != nil {
-				return err
-			}
-		}
-	}
-	_, err := r.isolate(candidates[0], func() bool { return true })
-	return err
-}
-
-// awaitWrite returns the time until a write has succeeded that is sent from now on. It waits only a
-// little longer than the limit.
-func (r *Run) awaitWrite(limit time.Duration) time.Duration {
-	began := time.Now()
-	for time.Since(began) < limit {
-		if sent := r.lastWrite.Load(); sent != nil && sent.After(began) {
-			break
-		}
-		time.Sleep(2 * time.Millisecond)
-	}
-	return time.Since(began)
-}
-
-// isolate cuts a node off. The partition lasts for the time of a fault if keep returns true.
-func (r *Run) isolate(m *member, keep func() bool) (kept bool, err error) {
-	members := []*member{m}
-	hasDialed, err := dialedBy(r.cluster.groupsOf(m))
-	if err != nil {
-		return false, err
-	}
-	heal := r.cluster.network.isolate(m.id, hasDialed)
-	end := r.annotate(members, "cut off")
-	if kept = keep(); kept {
-		r.awaitEndOfFault()
-	}
-	in, out := heal()
-	end()
-	r.annotate(members, fmt.Sprintf("reconnected; connections that were cut: %d to it, %d from it", in, out))
-	if kept && in+out == 0 {
-		return true, fmt.Errorf("the partition of node %d %w", m.id, errNothingCut)
-	}
-	return kept, nil
 }

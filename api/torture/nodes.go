@@ -27,6 +27,17 @@ type node struct {
 	id atomic.Uint64 // 0 if it is unknown, or if there are several nodes
 }
 
+// answeredBy returns a name for the node that has given the last answer, or "" if it is unknown.
+func (n *node) answeredBy() string {
+	if d, ok := n.store.(*driver); ok {
+		return d.answeredBy
+	}
+	if id := n.id.Load(); id != 0 {
+		return fmt.Sprint(id)
+	}
+	return ""
+}
+
 // openNodes returns two nodes for each address: one that uses only this address, and
 // one that prefers it and fails over to the others. The first sends single requests, and the
 // second batches, so that a run tests both.

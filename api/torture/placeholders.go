@@ -13,8 +13,8 @@ import (
 	"balsa/rpc/ports"
 )
 
-// placeholders replaces {id}, {dir}, {api}, {rpc}, {gossip} and {proxy} in commands. A number
-// selects another node, as in {api2}, and {api.port} is the port without the host.
+// placeholders replaces {id}, {dir}, {api}, {rpc}, {gossip}, {proxy} and {gossip-proxy} in commands.
+// A number selects another node, as in {api2}, and {api.port} is the port without the host.
 type placeholders struct {
 	nodes  int
 	dir    string // contains the directories of the nodes
@@ -51,10 +51,10 @@ func (p *placeholders) expand(command string, node int) (expanded string, err er
 }
 
 func (p *placeholders) value(of placeholder, suffix string) (value string, err error) {
-	isAddress := of.name == "api" || of.name == "rpc" || of.name == "gossip" || of.name == "proxy"
+	isAddress := of.name == "api" || of.name == "rpc" || of.name == "gossip" || proxyTargets[of.name] != nil
 	switch {
 	case !isAddress && of.name != "id" && of.name != "dir", suffix != "" && (suffix != ".port" || !isAddress):
-		return "", errors.New("want {id}, {dir}, {api}, {rpc}, {gossip} or {proxy}, or a form like {api2} or {api.port}; to keep braces as they are, put a space inside")
+		return "", errors.New("want {id}, {dir}, {api}, {rpc}, {gossip}, {proxy} or {gossip-proxy}, or a form like {api2} or {api.port}; to keep braces as they are, put a space inside")
 	case of.node < 1 || of.node > p.nodes:
 		return "", fmt.Errorf("want the number of a node from 1 to %d, as in {%s1}", p.nodes, of.name)
 	}
@@ -87,7 +87,25 @@ func (p *placeholders) create(of placeholder) (string, error) {
 	return p.ports.Reserve(ports.Localhost)
 }
 
-// behindProxy returns the address to which the proxy of a node forwards, or "".
-func (p *placeholders) behindProxy(node int) string {
-	return cmp.Or(p.values[placeholder{"rpc", node}], p.values[placeholder{"api", node}])
+// proxyTargets contains the placeholders of proxies. Each forwards to the first of its targets
+// that the node has.
+var proxyTargets = map[string][]string{"proxy": {"rpc", "api"}, "gossip-proxy": {"gossip"}}
+
+// behindProxy returns the address to which a proxy forwards, or "".
+func (p *placeholders) behindProxy(proxy placeholder) (address string) {
+	for _, name := range proxyTargets[proxy.name] {
+		address = cmp.Or(address, p.values[placeholder{name, proxy.node}])
+	}
+	return address
+}
+
+// describePort names the end of a connection that was dialed: by its placeholder, or else by the
+// lower port, because the system gives high ones to the dialing end.
+func (p *placeholders) describePort(a, b int) string {
+	for of, value := range p.values {
+		if _, port, err := net.SplitHostPort(value); err == nil && (port == strconv.Itoa(a) || port == strconv.Itoa(b)) {
+			return fmt.Sprintf("{%s%d}", of.name, of.node)
+		}
+	}
+	return fmt.Sprint("port ", min(a, b))
 }

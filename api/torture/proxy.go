@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,16 +16,20 @@ import (
 // to all others, so the address does not reveal which node has dialed. The network asks the
 // operating system for that, and therefore need not know the protocol of the store.
 type network struct {
-	proxies   int
-	partition atomic.Pointer[partition] // nil while there is none
-	running   sync.WaitGroup
+	proxies     int
+	disturbance atomic.Pointer[disturbance] // nil while there is none
+	running     sync.WaitGroup
 }
 
 // link is one connection through a proxy.
 type link struct {
-	to            int // the node behind the proxy
+	to            int          // the node behind the proxy
+	from          atomic.Int64 // the node that has dialed, once it is known
 	dialer, proxy *net.TCPAddr
 }
+
+// direction is the way that data takes between two nodes. 0 is any other process, such as a driver.
+type direction struct{ from, to int }
 
 // listen starts the proxy of a node. It runs until ctx ends.
 func (n *network) listen(ctx context.Context, address string, node int, target string) error {
@@ -40,7 +46,7 @@ func (n *network) listen(ctx context.Context, address string, node int, target s
 				time.Sleep(taskPause) // closed, or out of file descriptors for the moment
 				continue
 			}
-			accepted := &link{node, conn.RemoteAddr().(*net.TCPAddr), conn.LocalAddr().(*net.TCPAddr)}
+			accepted := &link{to: node, dialer: conn.RemoteAddr().(*net.TCPAddr), proxy: conn.LocalAddr().(*net.TCPAddr)}
 			n.running.Go(func() { n.carry(ctx, accepted, conn, target) })
 		}
 	})
@@ -49,7 +55,7 @@ func (n *network) listen(ctx context.Context, address string, node int, target s
 
 func (n *network) carry(ctx context.Context, l *link, dialer net.Conn, target string) {
 	defer dialer.Close()
-	n.awaitPassable(l)
+	n.pass(l, false, 0)
 	node, err := new(net.Dialer).DialContext(ctx, "tcp", target)
 	if err != nil {
 		return
@@ -63,7 +69,7 @@ func (n *network) carry(ctx context.Context, l *link, dialer net.Conn, target st
 	var both sync.WaitGroup
 	for _, ends := range [][2]net.Conn{{node, dialer}, {dialer, node}} {
 		both.Go(func() {
-			if err := n.forward(l, ends[0].(*net.TCPConn), ends[1]); err != nil {
+			if err := n.forward(l, ends[0] == dialer, ends[0].(*net.TCPConn), ends[1]); err != nil {
 				closeBoth()
 			}
 		})
@@ -73,10 +79,10 @@ func (n *network) carry(ctx context.Context, l *link, dialer net.Conn, target st
 
 // forward copies one direction. Data that meets a partition arrives after its end, because TCP
 // would resend it. The same holds for the end of the connection.
-func (n *network) forward(l *link, to *net.TCPConn, from net.Conn) error {
+func (n *network) forward(l *link, toDialer bool, to *net.TCPConn, from net.Conn) error {
 	for buffer := make([]byte, 16<<10); ; {
 		size, err := from.Read(buffer)
-		n.awaitPassable(l)
+		n.pass(l, toDialer, size)
 		if errors.Is(err, io.EOF) {
 			return to.CloseWrite()
 		}
@@ -89,46 +95,75 @@ func (n *network) forward(l *link, to *net.TCPConn, from net.Conn) error {
 	}
 }
 
-func (n *network) awaitPassable(l *link) {
-	if p := n.partition.Load(); p != nil && p.cuts(l) {
-		<-p.healed
+// pass waits until data may continue on its way.
+func (n *network) pass(l *link, toDialer bool, size int) {
+	d := n.disturbance.Load()
+	if d == nil || !d.meets(l, toDialer, size) {
+		return
+	}
+	var delayed <-chan time.Time
+	if d.delay > 0 {
+		delayed = time.After(d.delay)
+	}
+	select {
+	case <-delayed:
+	case <-d.ended:
 	}
 }
 
-// partition separates one node from all others.
-type partition struct {
-	node      int
-	hasDialed func(*link) bool
-	healed    chan struct{}
+// disturbance holds back the data in some directions, and measures the traffic in all.
+type disturbance struct {
+	network  *network
+	dialerOf func(*link) int
+	affects  func(direction) bool
+	delay    time.Duration // 0 means until the end
+	ended    chan struct{}
+	foreign  sync.Map // contains a *link that no node has dialed
 
-	decided sync.Map     // whether a *link is cut
-	in, out atomic.Int64 // the numbers of connections that were cut
+	mu       sync.Mutex
+	sent     map[direction]int   // bytes
+	affected map[*link]direction // in which it was dialed
 }
 
-// isolate begins a partition. heal ends it, and returns the numbers of connections to and from
-// the node whose traffic it has stopped.
-func (n *network) isolate(node int, hasDialed func(*link) bool) (heal func() (in, out int)) {
-	p := &partition{node: node, hasDialed: hasDialed, healed: make(chan struct{})}
-	n.partition.Store(p)
-	return func() (in, out int) {
-		n.partition.Store(nil)
-		close(p.healed)
-		return int(p.in.Load()), int(p.out.Load())
+// disturb begins a disturbance. The caller must end it before the next one.
+func (n *network) disturb(dialerOf func(*link) int, affects func(direction) bool, delay time.Duration) *disturbance {
+	d := &disturbance{
+		network: n, dialerOf: dialerOf, affects: affects, delay: delay,
+		ended: make(chan struct{}), sent: map[direction]int{}, affected: map[*link]direction{},
 	}
+	n.disturbance.Store(d)
+	return d
 }
 
-func (p *partition) cuts(l *link) bool {
-	if cut, ok := p.decided.Load(l); ok {
-		return cut.(bool)
+// end returns the traffic, and for each connection whose data was held back, who dialed whom.
+func (d *disturbance) end() (sent map[direction]int, affected []direction) {
+	d.network.disturbance.Store(nil)
+	close(d.ended)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return maps.Clone(d.sent), slices.Collect(maps.Values(d.affected))
+}
+
+// meets counts data, and reports whether it must wait.
+func (d *disturbance) meets(l *link, toDialer bool, size int) bool {
+	if _, foreign := d.foreign.Load(l); l.from.Load() == 0 && !foreign {
+		if from := d.dialerOf(l); from != 0 {
+			l.from.Store(int64(from))
+		} else {
+			d.foreign.Store(l, true)
+		}
 	}
-	count := &p.in
-	cut := l.to == p.node
-	if !cut {
-		count, cut = &p.out, p.hasDialed(l)
+	dialed := direction{int(l.from.Load()), l.to}
+	way := dialed
+	if toDialer {
+		way = direction{dialed.to, dialed.from}
 	}
-	earlier, known := p.decided.LoadOrStore(l, cut) // by the other direction
-	if cut && !known {
-		count.Add(1)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.sent[way] += size
+	if !d.affects(way) {
+		return false
 	}
-	return earlier.(bool)
+	d.affected[l] = dialed
+	return true
 }

@@ -47,7 +47,10 @@ type Report struct {
 	// the keys that were checked last.
 	History history.History
 
-	worst severity // of all keys so far
+	worst    severity // of all keys so far
+	effects  []effect
+	warnings []string
+	caveats  []string // what a pass does not cover
 }
 
 // Faults are the numbers of faults by result.
@@ -137,6 +140,12 @@ func (r Report) String() string {
 	if r.Faults != nil {
 		lines = append(lines, r.Faults.String()+r.describeNodeFaults())
 	}
+	for _, e := range r.effects {
+		lines = append(lines, "  "+e.String())
+	}
+	for _, text := range r.warnings {
+		lines = append(lines, "warning: "+text)
+	}
 	if r.LastError != nil {
 		lines = append(lines, fmt.Sprintf("the last error: %v", r.LastError))
 	}
@@ -145,7 +154,8 @@ func (r Report) String() string {
 			lines = append(lines, "faults injected: none by this run")
 		}
 		lines = append(lines, fmt.Sprintf("covered: %v; reads of old keys: %d", r.Covered, r.OldKeyReads))
-		return strings.Join(append(lines, fmt.Sprintf("linearizable, no lost writes; operations checked: %d", r.Checked)), "\n")
+		verdict := append([]string{fmt.Sprintf("linearizable, no lost writes; operations checked: %d", r.Checked)}, r.caveats...)
+		return strings.Join(append(lines, strings.Join(verdict, "; ")), "\n")
 	}
 	return strings.Join(slices.Concat(lines, r.Violations, r.Inconclusive), "\n")
 }
@@ -180,6 +190,8 @@ func (r Report) MarshalJSON() ([]byte, error) {
 		Leaders      int              `json:"leaders"`
 		Faults       *Faults          `json:"faults,omitempty"`
 		NodeFaults   map[string]int   `json:"node_faults,omitempty"`
+		Effects      []effect         `json:"effects,omitempty"`
+		Warnings     []string         `json:"warnings,omitempty"`
 		Covered      history.Coverage `json:"covered"`
 		OldKeyReads  int              `json:"old_key_reads"`
 		Verdict      string           `json:"result"`
@@ -187,7 +199,8 @@ func (r Report) MarshalJSON() ([]byte, error) {
 		Inconclusive []string         `json:"inconclusive,omitempty"`
 		formerFields
 	}{
-		r.Workload, r.Counts, r.Checked, r.LongestGap.Milliseconds(), r.Leaders, r.Faults, r.NodeFaults, r.Covered, r.OldKeyReads,
+		r.Workload, r.Counts, r.Checked, r.LongestGap.Milliseconds(), r.Leaders, r.Faults, r.NodeFaults,
+		r.effects, slices.Concat(r.warnings, r.caveats), r.Covered, r.OldKeyReads,
 		verdict, r.Violations, r.Inconclusive, formerFieldsOf(verdict, r.Inconclusive),
 	})
 }

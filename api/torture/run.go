@@ -33,9 +33,13 @@ type Config struct {
 	// faults into them, and end them. Nodes, Driver and Nemesis can then contain placeholders
 	// for addresses and directories: see docs/checking.md. Addresses default to those of {api}.
 	Nodes []string
-	// Faults selects faults for the Nodes: kill, kill-all, pause, pause-all and partition, or
-	// none. The default is all that are possible.
+	// Faults selects faults for the Nodes. The default is those of kill, kill-all, pause, pause-all
+	// and partition that are possible. There are also cut-link, one-way and slow-link. The word all
+	// selects every kind that is possible, and none selects none.
 	Faults []string
+	// Setup is a shell command that prepares the store, for example by creating a bucket. It runs
+	// after the Nodes were started and before the first request, until it has succeeded once.
+	Setup string
 	// LogPrefix is the beginning of the paths of their logs: PREFIX.node1.log and so on. If it
 	// is empty, the logs are not kept.
 	LogPrefix string
@@ -63,6 +67,12 @@ type Config struct {
 	// FaultInterval is the time from one fault to the next. Each fault lasts half of it.
 	// Default 10 s, or [NodeFaultInterval] with Nodes.
 	FaultInterval time.Duration
+	// FailoverTimeout is how long a fault of the Nodes lasts at most while the run waits for the
+	// other nodes to take over. Default 30 s.
+	FailoverTimeout time.Duration
+	// RecoveryTimeout is how long the store may take to work: at the start, after a fault of the
+	// Nodes, and at the end. Default 30 s.
+	RecoveryTimeout time.Duration
 	// Record, if it is not nil, receives the complete history in the format of package
 	// history. It is written key by key.
 	Record io.Writer
@@ -74,14 +84,12 @@ type Config struct {
 // shorter than otherwise, because the next fault also waits until the store works again.
 const NodeFaultInterval = 6 * time.Second
 
-// Time limits of Stop, all measured from its start.
+// Time limits of Stop. The clients may take [Config.RecoveryTimeout] to finish.
 const (
-	// endTimeout is how long the clients may take to finish.
-	endTimeout = 30 * time.Second
-	// abortTimeout replaces it if the run was aborted, because the store may never work again.
+	// abortTimeout limits that if the run was aborted, because the store may never work again.
 	abortTimeout = 10 * time.Second
-	// checkTimeout is how long Stop may start further checks.
-	checkTimeout = 90 * time.Second
+	// checkTimeout is how much longer Stop may start further checks.
+	checkTimeout = 60 * time.Second
 )
 
 // Run is a running workload.
@@ -106,8 +114,13 @@ type Run struct {
 	collecting    sync.WaitGroup // keys that wait for the streams
 	watched       atomic.Int64   // changes that the streams have received and checked
 	load          load.Generator
-	lastWrite     atomic.Pointer[time.Time] // when the last successful write was sent
-	values        atomic.Int64              // the last number that uniqueValue returned
+	writes        writeMonitor
+	values        atomic.Int64 // the last number that uniqueValue returned
+
+	// Only the goroutine that injects the faults uses these.
+	fault        *attempt        // the current one, or the last
+	waitedInVain map[string]bool // see holdUntil
+	foundLeak    bool
 
 	// working ends when the clients must start no further turns, and ending when they
 	// must abandon those in progress.
@@ -116,18 +129,22 @@ type Run struct {
 	watchers, nemesis       sync.WaitGroup
 	aborted                 atomic.Bool
 
-	mu        sync.Mutex
-	keys      []*key         // the keys in use
-	keyCount  int            // the number of keys created so far
-	leftovers []history.Text // keys that may still exist, or be written again later
-	leader    leadership
-	faults    Faults
-	problems  []string // why the result is inconclusive, apart from the checks
+	mu             sync.Mutex
+	keys           []*key         // the keys in use
+	keyCount       int            // the number of keys created so far
+	leftovers      []history.Text // keys that may still exist, or be written again later
+	leader         leadership
+	faults         Faults
+	effects        []effect
+	warnings       []string
+	ignoresSignals bool     // a write has succeeded while all nodes were paused
+	problems       []string // why the result is inconclusive, apart from the checks
 }
 
 // Start starts the clients, which work until ctx ends or Stop is called. Always call
 // Stop, even after ctx has ended. An error means that the configuration is invalid, that one
-// of the Nodes has ended, or that they or the store behind a driver do not respond within 30 s.
+// of the Nodes has ended, or that they or the store behind a driver do not respond within
+// [Config.RecoveryTimeout], or that the Setup has not succeeded in that time.
 // Another cluster of balsa that does not respond shows only in the report.
 func Start(ctx context.Context, cfg Config) (*Run, error) {
 	r, err := newRun(cfg)
@@ -171,12 +188,13 @@ func Start(ctx context.Context, cfg Config) (*Run, error) {
 func newRun(cfg Config) (r *Run, err error) {
 	cfg.Clients, cfg.Keys = cmp.Or(cfg.Clients, 16), cmp.Or(cfg.Keys, 5)
 	cfg.Timeout = cmp.Or(cfg.Timeout, 3*time.Second)
+	cfg.FailoverTimeout, cfg.RecoveryTimeout = cmp.Or(cfg.FailoverTimeout, 30*time.Second), cmp.Or(cfg.RecoveryTimeout, 30*time.Second)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if len(cfg.Addresses) > 0 && cfg.Driver != "" || len(cfg.Addresses)+len(cfg.Nodes) == 0 && cfg.Driver == "" {
 		return nil, errors.New("torture: set either Config.Addresses or Config.Driver")
 	}
-	if cfg.Clients < 0 || cfg.Keys < 0 || cfg.Timeout < 0 || cfg.MaxPerSecond < 0 {
-		return nil, errors.New("torture: clients, keys, timeout and operations per second must not be negative")
+	if cfg.Clients < 0 || cfg.Keys < 0 || cfg.Timeout < 0 || cfg.FailoverTimeout < 0 || cfg.RecoveryTimeout < 0 || cfg.MaxPerSecond < 0 {
+		return nil, errors.New("torture: clients, keys, timeouts and operations per second must not be negative")
 	}
 	if err := checkFaults(cfg); err != nil {
 		return nil, err
@@ -185,9 +203,10 @@ func newRun(cfg Config) (r *Run, err error) {
 		keys: make([]*key, cfg.Keys),
 		// The prefix is always random, so that concurrent runs with the same seed use
 		// different keys.
-		prefix: fmt.Sprintf("torture-%08x-", rand.Uint32()),
-		load:   load.Generator{PerSecond: cfg.MaxPerSecond},
-		leader: leadership{end: func() {}},
+		prefix:       fmt.Sprintf("torture-%08x-", rand.Uint32()),
+		load:         load.Generator{PerSecond: cfg.MaxPerSecond},
+		leader:       leadership{end: func() {}},
+		waitedInVain: map[string]bool{},
 	}
 	if len(cfg.Nodes) > 0 {
 		cfg.FaultInterval = cmp.Or(cfg.FaultInterval, NodeFaultInterval)
@@ -206,6 +225,9 @@ func (r *Run) open(ctx context.Context) (err error) {
 	defer cancel()
 	defer func() { err = cmp.Or(r.cluster.failure(), err) }()
 	if err := r.chooseNemeses(); err != nil {
+		return err
+	}
+	if err := r.setUp(ctx); err != nil {
 		return err
 	}
 	if r.cfg.Driver != "" {
@@ -292,27 +314,28 @@ func (r *Run) complete(report *Report) {
 	if faults := r.faults; len(r.nemeses) > 0 {
 		report.Faults, report.NodeFaults = &faults, r.countNodeFaults()
 	}
+	report.effects, report.warnings, report.caveats = slices.Clone(r.effects), slices.Clone(r.warnings), r.caveats()
 	report.LastError = stats.LastError
 	report.Inconclusive = slices.Concat(r.problems, report.Inconclusive)
 }
 
 // Stop ends the clients, reads the final values and the old keys, writes once more, finishes
 // the checks, deletes the keys and ends the Nodes. The cluster should work again by now: Stop
-// waits for it, for two minutes at most.
+// waits for it for [Config.RecoveryTimeout], and for the checks for about another minute.
 // If ctx ends, Stop hurries, and reports what is left as inconclusive. Call it
 // exactly once.
 func (r *Run) Stop(ctx context.Context) Report {
 	r.stopWorking()
 	r.nemesis.Wait()
 	gap := r.load.Stats().LongestGap // before the clients stop, which would lengthen the gap
-	timeout := endTimeout
+	timeout := r.cfg.RecoveryTimeout
 	if r.aborted.Load() || r.cluster.failure() != nil {
-		timeout = abortTimeout
+		timeout = min(timeout, abortTimeout)
 	}
 	ending, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	context.AfterFunc(ending, r.stopEnding)
-	checking, cancel := context.WithTimeout(ctx, checkTimeout)
+	checking, cancel := context.WithTimeout(ctx, r.cfg.RecoveryTimeout+checkTimeout)
 	defer cancel()
 	context.AfterFunc(checking, r.checker.skipRest)
 

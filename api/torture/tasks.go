@@ -16,14 +16,17 @@ type task struct {
 	try func(*worker) bool
 	// giveUp is called if the run ends before that.
 	giveUp func(*worker)
+	number int // in the order of arrival
 }
 
 // taskQueue contains the tasks that are not done.
 type taskQueue struct {
-	mu       sync.Mutex
-	waiting  []task
-	open     int // waiting or in progress
-	finished int
+	mu      sync.Mutex
+	waiting []task
+	open    int // waiting or in progress
+	added   int
+	// marked is the number of open tasks whose number is at most mark.
+	mark, marked int
 }
 
 const (
@@ -39,14 +42,23 @@ const (
 func (q *taskQueue) add(t task) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.added++
+	t.number = q.added
 	q.waiting = append(q.waiting, t)
 	q.open++
 }
 
-func (q *taskQueue) counts() (open, finished int) {
+func (q *taskQueue) counts() (open, marked int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.open, q.finished
+	return q.open, q.marked
+}
+
+// markOpen marks the tasks that are open now, instead of those that were marked before.
+func (q *taskQueue) markOpen() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.mark, q.marked = q.added, q.open
 }
 
 // tryNext lets a client try the task that has waited longest. It returns false if there is none.
@@ -66,7 +78,9 @@ func (q *taskQueue) tryNext(w *worker) bool {
 	defer q.mu.Unlock()
 	if done {
 		q.open--
-		q.finished++
+		if t.number <= q.mark {
+			q.marked--
+		}
 	} else {
 		q.waiting = append(q.waiting, t)
 	}
@@ -105,15 +119,17 @@ func (r *Run) finishTasks() {
 	}
 }
 
-// awaitTasks waits until the clients have done all tasks, or stop working. It returns false if
-// they finish none for a whole timeout.
+// awaitTasks waits until the clients have done the tasks that are open now, or stop working. It
+// returns false if they finish none of these for a whole timeout. Later tasks do not count: in a
+// store that only reads, the final reads of further keys would restart the timer forever.
 func (r *Run) awaitTasks(timeout time.Duration) bool {
+	r.tasks.markOpen()
 	for before, since := 0, time.Now(); r.working.Err() == nil; load.Pause(r.working, taskPause) {
-		switch open, finished := r.tasks.counts(); {
-		case open == 0:
+		switch _, left := r.tasks.counts(); {
+		case left == 0:
 			return true
-		case finished != before:
-			before, since = finished, time.Now()
+		case left != before:
+			before, since = left, time.Now()
 		case time.Since(since) > timeout:
 			return false
 		}

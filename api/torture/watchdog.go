@@ -67,6 +67,14 @@ func (w *watchdog) guard(pid int, groups ...int) {
 	fmt.Fprintln(w.process.in, line.String())
 }
 
+// release kills the processes that a command has left behind, and forgets it.
+func (w *watchdog) release(p *process) {
+	if w != nil {
+		p.kill()
+		w.guard(p.Process.Pid)
+	}
+}
+
 func (w *watchdog) stop() error {
 	if w == nil {
 		return nil

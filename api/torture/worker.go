@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"balsa/api/client"
@@ -22,6 +23,8 @@ type worker struct {
 	rng          *rand.Rand
 	maxRevision  uint64 // the highest revision that it has seen, of any key
 	failing      bool   // its last request has failed, so it leaves the tasks to others
+	// mustReconnect makes it restart its driver, which then looks for the primary again.
+	mustReconnect atomic.Bool
 }
 
 // fullPause is how long a client waits if a key already has enough clients.
@@ -29,6 +32,9 @@ const fullPause = 10 * time.Millisecond
 
 // takeTurn takes one turn on a random key, after a task if there is one.
 func (w *worker) takeTurn() {
+	if d, ok := w.node.store.(*driver); ok && w.mustReconnect.Swap(false) {
+		d.close()
+	}
 	if !w.failing && !w.onlyReads {
 		w.tasks.tryNext(w)
 	} else if open, _ := w.tasks.counts(); open > maxOpenTasks {
@@ -91,7 +97,7 @@ func (w *worker) send(k *key, n *node, kind load.Kind, in []history.Input, reque
 		}
 		sent := time.Now()
 		if outputs, err = request(); err == nil && kind == load.Write {
-			w.lastWrite.Store(&sent)
+			w.writes.succeeded(sent, n.answeredBy())
 		}
 		for i, out := range outputs {
 			if d, ok := n.store.(*driver); ok {

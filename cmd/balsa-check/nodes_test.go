@@ -72,6 +72,11 @@ func TestNodesAreStartedAndHitByFaults(t *testing.T) {
 		{"none", "--faults kill-all,partition --fault-interval 2s --duration 1s", 2, []string{"the run cannot pass", "ended before these faults", "partition 3 of 3"}},
 		{"none", "--check-driver", 0, []string{`"node":"n`, "The driver works."}},
 		{"none", "--faults kill --fault-interval 2s --duration 4s", 0, []string{" kill, no partition)", "reads of old keys: "}},
+		// An election takes longer than half of these intervals, and the faults longer than the duration.
+		{"cut-off-leader", "--faults partition --fault-interval 600ms", 1, []string{"not linearizable", "cut off"}},
+		{"none", "--faults partition --fault-interval 600ms --duration 2s", 0, []string{"partition)", ": another node took over after "}},
+		{"none", "--faults cut-link,one-way,slow-link --fault-interval 600ms --duration 3s --failover-timeout 1s", 0,
+			[]string{"  cut-link between nodes ", "  one-way from node ", "  one-way to node ", "  slow-link between nodes "}},
 		{"ignored-snapshot", "--faults kill-all --fault-interval 2s", 1, []string{"not linearizable", " on node n", "killed"}},
 	} {
 		t.Run(c.bug+" "+c.args, func(t *testing.T) {
@@ -86,6 +91,18 @@ func TestNodesAreStartedAndHitByFaults(t *testing.T) {
 				t.Errorf("the log: %v\n%s", err, log)
 			}
 		})
+	}
+}
+
+// Neither of two nodes is a majority.
+func TestPartitionWithoutFailoverLeavesNoResult(t *testing.T) {
+	t.Parallel()
+	store := buildStore(t)
+	cmd := tortureCommand(t, append(strings.Fields("--nodes 2 --faults partition --fault-interval 400ms --duration 1s --failover-timeout 1s --clients 4 --rate 200"),
+		"--node", store+" node none {id} {dir} {api} {rpc} {proxy1} {proxy2}", "--driver", store+" driver {api1} {api2}")...)
+	out, _ := cmd.CombinedOutput()
+	if cmd.ProcessState.ExitCode() != 2 || strings.Count(string(out), "stopped all writes, and no other node took over within") != 1 {
+		t.Errorf("%v:\n%s", cmd.ProcessState, out)
 	}
 }
 

@@ -2,7 +2,7 @@
 // programs balsa and balsa-check share them.
 //
 //	check.go, check_report.go  check a recorded history
-//	torture.go                 run a workload and check the result
+//	torture.go, ending.go      run a workload and check the result
 //	ci.go                      results for CI systems
 package checking
 

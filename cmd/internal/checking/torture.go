@@ -49,6 +49,8 @@ type Torture struct {
 const (
 	defaultDuration      = 30 * time.Second
 	defaultFaultInterval = 10 * time.Second
+	// defaultPatience is the default of --failover-timeout and --recovery-timeout.
+	defaultPatience = 30 * time.Second
 	// maxCopies limits --nodes, so that a typo does not start thousands of processes.
 	maxCopies = 20
 	// defaultReport is the beginning of the names of the files that a run leaves.
@@ -57,17 +59,18 @@ const (
 
 // NodeHelp describes --node for the help of a command.
 const NodeHelp = `With --node, the command starts the nodes itself. It kills, pauses and isolates them, keeps
-their logs, and ends them. The commands of --node, --driver and --nemesis can contain:
+their logs, and ends them. The commands of --node, --setup, --driver and --nemesis can contain:
   {id}       the number of the node, from 1
   {dir}      a directory for its data, empty at the first start
   {api}      a free address for its clients, such as 127.0.0.1:24002
   {rpc}      another one, for the other nodes; {gossip} is a third
   {proxy}    a proxy in front of {rpc}; partitions need nodes that reach each other there
-  {api2}     the same for node 2; {api.port} and {api2.port} are only the port`
+  {api2}     the same for node 2; {api.port} and {api2.port} are only the port
+For a second TCP port between the nodes, {gossip-proxy} is a proxy in front of {gossip}.`
 
 // AddFlags adds the flags that do not depend on the kind of store.
 func (t *Torture) AddFlags(flags *pflag.FlagSet) {
-	flags.DurationVar(&t.Duration, "duration", defaultDuration, "how long to run the workload; with --node, by default also until each fault was injected")
+	flags.DurationVar(&t.Duration, "duration", defaultDuration, fmt.Sprintf("how long to run the workload; by default also until each fault of --node was injected, and on a slow machine until %d operations have succeeded", enoughOperations))
 	flags.StringVar(&t.Config.Workload, "workload", "mixed", "`name` of the workload, see above")
 	flags.IntVar(&t.Config.Clients, "clients", 16, "`number` of concurrent clients")
 	flags.IntVar(&t.Config.Keys, "keys", 5, "`number` of keys in use at the same time; fewer keys mean more conflicts between clients")
@@ -79,11 +82,14 @@ func (t *Torture) AddFlags(flags *pflag.FlagSet) {
 	flags.BoolVar(&t.checkDriver, "check-driver", false, "only send a few requests to the --driver, and show its answers")
 	flags.StringArrayVar(&t.Config.Nodes, "node", nil, "shell `command` that runs a node in the foreground, to start it and inject faults; can be repeated")
 	flags.IntVar(&t.copies, "nodes", 0, "`number` of nodes that run the same --node command")
-	flags.StringSliceVar(&t.Config.Faults, "faults", nil, "`kinds` of faults for --node: kill, kill-all, pause, pause-all, partition, or none (default all that are possible)")
+	flags.StringVar(&t.Config.Setup, "setup", "", "shell `command` that prepares the store before the first request; repeated until it has succeeded once")
+	flags.StringSliceVar(&t.Config.Faults, "faults", nil, "`kinds` of faults for --node: kill, kill-all, pause, pause-all, partition (the default, as far as possible); cut-link, one-way, slow-link; all, or none")
 	flags.StringArrayVar(&t.Config.Nemesis, "nemesis", nil, "shell `command` that injects a fault until its standard input ends; can be repeated")
 	flags.StringArrayVar(&t.pause, "pause", nil, "`ID` of a process to pause and resume, or a shell expression such as '$(cat server.pid)'")
 	flags.StringArrayVar(&t.kill, "kill", nil, "`ID` of a process to kill, or a shell expression; something else must restart it")
 	flags.DurationVar(&t.Config.FaultInterval, "fault-interval", defaultFaultInterval, fmt.Sprintf("time from one fault to the next, %v with --node; each lasts half of it", torture.NodeFaultInterval))
+	flags.DurationVar(&t.Config.FailoverTimeout, "failover-timeout", defaultPatience, "with --node, how long a fault lasts at most while no other node has taken over")
+	flags.DurationVar(&t.Config.RecoveryTimeout, "recovery-timeout", defaultPatience, "how long the store may take to work at the start, after a fault and at the end")
 	t.ci.addFlags(flags)
 	t.flags = flags
 }
@@ -92,6 +98,9 @@ func (t *Torture) AddFlags(flags *pflag.FlagSet) {
 func (t *Torture) Validate() error {
 	if t.Duration <= 0 || t.Config.Clients < 1 || t.Config.Keys < 1 || t.Config.MaxPerSecond < 0 || t.Config.FaultInterval <= 0 {
 		return errors.New("--duration, --clients, --keys and --fault-interval must be more than 0, --rate not negative")
+	}
+	if t.Config.FailoverTimeout <= 0 || t.Config.RecoveryTimeout <= 0 {
+		return errors.New("--failover-timeout and --recovery-timeout must be more than 0")
 	}
 	if err := t.applyNodes(); err != nil {
 		return err
@@ -129,12 +138,13 @@ func (t *Torture) applyNodes() error {
 	return nil
 }
 
-// isDefaultWithNodes reports whether there is a --node, and neither an argument nor a variable
-// has changed a flag.
+// isDefaultWithNodes reports whether there is a --node, and a flag has its default.
 func (t *Torture) isDefaultWithNodes(name string) bool {
-	if len(t.Config.Nodes) == 0 {
-		return false
-	}
+	return len(t.Config.Nodes) > 0 && t.isDefault(name)
+}
+
+// isDefault reports whether neither an argument nor a variable has changed a flag.
+func (t *Torture) isDefault(name string) bool {
 	f := t.flags.Lookup(name)
 	return !f.Changed && f.Value.String() == f.DefValue
 }
@@ -179,15 +189,20 @@ func (t *Torture) run() (err error) {
 	}
 	// The last fault begins after half of its interval.
 	needed := time.Duration(run.FaultsLeft()) * t.Config.FaultInterval
-	if t.Duration <= needed-t.Config.FaultInterval/2 && !t.isDefaultWithNodes("duration") && t.Config.Logger != nil {
+	fits := t.Duration > needed-t.Config.FaultInterval/2 || t.isDefaultWithNodes("duration")
+	if !fits && t.Config.Logger != nil {
 		t.Config.Logger.Warn("the run cannot pass, because --duration ends before the last fault", "needed", needed)
 	}
+	end := t.ending(fits)
 	began := time.Now()
-	t.wait(run)
+	t.wait(run, &end)
 	ran, interrupted := time.Since(began), t.cmd.Context().Err() != nil
 	// After an interrupt, the operations so far are still checked. A second interrupt ends
 	// the process.
 	report := run.Stop(context.WithoutCancel(t.cmd.Context()))
+	if end.lacksWork && t.Config.Logger != nil {
+		t.Config.Logger.Warn("too few operations succeeded to find rare bugs; use a longer --duration", "succeeded", report.OK+report.Conflicts, "wanted", end.operations)
+	}
 	if interrupted {
 		report.Inconclusive = append(report.Inconclusive, fmt.Sprintf("interrupted after %v of %v", ran.Round(time.Second), t.Duration))
 	}
@@ -237,12 +252,12 @@ func (t *Torture) showDriver() error {
 	return nil
 }
 
-// wait returns when --duration is over, the user interrupts the command, or a violation was
-// found.
-func (t *Torture) wait(run *torture.Run) {
+// wait returns when the run has reached its end, the user interrupts the command, or a violation
+// was found.
+func (t *Torture) wait(run *torture.Run, end *ending) {
 	ctx, stop := context.WithCancel(t.cmd.Context())
 	defer stop()
-	timeIsUp, waitsForFaults := time.After(t.Duration), false
+	timeIsUp, isLate := time.After(t.Duration), false
 	shown := make(chan struct{})
 	go func() {
 		defer close(shown)
@@ -259,13 +274,14 @@ func (t *Torture) wait(run *torture.Run) {
 		case <-run.Done():
 			stop()
 		case <-timeIsUp:
-			if waitsForFaults = t.isDefaultWithNodes("duration"); !waitsForFaults {
-				stop()
-			}
+			isLate = true
 		case <-ticker.C:
-			if errors.Is(run.Progress().Err(), torture.ErrViolated) || waitsForFaults && run.FaultsLeft() == 0 {
+			if errors.Is(run.Progress().Err(), torture.ErrViolated) {
 				stop()
 			}
+		}
+		if stats := run.Load(); isLate && end.isReached(time.Now(), run.FaultsLeft(), stats.OK+stats.Conflicts) {
+			stop()
 		}
 	}
 	<-shown

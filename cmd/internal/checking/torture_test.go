@@ -53,12 +53,10 @@ func TestInterruptedRunHasNoResult(t *testing.T) {
 	t.Chdir(t.TempDir())
 	ctx, interrupt := context.WithCancel(t.Context())
 	output, printed := outputText, strings.Builder{}
-	run := Torture{
-		Config: torture.Config{Driver: fileDriver, Workload: "registers", Clients: 1, Timeout: time.Minute},
-		Output: &output, Duration: time.Hour,
-		Progress: func(context.Context, func() string) { interrupt() },
-	}
+	run := Torture{Output: &output, Progress: func(context.Context, func() string) { interrupt() }}
 	cmd := &cobra.Command{}
+	run.AddFlags(cmd.Flags())
+	run.Config, run.Duration = torture.Config{Driver: fileDriver, Workload: "registers", Clients: 1, Timeout: time.Minute}, time.Hour
 	cmd.SetContext(ctx)
 	cmd.SetOut(&printed)
 	if err := run.Run(cmd); !errors.Is(err, ErrNoResult) || !strings.Contains(printed.String(), "s of 1h0m0s\n") {
