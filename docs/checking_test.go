@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -115,7 +116,7 @@ func TestWorkflowFindsStaleCache(t *testing.T) {
 	}
 }
 
-var torture = flag.Bool("torture", false, "run the commands of checking.md that test etcd and balsa, for a minute each")
+var torture = flag.Bool("torture", false, "run the commands of checking.md that test NATS, etcd and balsa, for about a minute each")
 
 // The commands in the shell blocks of the page test real stores under all faults.
 func TestCommandsTestRealStores(t *testing.T) {
@@ -124,35 +125,48 @@ func TestCommandsTestRealStores(t *testing.T) {
 		t.Fatal(err)
 	}
 	commands := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(page), -1)
-	if len(commands) != 2 {
-		t.Fatalf("the page has %d shell blocks, want 2; update this test", len(commands))
+	if len(commands) != 3 {
+		t.Fatalf("the page has %d shell blocks, want 3; update this test", len(commands))
 	}
 	if !*torture {
-		t.Skip("this takes two minutes: use -torture")
+		t.Skip("this takes four minutes: use -torture")
 	}
-	for i, store := range []string{"etcd", "balsa"} {
-		t.Run(store, func(t *testing.T) {
-			// The links make the directory look like the repository, and keep the logs out of it.
-			dir, script := t.TempDir(), `cp "$0"/go.* . && for d in api cmd docs gossip kv raft rpc; do ln -s "$0/$d" .; done; `
-			if store == "balsa" {
-				script = `go -C "$0" build -o "$PWD/" ./cmd/balsa; PATH=$PWD:$PATH; `
-			} else {
-				for _, tool := range []string{"etcd", "python3"} {
-					if _, err := exec.LookPath(tool); err != nil {
-						t.Skipf("this test needs %s", tool)
-					}
+	// The links make the directory look like the repository, and keep the logs out of it.
+	const inClone = `cp "$0"/go.* . && for d in api cmd docs gossip kv raft rpc; do ln -s "$0/$d" .; done; `
+	const withBalsa = `go -C "$0" build -o "$PWD/" ./cmd/balsa; PATH=$PWD:$PATH; `
+	for _, c := range []struct {
+		name, script string
+		needs        []string
+		code         int
+		want         string
+	}{
+		{"nats", inClone + commands[0][1], []string{"nats-server", "python3"}, 1, `These operations contradict each other`},
+		{"nats without compare-and-set", inClone + "NO_CAS=1 " + commands[0][1], []string{"nats-server", "python3"}, 1, `These operations contradict each other`},
+		{"etcd", inClone + commands[1][1], []string{"etcd", "python3"}, 0, `(?s)kill, \d+ kill-all, \d+ partition, \d+ pause, \d+ pause-all.*another node took over`},
+		{"balsa", withBalsa + commands[2][1], nil, 0, `(?s)cut-link, .* one-way, \d+ partition, .* slow-link.*another node took over`},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			for _, tool := range c.needs {
+				if _, err := exec.LookPath(tool); err != nil {
+					t.Skipf("this test needs %s", tool)
+				}
+			}
+			if slices.Contains(c.needs, "nats-server") {
+				if version, _ := exec.Command("nats-server", "--version").Output(); !strings.Contains(string(version), "v2.9.10") {
+					t.Skipf("this test needs the bugs of NATS 2.9.10, from Debian 12, not %s", version)
 				}
 			}
 			repository, err := filepath.Abs("..")
 			if err != nil {
 				t.Fatal(err)
 			}
-			command := exec.Command("sh", "-e", "-c", script+commands[i][1], repository)
-			command.Dir = dir
-			out, err := command.CombinedOutput()
+			command := exec.Command("sh", "-e", "-c", c.script, repository)
+			command.Dir = t.TempDir()
+			out, _ := command.CombinedOutput()
 			t.Logf("%s", out)
-			if err != nil || !regexp.MustCompile(`kill, \d+ kill-all, \d+ partition, \d+ pause, \d+ pause-all`).Match(out) {
-				t.Errorf("%v, want a pass with all faults", err)
+			// go run exits with 1 after any failure, and prints the code of the program.
+			if command.ProcessState.ExitCode() != c.code || strings.Contains(string(out), "\nexit status 2\n") || !regexp.MustCompile(c.want).Match(out) {
+				t.Errorf("%v, want exit code %d and %q", command.ProcessState, c.code, c.want)
 			}
 		})
 	}

@@ -168,6 +168,28 @@ func TestRedisReplicaReturnsStaleReads(t *testing.T) {
 	}
 }
 
+// The isolated primary goes on acknowledging writes, and Sentinel needs longer for a failover
+// than a fault usually lasts.
+func TestSentinelLosesWritesInPartition(t *testing.T) {
+	if !*full {
+		t.Skip("this test needs -full, because it takes longer")
+	}
+	need(t, "redis-server")
+	node := "sh sentinel_node.sh redis-server {id} {dir} {api.port} {proxy.port} {gossip.port} {gossip-proxy.port} {proxy1.port}"
+	driver := python + " sentinel_driver.py"
+	for _, id := range []string{"1", "2", "3"} {
+		driver += strings.ReplaceAll(" {gossipN.port},{proxyN.port},{apiN.port}", "N", id)
+	}
+	cfg := torture.Config{Nodes: []string{node, node, node}, Driver: driver, Faults: []string{"partition"}, MaxPerSecond: 1000}
+	report := runUntil(t, cfg, func(r *torture.Run) bool {
+		return r.FaultsLeft() == 0 || errors.Is(r.Progress().Err(), torture.ErrViolated)
+	})
+	if !errors.Is(report.Err(), torture.ErrViolated) || strings.Contains(report.String(), "leaks") {
+		t.Error("want a violation, and no leak")
+	}
+	t.Log(report)
+}
+
 func TestEtcdIsLinearizable(t *testing.T) {
 	if !*full {
 		t.Skip("this test needs -full, because it takes longer")
