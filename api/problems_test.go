@@ -165,3 +165,20 @@ func TestNodeExplainsProblemTypes(t *testing.T) {
 	}
 	wantProblem(t, send(t, "GET", server.URL+"/problems/none", ""), wire.EndpointNotFound)
 }
+
+func TestLateReadNamesStateMachineAndNotMajority(t *testing.T) {
+	store := apitest.NewStore(t)
+	store.FailWith(func(context.Context) error {
+		return errors.Join(node.ErrNotApplied, node.ErrNoQuorum, context.DeadlineExceeded)
+	})
+	server := serve(t, store, &apitest.Cluster{})
+	for _, r := range requests {
+		if r.writes {
+			continue
+		}
+		problem := wantProblem(t, send(t, r.method, server.URL+r.path, r.body), wire.NoQuorum)
+		if !strings.Contains(problem.Detail, node.ErrNotApplied.Error()) {
+			t.Errorf("%s %s: the detail is %q", r.method, r.path, problem.Detail)
+		}
+	}
+}

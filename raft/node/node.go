@@ -40,6 +40,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -289,9 +290,14 @@ func (n *Node) Err() error {
 }
 
 // Stop stops the node and waits for its goroutines. A disk write in progress is
-// completed first. It returns the same error as Err.
+// completed first, and so is a call of the state machine; Stop warns if that takes long. It returns the
+// same error as Err.
 func (n *Node) Stop() error {
 	n.stop(nil)
+	warning := time.AfterFunc(stopWarning, func() {
+		n.cfg.Logger.Warn("raft: this node is stopping, and waits for "+cmp.Or(n.cfg.BusyWith(), "its disk or its state machine"), "for", stopWarning)
+	})
+	defer warning.Stop()
 	<-n.stopped
 	return n.err
 }

@@ -19,6 +19,8 @@ const (
 	// A node warns if its applier has made no progress for stallWarning, at most once in stallWarningInterval.
 	stallWarning         = time.Second
 	stallWarningInterval = 10 * time.Second
+	// stopWarning is how long Stop waits before it warns.
+	stopWarning = 5 * time.Second
 
 	// The following times are in election timeouts.
 

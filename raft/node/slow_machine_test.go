@@ -234,6 +234,18 @@ func TestSlowSnapshotReachesNewMember(t *testing.T) {
 	})
 }
 
+func TestStopWarnsWhileItWaitsForMachine(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newSlowCluster(t)
+		c.machines[1].perCommand.Store(int64(2 * stopWarning))
+		_ = c.proposeWithin(100 * time.Millisecond)
+		check(t, c.nodes[1].Stop())
+		if c.warned("is stopping, and waits for the test") != 1 {
+			t.Error("there is no warning")
+		}
+	})
+}
+
 func TestTimeoutsNameWhatTheyWaitedFor(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newSlowCluster(t)
