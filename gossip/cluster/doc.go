@@ -19,6 +19,7 @@
 // # Reading order
 //
 //	replica.go    starting and stopping a replica; data_dir.go has its files
+//	              slow_machine.go limits how long both wait for the user's code
 //	requests.go   its requests, and how they reach the leader
 //	remove.go     removing and replacing a member
 //	local.go      what it answers without a majority

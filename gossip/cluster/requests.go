@@ -104,6 +104,8 @@ func (r *Replica) attempt(ctx context.Context, request []byte, local operation, 
 	switch {
 	case err == nil:
 		return decodeReply(reply)
+	case sent && ctx.Err() != nil:
+		return nil, fmt.Errorf("%w: %w, because the leader, node %d, has not replied", node.ErrOutcomeUnknown, err, leader)
 	case sent:
 		return nil, fmt.Errorf("%w: %w", node.ErrOutcomeUnknown, err)
 	case errors.Is(err, raft.ErrBusy):

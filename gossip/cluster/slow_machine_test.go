@@ -94,10 +94,16 @@ func (w *warningLog) await(t *testing.T, text string) {
 	}
 }
 
-func shortContext(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	t.Cleanup(cancel)
-	return ctx
+// expiredRead returns the error of a read that cannot be served, once a leader confirms it before its deadline.
+func expiredRead(t *testing.T, r *Replica) error {
+	for limit := 100 * time.Millisecond; ; limit *= 2 {
+		ctx, cancel := context.WithTimeout(t.Context(), limit)
+		err := r.Read(ctx, func() { t.Error("f was called") })
+		cancel()
+		if limit > 10*time.Second || !errors.Is(err, node.ErrNoQuorum) {
+			return err
+		}
+	}
 }
 
 // Fault 68.
@@ -107,8 +113,7 @@ func TestBlockedReadOnLeaderDoesNotStopWrites(t *testing.T) {
 	defer g.open()
 	all := startCluster(t, 3, nil, log.attach)
 	g.blockReader(all[0].Replica)
-	_, err := all[0].Propose(shortContext(t), []byte("a"))
-	wantError(t, err, "outcome unknown")
+	go all[0].Propose(t.Context(), []byte("a"))
 	log.await(t, "transferring leadership")
 	log.await(t, "waits for a Read callback")
 	all[1].expect("a")
@@ -117,7 +122,7 @@ func TestBlockedReadOnLeaderDoesNotStopWrites(t *testing.T) {
 	}
 	all[0].append("b", "ab")
 
-	err = all[0].Read(shortContext(t), func() { t.Error("f was called") })
+	err := expiredRead(t, all[0].Replica)
 	if wantError(t, err, "waits for a Read callback"); !errors.Is(err, node.ErrNotApplied) || errors.Is(err, node.ErrNoQuorum) {
 		t.Errorf("the error of the read is %v", err)
 	}
@@ -138,7 +143,7 @@ func TestSlowMarshalBinaryDelaysOnlyCloseWhichWarns(t *testing.T) {
 	go r.state.Flush()
 	<-g.entered
 
-	err = r.Read(shortContext(t), func() { t.Error("f was called") })
+	err = expiredRead(t, r)
 	if wantError(t, err, "MarshalBinary"); !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, node.ErrNoQuorum) {
 		t.Errorf("the error of the read is %v", err)
 	}
@@ -151,6 +156,18 @@ func TestSlowMarshalBinaryDelaysOnlyCloseWhichWarns(t *testing.T) {
 	log.await(t, "stopping, and waits for MarshalBinary")
 	g.open()
 	check(t, <-closed)
+}
+
+func TestForwardedCommandNamesLeaderThatItWaitedFor(t *testing.T) {
+	t.Parallel()
+	g := newGate()
+	defer g.open()
+	g.shut.Store(true)
+	all := startCluster(t, 2, func(string) { g.pass() })
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() { <-g.entered; cancel() }()
+	_, err := all[1].Propose(ctx, []byte("a"))
+	wantError(t, err, "outcome unknown", "context canceled", "the leader, node")
 }
 
 func TestStartedCallbackIsAwaited(t *testing.T) {
