@@ -33,8 +33,10 @@ func (r *Run) await(ctx context.Context, attempt func() error) error {
 			r.cfg.Logger.Warn("waiting for the store", "timeout", r.cfg.RecoveryTimeout, "error", err)
 			warned = true
 		}
-		if load.Pause(waiting, storeRetryPause); waiting.Err() != nil {
+		if load.Pause(waiting, storeRetryPause); ctx.Err() != nil {
 			return err
+		} else if waiting.Err() != nil {
+			return fmt.Errorf("%w; if the store needs more than %v to start, raise --recovery-timeout", err, r.cfg.RecoveryTimeout)
 		}
 	}
 }

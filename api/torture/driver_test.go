@@ -24,21 +24,22 @@ import (
 )
 
 // TestMain turns this program into a driver if its arguments are "driver URL", and into a node if
-// they are "node SIZE RPC GOSSIP PEER...".
+// they are "node SIZE DIR RPC GOSSIP PEER...".
 func TestMain(m *testing.M) {
 	if len(os.Args) == 3 && os.Args[1] == "driver" {
 		forward(os.Args[2])
 		return
 	}
-	if len(os.Args) > 5 && os.Args[1] == "node" {
+	if len(os.Args) > 6 && os.Args[1] == "node" {
 		size, _ := strconv.Atoi(os.Args[2])
-		chat(size, os.Args[3:5], os.Args[5:])
+		chat(size, os.Args[3], os.Args[4:6], os.Args[6:])
 	}
 	os.Exit(m.Run())
 }
 
-// chat regularly sends some bytes to each peer, and discards what it receives. It never returns.
-func chat(size int, own, peers []string) {
+// chat regularly sends some bytes to each peer, and discards what it receives. It creates the
+// file dir/listens, and never returns.
+func chat(size int, dir string, own, peers []string) {
 	for _, address := range own {
 		l, err := net.Listen("tcp", address)
 		if err != nil {
@@ -49,6 +50,9 @@ func chat(size int, own, peers []string) {
 				go func() { _, _ = io.Copy(io.Discard, conn) }()
 			}
 		}()
+	}
+	if err := os.WriteFile(dir+"/listens", nil, 0o600); err != nil {
+		panic(err)
 	}
 	conns := map[string]net.Conn{}
 	for ; ; time.Sleep(10 * time.Millisecond) {

@@ -89,6 +89,8 @@ func (r *Run) runNemesis(n *nemesis) {
 	err := n.inject()
 	switch {
 	case err == nil:
+	case errors.Is(err, errNothingCut) && r.working.Err() != nil:
+		return // the end of the run has left it no time
 	case errors.Is(err, errNothingCut):
 		// The other faults may still find a violation.
 	case n.injected > 0:

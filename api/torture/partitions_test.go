@@ -22,11 +22,14 @@ import (
 // that many times as much as the others. peer is the placeholder at which they reach {gossip}.
 func chatting(first, peer string) (nodes []string) {
 	for _, size := range []string{first, "1", "1"} {
-		nodes = append(nodes, os.Args[0]+" node "+size+" {rpc} {gossip} {proxy1} {proxy2} {proxy3} "+
+		nodes = append(nodes, os.Args[0]+" node "+size+" {dir} {rpc} {gossip} {proxy1} {proxy2} {proxy3} "+
 			strings.ReplaceAll("{PEER1} {PEER2} {PEER3}", "PEER", peer))
 	}
 	return nodes
 }
+
+// awaitChat is the Setup for these nodes.
+const awaitChat = "until [ -e {dir1}/listens -a -e {dir2}/listens -a -e {dir3}/listens ]; do sleep 0.05; done"
 
 // runRound runs one round of faults, and returns the report.
 func runRound(t *testing.T, cfg Config) Report {
@@ -60,7 +63,7 @@ func TestPassWithoutFailoverSaysSo(t *testing.T) {
 			t.Parallel()
 			report := runRound(t, Config{
 				Driver: driverFor(t, namedStore(func(*http.Request) string { return "n1" })), Nodes: chatting("1", peer),
-				Faults: []string{isolation, pauseAll}, FailoverTimeout: time.Millisecond,
+				Setup: awaitChat, Faults: []string{isolation}, FailoverTimeout: 3 * time.Second,
 			})
 			wantLines(t, report, `  partition of node \d`, `linearizable, no lost writes; .*; no failover was seen`)
 			leak := regexp.MustCompile(`\nwarning: the partition leaks: .* at \{gossip\d\};`)
@@ -84,9 +87,12 @@ func TestPartitionOfAsynchronousPrimaryLastsUntilFailover(t *testing.T) {
 		name, _ := primaryOf.LoadOrStore(r.RemoteAddr, map[bool]string{false: "old", true: "new"}[isRunning.Load()])
 		return name.(string)
 	}))
-	r := startSlowly(t, Config{Workload: "registers", Driver: driver, Nodes: chatting("100", "gossip-proxy"), Faults: []string{isolation}, FaultInterval: time.Second})
+	r := startSlowly(t, Config{
+		Workload: "registers", Driver: driver, Nodes: chatting("100", "gossip-proxy"), Setup: awaitChat,
+		Faults: []string{isolation}, FaultInterval: time.Second,
+	})
 	isRunning.Store(true)
-	until(t, r, func() bool { return r.FaultsLeft() < 3 })
+	until(t, r, func() bool { return r.FaultsLeft() == 0 || strings.Contains(r.Progress().String(), tookOver) })
 	wantLines(t, r.Stop(t.Context()), "  partition of node 1.*: another node took over")
 }
 

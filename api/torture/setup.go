@@ -12,11 +12,11 @@ import (
 var errNoCommand = errors.New("invalid command")
 
 // setUp runs [Config.Setup] until it has succeeded once: the nodes may still be starting.
-func (r *Run) setUp(ctx context.Context) error {
+func (r *Run) setUp(run context.Context) error {
 	if r.cfg.Setup == "" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.cfg.RecoveryTimeout)
+	ctx, cancel := context.WithTimeout(run, r.cfg.RecoveryTimeout)
 	defer cancel()
 	var failure error // of the last attempt that was not cut short
 	if r.await(ctx, func() error {
@@ -29,6 +29,8 @@ func (r *Run) setUp(ctx context.Context) error {
 		return nil
 	}
 	switch {
+	case run.Err() != nil:
+		return run.Err()
 	case errors.Is(failure, errNoCommand):
 		return fmt.Errorf("torture: --setup: %w", failure)
 	case failure == nil:

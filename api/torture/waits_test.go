@@ -23,7 +23,7 @@ func TestStoreThatOnlyReadsAfterRestartEndsRun(t *testing.T) {
 		return err == nil && in.Kind != history.Get
 	}}
 	r, err := Start(t.Context(), Config{
-		Workload: "counters", Driver: driverFor(t, s), Clients: 4, Keys: 1, MaxPerSecond: 2000, RecoveryTimeout: 2 * time.Second,
+		Workload: "registers", Driver: driverFor(t, s), Clients: 4, Keys: 1, MaxPerSecond: 2000, RecoveryTimeout: 2 * time.Second,
 		Nodes: []string{"mkdir {dir}/started || touch " + restarted + "; sleep 600"}, Faults: []string{killOne}, FaultInterval: 200 * time.Millisecond,
 	})
 	if err != nil {

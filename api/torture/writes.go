@@ -68,7 +68,7 @@ func (s *writesSeen) add(sent, acknowledged time.Duration, node string) {
 
 // soleWriter returns the node that has acknowledged all recent writes, or "".
 func (m *writeMonitor) soleWriter() string {
-	const recent = 20
+	const recent = 10
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.inRow < recent {
