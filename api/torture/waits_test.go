@@ -3,18 +3,43 @@
 package torture
 
 import (
+	"context"
 	"errors"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"balsa/api/load"
 	"balsa/kv/history"
 )
 
-// The clients go on reading, and finish one key after the other.
+// In a store that only reads, the clients go on finishing one key after the other.
+func TestLaterTasksDoNotProlongRecovery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		working, stop := context.WithTimeout(t.Context(), time.Hour)
+		r := &Run{working: working}
+		r.tasks.add(task{try: func(*worker) bool { return false }})
+		var client sync.WaitGroup
+		client.Go(func() {
+			for ; working.Err() == nil; load.Pause(working, time.Second) {
+				r.tasks.add(task{try: func(*worker) bool { return true }})
+				r.tasks.tryNext(nil)
+				r.tasks.tryNext(nil)
+			}
+		})
+		if r.awaitTasks(30 * time.Second) {
+			t.Error("it has waited until the end of the run")
+		}
+		stop()
+		client.Wait()
+	})
+}
+
 func TestStoreThatOnlyReadsAfterRestartEndsRun(t *testing.T) {
 	t.Parallel()
 	restarted := filepath.Join(t.TempDir(), "restarted")
