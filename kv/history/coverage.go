@@ -14,9 +14,12 @@ type Coverage struct {
 	Unknown int `json:"unknown_writes"`
 	Keys    int `json:"keys"`
 
-	// sawChange reports that a read has shown the effect of a write, which may be one of
+	// sawChange reports that a response has shown the effect of a write, which may be one of
 	// unknown outcome.
 	sawChange bool
+	// hasOperations and hasEvidence report that a history was added, and that a response depends on
+	// a write.
+	hasOperations, hasEvidence bool
 	// stale are those of the reads that need not be linearizable.
 	stale Count
 }
@@ -33,17 +36,10 @@ var ErrNoProof = errors.New("the history proves nothing")
 // Add counts the operations of a history. A test that checks one key after another adds each
 // of them.
 func (c *Coverage) Add(h History) {
-	keys := map[Text]bool{}
-	start := map[Text]Text{} // the first balances of a bank
+	e := evidence{history: &h, keys: map[Text]*keyEvidence{}}
 	for i := range h.Operations {
 		op := &h.Operations[i]
-		reads, writes := op.Input.Kind.reads(), !op.Input.Kind.reads()
-		if op.Input.Kind == Transaction {
-			reads, writes = c.addSteps(&h, op, keys, start)
-		} else {
-			keys[op.Input.Key] = true
-			c.sawChange = c.sawChange || (reads && op.Output.Outcome == OK && h.showsChange(op.Output))
-		}
+		reads, writes := e.add(op)
 		if reads {
 			c.Reads.add(op)
 		}
@@ -57,7 +53,9 @@ func (c *Coverage) Add(h History) {
 			c.Unknown++
 		}
 	}
-	c.Keys += len(keys)
+	c.Keys += len(e.keys)
+	c.sawChange = c.sawChange || e.showsChange
+	c.hasOperations, c.hasEvidence = c.hasOperations || len(h.Operations) > 0, c.hasEvidence || e.isFound()
 }
 
 func (c *Count) add(op *Operation) {
@@ -65,36 +63,6 @@ func (c *Count) add(op *Operation) {
 	if op.Output.Outcome == OK {
 		c.Succeeded++
 	}
-}
-
-// addSteps adds the keys of a transaction, and reports what it does to them.
-func (c *Coverage) addSteps(h *History, op *Operation, keys map[Text]bool, start map[Text]Text) (reads, writes bool) {
-	steps, results := op.Input.Steps.elements(), op.Output.Values.elements()
-	for i, s := range steps {
-		function, key := partsOf(s)
-		keys[key] = true
-		if function != "read" {
-			writes = true
-			continue
-		}
-		reads = true
-		if i >= len(results) {
-			continue
-		}
-		switch result := results[i].(type) {
-		case []any:
-			c.sawChange = c.sawChange || len(result) > 0
-		case Text:
-			if !h.startsAnywhere() {
-				c.sawChange = c.sawChange || h.showsChange(Output{Found: true, Value: result})
-			} else if first, ok := start[key]; ok {
-				c.sawChange = c.sawChange || result != first
-			} else {
-				start[key] = result
-			}
-		}
-	}
-	return reads || len(steps) == 0, writes // the steps of a read of all accounts come with its response
 }
 
 // partsOf returns the function and the key of a step of a transaction.
@@ -106,19 +74,16 @@ func partsOf(step any) (function, key Text) {
 	return function, key
 }
 
-// showsChange reports whether a read returned something else than the state at the start.
-func (h *History) showsChange(out Output) bool {
-	switch {
-	case h.Initial != nil:
-		return !out.Found || out.Value != *h.Initial
-	case h.Model == Counters:
-		return out.Value != "0"
+// argumentOf returns the value that a step writes or adds.
+func argumentOf(step any) (argument Text) {
+	if parts, _ := step.([]any); len(parts) >= 3 {
+		argument, _ = parts[2].(Text)
 	}
-	return out.Found || len(out.Values) > len("[]")
+	return argument
 }
 
-// Err returns an error if reads or writes were tried and none of them succeeded. A write of
-// unknown outcome has succeeded if a read shows its effect.
+// Err returns an error if reads or writes were tried and none of them succeeded, or if no response
+// depends on a write. A write of unknown outcome has succeeded if a response shows its effect.
 func (c Coverage) Err() error {
 	switch {
 	case c.Writes.Tried > 0 && c.Writes.Succeeded == 0 && !(c.Unknown > 0 && c.sawChange):
@@ -127,6 +92,10 @@ func (c Coverage) Err() error {
 		return fmt.Errorf("%w: no read succeeded, of %d", ErrNoProof, c.Reads.Tried)
 	case c.Reads.Tried > c.stale.Tried && c.Reads.Succeeded == c.stale.Succeeded:
 		return fmt.Errorf("%w: only stale reads succeeded, and none of %s", ErrNoProof, counted(c.Reads.Tried-c.stale.Tried, "other read"))
+	case c.hasOperations && !c.hasEvidence && c.Writes.Tried == 0:
+		return fmt.Errorf("%w: it has no writes", ErrNoProof)
+	case c.hasOperations && !c.hasEvidence:
+		return fmt.Errorf("%w: no response depends on a write, so a store that keeps nothing would pass; read the written keys afterwards", ErrNoProof)
 	}
 	return nil
 }

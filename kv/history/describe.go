@@ -1,6 +1,7 @@
 package history
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 )
@@ -57,7 +58,7 @@ func (in Input) describe(comparesValue bool) string {
 		arguments = append(arguments, in.Value.quoted())
 	}
 	if in.Kind == Transaction {
-		return fmt.Sprintf("%s(%s)", in.Kind, in.Steps.short())
+		return fmt.Sprintf("%s(%s)", in.Kind, in.Steps.shortSteps())
 	}
 	return fmt.Sprintf("%s(%s)", in.Kind, strings.Join(arguments, ", "))
 }
@@ -78,6 +79,8 @@ func (out Output) describe(kind Kind) string {
 		return "done" + at + ", or never"
 	case out.Outcome != OK:
 		return string(out.Outcome)
+	case out.Values != "" && kind == Transaction:
+		return out.Values.shortSteps()
 	case out.Values != "":
 		return out.Values.short()
 	case kind.reads() && out.Found:
@@ -95,6 +98,23 @@ const maxShownText = 40
 
 // short returns the list, without its middle if it is long: what is new is at its end.
 func (l List) short() string { return shortened(string(l)) }
+
+// maxShownSteps is the length at which transactions are cut.
+const maxShownSteps = 32
+
+// shortSteps returns the steps or results of a transaction. It shortens each of them, because any
+// can be the wrong one.
+func (l List) shortSteps() string {
+	var steps []json.RawMessage
+	if len(l) <= 2*maxShownText || json.Unmarshal([]byte(l), &steps) != nil || len(steps) > maxShownSteps {
+		return l.short()
+	}
+	parts := make([]string, len(steps))
+	for i, step := range steps {
+		parts[i] = shortened(step)
+	}
+	return "[" + strings.Join(parts, ",") + "]"
+}
 
 func shortened[T ~string | ~[]byte](text T) string {
 	if len(text) <= 2*maxShownText {

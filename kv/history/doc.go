@@ -15,10 +15,12 @@
 //	times.go         times as files have them
 //	json_objects.go  finding the objects of a JSON file
 //	read_any.go      recognizing files, and their limits
+//	nothing.go       the ways in which files spell a missing key
 //	list.go          lists in this format
 //	validate.go      checking the input
 //	check.go         the result
 //	coverage.go      what a linearizable history proves
+//	evidence.go      the responses that depend on a write
 //	order.go         which operations precede each other
 //	split.go         checking a long history in segments
 //	known_state.go   the states between the segments
@@ -32,6 +34,7 @@
 //	revisions.go     checking a history by its revisions, with the changes of a watch
 //	shrink.go        finding the few operations that contradict each other
 //	sources.go       the writes that they observed, and what a read could have returned
+//	causes.go        the same for sums, sets, lists and transactions
 //	observations.go  what these operations have seen of a key
 //	recent.go        contradictions between sums, and between holders of a lock
 //	describe.go      operations as text
@@ -136,7 +139,8 @@
 //	bank          txn     steps         values
 //
 // A step is ["read","x"], ["write","x","5"] or ["append","x","5"]. In a bank, it is
-// ["read","x"] or ["add","x","-5"].
+// ["read","x"] or ["add","x","-5"]. In a file, the results of the steps that write can be left out.
+// A set or list that does not exist is empty, and such a counter or account is 0.
 //
 // The first line can contain "initial":"0", the value that each key has at the start.
 //

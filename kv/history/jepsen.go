@@ -37,7 +37,8 @@ const MaxJepsen = 1 << 30
 // It rejects registers that return versions, as those of jepsen.etcd do.
 //
 // If there are several objects (jepsen.independent), all values are [key value]. A read of
-// nil means that the key did not exist; Knossos would accept it at any time. The actions of
+// nil means that the key did not exist; Knossos would accept it at any time. So does an
+// empty string or collection that nothing has written. The actions of
 // the nemesis become events. Keys and values are texts in EDN: 1 for a number, "1" for a
 // string.
 //
@@ -60,11 +61,11 @@ func readJepsen(r io.Reader, size int64) (History, error) {
 	if text.Len() > MaxJepsen {
 		return History{}, fmt.Errorf("history: %w: %w", ErrFormat, errTooLarge)
 	}
-	s := survey{possible: slices.Clone(workloads)}
+	s := survey{possible: slices.Clone(workloads), functions: map[Text]Text{}}
 	if err := eachEntry(text.String(), s.add); err != nil {
 		return History{}, err
 	}
-	j := jepsen{workload: s.workload(), hasKeys: !s.hasSingle, clock: s.clock, pending: map[int]pendingCall{}, begun: map[string]int{}, seen: map[int]bool{}}
+	j := jepsen{workload: s.workload(), hasKeys: s.hasKeys(), clock: s.clock, pending: map[int]pendingCall{}, begun: map[string]int{}, seen: map[int]bool{}}
 	j.history = History{Model: j.workload.model, Initial: j.workload.initial, Operations: make([]Operation, 0, s.operations)}
 	if err := eachEntry(text.String(), j.add); err != nil {
 		return History{}, err
@@ -79,6 +80,7 @@ func readJepsen(r io.Reader, size int64) (History, error) {
 		readAllAccounts(j.history.Operations)
 	}
 	j.names.number(j.history.Operations)
+	j.history.resolveNothings(j.unclear)
 	return j.history, nil
 }
 
@@ -88,6 +90,7 @@ type jepsen struct {
 	hasKeys  bool // the values are [key value]
 	history  History
 	names    clientNames
+	unclear  []int               // see [History.resolveNothings]
 	pending  map[int]pendingCall // of each process
 	seen     map[int]bool        // the processes that have had a call
 	begun    map[string]int      // the current event of each function of the nemesis
@@ -107,6 +110,7 @@ type jepsen struct {
 type pendingCall struct {
 	index int // of the operation
 	f     Text
+	key   Text  // empty if the call names none
 	after int64 // the highest time of a client before it
 }
 
@@ -152,7 +156,7 @@ func (j *jepsen) add(e jepsenEntry) error {
 		return fmt.Errorf("the response is for a %s, but the request of process %s was a %s", e.f, shownName(e.name()), call.f)
 	}
 	delete(j.pending, op.Client)
-	return j.answer(call.index, e)
+	return j.answer(call, e)
 }
 
 // second is in the unit of Jepsen's times.
@@ -202,7 +206,7 @@ func (j *jepsen) call(op Operation, e jepsenEntry) (err error) {
 		return err
 	}
 	op.Input.Key = cmp.Or(e.key, j.workload.object)
-	j.pending[op.Client] = pendingCall{index: len(j.history.Operations), f: e.f, after: j.latest}
+	j.pending[op.Client] = pendingCall{index: len(j.history.Operations), f: e.f, key: e.key, after: j.latest}
 	j.history.Operations = append(j.history.Operations, op)
 	return j.validate(op)
 }
@@ -212,8 +216,11 @@ func (j *jepsen) validate(op Operation) error {
 	return op.validate(j.history.Model)
 }
 
-func (j *jepsen) answer(index int, e jepsenEntry) error {
-	op := &j.history.Operations[index]
+func (j *jepsen) answer(call pendingCall, e jepsenEntry) error {
+	op := &j.history.Operations[call.index]
+	if op.Input.Kind == Get && call.key == "" && e.key != "" {
+		op.Input.Key = e.key
+	}
 	if e.kind == ":info" {
 		return nil // the outcome stays unknown
 	}
@@ -223,11 +230,14 @@ func (j *jepsen) answer(index int, e jepsenEntry) error {
 		return nil
 	}
 	op.Output.Outcome = OK
-	if key := cmp.Or(e.key, op.Input.Key); key != op.Input.Key || (j.hasKeys && e.key == "" && op.Input.Kind == Get) {
+	if key := cmp.Or(e.key, op.Input.Key); key != op.Input.Key || (j.hasKeys && e.key == "" && op.Input.Kind == Get && (e.value != nil || call.key == "")) {
 		return fmt.Errorf("the response is for key %s, but the request was for %s", shortened(cmp.Or(e.key, "nil")), shortened(op.Input.Key))
 	}
 	if err := j.workload.result(op, e.value); err != nil {
 		return err
+	}
+	if op.Output.Found && slices.Contains(nothings, op.Output.Value) {
+		j.unclear = append(j.unclear, call.index)
 	}
 	return j.validate(*op)
 }

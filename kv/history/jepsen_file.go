@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -82,8 +83,8 @@ func visitMap(m ednMap, visit func(jepsenEntry) error) (err error) {
 	if key := m[":key"]; key != nil {
 		e.key = ednText(key)
 	}
-	if steps, _ := e.value.([]any); m[":f"] == nil && len(steps) > 0 {
-		if _, ok := steps[0].([]any); ok {
+	if steps, isVector := e.value.([]any); m[":f"] == nil && isVector && e.kind == ":invoke" {
+		if !slices.ContainsFunc(steps, func(step any) bool { _, ok := step.([]any); return !ok }) {
 			e.f = ":txn" // Elle needs no function
 		}
 	}
@@ -147,8 +148,8 @@ func visitLine(line string, visit func(jepsenEntry) error) (err error) {
 	for i := range fields {
 		edn.skip()
 		valueAt = edn.at
-		if fields[i], err = edn.value(0); err != nil {
-			return err
+		if fields[i], err = edn.value(0); err != nil && (i < 3 || valueAt < len(line) || !strings.HasSuffix(line, "\n")) {
+			return err // only the value may be missing, and only in a complete line
 		}
 	}
 	e := jepsenEntry{process: fields[0], kind: ednText(fields[1]), f: ednText(fields[2]), value: fields[3], failure: line[edn.at:]}

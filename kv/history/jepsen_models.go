@@ -34,7 +34,7 @@ var workloads = []workload{
 		model: Sets, object: "set", result: readElements, reads: func(v any) bool { _, ok := v.(int64); return !ok },
 		calls: map[Text]func(any) (Input, error){":read": kindOf(Get), ":add": callAdd},
 	}, {
-		model: Counters, object: "counter", result: readValue,
+		model: Counters, object: "counter", result: readSum,
 		calls: map[Text]func(any) (Input, error){":read": kindOf(Get), ":add": callAdd},
 	}, {
 		model: Locks, object: "lock", result: readToken,
@@ -125,7 +125,7 @@ func callTransaction(v any) (Input, error) {
 	var steps []any
 	for _, o := range operations {
 		step, _ := o.([]any)
-		if len(step) != 3 {
+		if len(step) != 3 && (len(step) != 2 || stepFunction(step[0]) != "read") {
 			return Input{}, errSteps
 		}
 		switch f := stepFunction(step[0]); {
@@ -159,6 +159,26 @@ func readValue(op *Operation, v any) error {
 	return nil
 }
 
+// isNothing reports whether a value is nil, or one of the [nothings].
+func isNothing(v any) bool {
+	switch v := v.(type) {
+	case int64:
+		return false
+	case []any:
+		return len(v) == 0
+	case ednSet:
+		return len(v) == 0
+	}
+	return v == nil || slices.Contains(nothings, ednText(v))
+}
+
+func readSum(op *Operation, v any) error {
+	if isNothing(v) {
+		return nil
+	}
+	return readValue(op, v)
+}
+
 func readText(op *Operation, v any) error {
 	if op.Input.Kind == Get && v != nil {
 		op.Output.Found, op.Output.Value = true, plainText(v)
@@ -167,7 +187,7 @@ func readText(op *Operation, v any) error {
 }
 
 func readElements(op *Operation, v any) error {
-	if op.Input.Kind != Get || v == nil {
+	if op.Input.Kind != Get || isNothing(v) {
 		return nil
 	}
 	elements, ok := v.([]any)
@@ -202,11 +222,14 @@ func readBalances(op *Operation, v any) error {
 			balances[ednText(int64(account))] = balance
 		}
 	}
-	if !ok {
+	if !ok && !isNothing(v) {
 		return fmt.Errorf("a :read of accounts returned %s", ednText(v))
 	}
 	var steps, results []any
 	for _, account := range slices.Sorted(maps.Keys(balances)) {
+		if isNothing(balances[account]) {
+			balances[account] = int64(0)
+		}
 		steps, results = append(steps, []any{"read", account}), append(results, ednText(balances[account]))
 	}
 	op.Input.Steps, op.Output.Values = ListOf(steps...), ListOf(results...)
@@ -261,6 +284,13 @@ func readToken(op *Operation, v any) error {
 }
 
 func readResults(op *Operation, v any) error {
+	if isNothing(v) {
+		op.Output.Values = withAllResults(op.Input.Steps, "")
+		if op.Output.Values == "" && op.Input.Steps != "[]" {
+			return errors.New("the response to a :txn lacks the results of its reads")
+		}
+		return nil
+	}
 	if done, err := callTransaction(v); err != nil {
 		return err
 	} else if done.Steps != op.Input.Steps {
@@ -269,7 +299,7 @@ func readResults(op *Operation, v any) error {
 	var results []any
 	for _, s := range v.([]any) {
 		var result any
-		if step := s.([]any); stepFunction(step[0]) == "read" {
+		if step := s.([]any); stepFunction(step[0]) == "read" && len(step) == 3 {
 			switch value := step[2].(type) {
 			case nil:
 			case []any:

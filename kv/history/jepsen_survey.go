@@ -12,13 +12,18 @@ import (
 type survey struct {
 	possible []workload // those that support all functions so far
 	clock    clock
+	// functions has the last :f of each process, which a response may leave out.
+	functions map[Text]Text
 	// operations is the highest number of operations that the entries can result in.
 	operations int
 	// hasSingle reports that a call has a value that is not [key value], so there is one object.
 	hasSingle bool
+	// hasBareRead reports the same of a :read, whose call needs no value. findsNoValue reports that a
+	// :read has returned [key nil], so there are several objects nonetheless.
+	hasBareRead, findsNoValue bool
 	// firstRead is the first result of a :read: if there is one object, and if there are several.
 	firstRead [2]any
-	// getsNil reports that a :get has returned nil.
+	// getsNil reports that a :get has returned a nothing other than "", or could do so after a :delete.
 	getsNil bool
 }
 
@@ -69,8 +74,12 @@ func (s *survey) add(e jepsenEntry) error {
 	if err := s.clock.observe(e.time); err != nil || !e.isClient() {
 		return err
 	}
-	if e.f == "nil" && e.kind != ":invoke" {
-		return nil // its call has the function
+	if process := ednText(e.process); e.kind == ":invoke" {
+		s.functions[process] = e.f
+	} else if e.f == "nil" {
+		if e.f = s.functions[process]; e.f == "" {
+			return nil // it has no call, which is reported later
+		}
 	}
 	s.possible = slices.DeleteFunc(s.possible, func(w workload) bool { return w.calls[e.f] == nil })
 	if len(s.possible) == 0 {
@@ -79,15 +88,18 @@ func (s *survey) add(e jepsenEntry) error {
 	values := [2]any{e.value, e.value}
 	if pair := e.pair(); pair != nil && e.key == "" {
 		values[1] = pair[1]
+		s.findsNoValue = s.findsNoValue || (e.f == ":read" && e.kind == ":ok" && pair[0] != nil && pair[1] == nil)
+	} else if pair == nil && e.kind == ":invoke" && e.f == ":read" {
+		s.hasBareRead = true
 	} else if pair == nil && e.kind == ":invoke" {
 		s.hasSingle = true
 	}
 	for i, v := range values {
-		if e.f == ":read" && e.kind == ":ok" && s.firstRead[i] == nil {
+		if e.f == ":read" && e.kind == ":ok" && s.firstRead[i] == nil && !isNothing(v) {
 			s.firstRead[i] = v
 		}
 	}
-	s.getsNil = s.getsNil || (e.f == ":get" && (e.kind == ":ok" && values[1] == nil || e.findsNoKey()))
+	s.getsNil = s.getsNil || e.f == ":delete" || (e.f == ":get" && (e.kind == ":ok" && isNothing(values[1]) && values[1] != "" || e.findsNoKey()))
 	if e.kind == ":invoke" || e.findsNoKey() {
 		s.operations++
 	}
@@ -105,10 +117,13 @@ func unsupported(e jepsenEntry) error {
 	return err
 }
 
+// hasKeys reports whether the values are [key value].
+func (s *survey) hasKeys() bool { return !s.hasSingle && (!s.hasBareRead || s.findsNoValue) }
+
 // workload returns the first workload that supports all operations.
 func (s *survey) workload() workload {
 	read := s.firstRead[1]
-	if s.hasSingle {
+	if !s.hasKeys() {
 		read = s.firstRead[0]
 	}
 	i := slices.IndexFunc(s.possible, func(w workload) bool { return w.reads == nil || read == nil || w.reads(read) })

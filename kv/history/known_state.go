@@ -167,9 +167,9 @@ func (t *knownStates) apply(k *keyState, op *Operation) {
 	case in.Kind == Get:
 		// The revision of a deletion matters, but a read does not show it.
 		if (model != Revisions || out.Found) && k.learns() {
-			k.value, k.revision, k.elements = nil, out.Revision, out.Values.elements()
+			k.value, k.number, k.revision, k.elements = nil, numberOf(out.Value), out.Revision, out.Values.elements()
 			if out.Found {
-				k.value, k.number = &out.Value, numberOf(out.Value)
+				k.value = &out.Value
 			}
 		}
 	case model == Revisions:
@@ -209,9 +209,9 @@ func (t *knownStates) applyStep(k *keyState, step []any, result any) {
 	argument, _ := step[len(step)-1].(Text)
 	switch function {
 	case "read":
-		elements, isList := result.([]any)
+		elements, _ := result.([]any)
 		text, isText := result.(Text)
-		k.isList, k.isRegister = k.isList || isList, k.isRegister || isText
+		k.isList, k.isRegister = k.isList || len(elements) > 0, k.isRegister || isText
 		if k.learns() {
 			k.value, k.number, k.elements = nil, numberOf(text), elements
 			if isText {

@@ -122,7 +122,7 @@ func (l *List) UnmarshalJSON(b []byte) error {
 // inner returns the elements as text that can be compared: that of a longer list begins
 // with that of a shorter one if the list itself does.
 func (l List) inner() string {
-	if l == "" {
+	if len(l) <= len("[]") {
 		return ""
 	}
 	return "," + string(l[1:len(l)-1])

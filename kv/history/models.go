@@ -31,7 +31,7 @@ var specifications = map[Model]map[Kind]func(*object, *Operation){
 		CompareAndDelete: func(o *object, op *Operation) { o.compare(op, o.value(0, op.Input.From), nil) },
 	},
 	Counters: {
-		Get: func(o *object, op *Operation) { o.readNumber(0, op.Output.Value) },
+		Get: func(o *object, op *Operation) { o.readNumber(0, orZero(op.Output.Value)) },
 		Add: func(o *object, op *Operation) { o.addNumber(0, op.Input.Value) },
 	},
 	Sets: {
@@ -65,6 +65,17 @@ func (o *object) addNumber(i int, text Text) {
 func (o *object) readNumber(i int, text Text) {
 	n := o.number(text)
 	o.do(i, func(c cell) (cell, bool) { return cell{number: n}, c.number == n || c.more == unknownNumber })
+}
+
+// orZero returns the result of a read. A counter or account that does not exist is 0.
+func orZero(result any) Text {
+	if result == nil || result == Text("") {
+		return "0"
+	}
+	if text, ok := result.(Text); ok {
+		return text
+	}
+	return Text(ListOf(result).inner()[1:]) // no number
 }
 
 func (o *object) number(t Text) int64 {
@@ -234,17 +245,18 @@ func (o *object) release(op *Operation) {
 }
 
 // A transaction is a list of steps of the form [function, key, value]. Its result lists what
-// each of them returned: null for a write, and for a key that does not exist.
+// each of them returned: null for a write, and for a key that does not exist. A list
+// without elements does not exist.
 
 var (
 	transactionSteps = map[Text]func(o *object, cell int, argument, result any){
 		"read": func(o *object, i int, _, result any) {
-			switch result := result.(type) {
-			case []any:
-				o.readList(i, ListOf(result...))
-			case Text:
-				o.read(i, o.value(i, result))
-			default:
+			list, _ := result.([]any)
+			if text, isText := result.(Text); isText {
+				o.read(i, o.value(i, text))
+			} else if len(list) > 0 {
+				o.readList(i, ListOf(list...))
+			} else {
 				o.do(i, func(c cell) (cell, bool) { return c, c == cell{} })
 			}
 		},
@@ -252,7 +264,7 @@ var (
 		"append": func(o *object, i int, argument, _ any) { o.appendElement(i, o.text(argument)) },
 	}
 	bankSteps = map[Text]func(o *object, cell int, argument, result any){
-		"read": func(o *object, i int, _, result any) { o.readNumber(i, o.text(result)) },
+		"read": func(o *object, i int, _, result any) { o.readNumber(i, orZero(result)) },
 		"add":  func(o *object, i int, argument, _ any) { o.addNumber(i, o.text(argument)) },
 	}
 )

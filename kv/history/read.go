@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 )
 
 // Read reads a history. It rejects everything that the format does not allow, and names
@@ -22,6 +23,7 @@ func read(r io.Reader, operations int) (History, error) {
 	}
 	f.convertTimes()
 	f.names.number(f.history.Operations)
+	f.history.resolveNothings(f.unclear)
 	return f.history, nil
 }
 
@@ -32,6 +34,7 @@ type fileReader struct {
 	expected  int
 	hasHeader bool
 	names     clientNames
+	unclear   []int // see [History.resolveNothings]
 
 	// Until the end of the file, the history has only the whole numbers of the times.
 	clock      clock
@@ -96,12 +99,18 @@ func (f *fileReader) addOperation(l *parsedLine) error {
 		return errors.New(`"return" is before "call"; take all times from one monotonic clock`)
 	}
 	op.Call, op.Return = l.from.whole, l.to.whole
+	if op.Input.Kind == Transaction && op.Output.Outcome == OK {
+		op.Output.Values = withAllResults(op.Input.Steps, op.Output.Values)
+	}
 	if err := op.validate(f.history.Model); err != nil {
 		return err
 	}
 	f.fractions = append(f.fractions, [2]int32{l.from.billionths, l.to.billionths})
 	if !l.hasNumber {
 		op.Client = f.names.placeholder(op.ClientName)
+	}
+	if l.hasValue && !l.hasFound && op.Input.Kind.reads() && op.Output.Outcome == OK && slices.Contains(nothings, op.Output.Value) {
+		f.unclear = append(f.unclear, len(f.history.Operations))
 	}
 	if f.history.Operations == nil {
 		f.history.Operations = make([]Operation, 0, f.expected)

@@ -26,6 +26,7 @@ type parsedLine struct {
 	op        Operation
 	hasNumber bool // for the client
 	hasFound  bool // the response has the field "found"
+	hasValue  bool // the response has a "value" that is not null
 	foundNull bool // the response has both "found":true and "value":null
 	event     Event
 	isEvent   bool
@@ -394,6 +395,7 @@ func (p *lineParser) response() error {
 			}
 		case "value":
 			readsNull = p.isNull()
+			p.parsed.hasValue = !readsNull
 			out.Value, err = p.text()
 		case "values":
 			out.Values, err = p.list()

@@ -275,7 +275,7 @@ func TestCoverageNeedsSuccess(t *testing.T) {
 		a, b   Operation
 		proves bool
 	}{
-		"only writes":            {Values, op(0, 1, 2, put("k", "1"), absent), op(0, 3, 4, put("k", "2"), failed), true},
+		"only writes":            {Values, op(0, 1, 2, put("k", "1"), absent), op(0, 3, 4, put("k", "2"), failed), false},
 		"only conflicts":         {Revisions, op(0, 1, 2, cas("k", 1, "1"), conflict(0)), op(0, 3, 4, get("k"), absent), false},
 		"unknown, and not seen":  {Values, op(0, 1, 2, put("k", "1"), unknown), op(0, 3, 4, get("k"), absent), false},
 		"unknown, but seen":      {Values, op(0, 1, 2, put("k", "1"), unknown), op(0, 3, 4, get("k"), found("1", 0)), true},

@@ -20,6 +20,7 @@ func (s *contradictionSearch) recent(ctx context.Context) *contradictionSearch {
 			from = min(from, s.operations[i].Call)
 		}
 		var operations []*Operation
+		originals := map[*Operation]*Operation{}
 		for _, op := range s.operations {
 			isPending := op.Output.Outcome == Unknown || op.Return > wrong.Return
 			switch {
@@ -27,12 +28,15 @@ func (s *contradictionSearch) recent(ctx context.Context) *contradictionSearch {
 			case op.Call >= from && !isPending:
 				operations = append(operations, op)
 			case changes(op):
-				operations = append(operations, new(forget(*op)))
+				pending := new(forget(*op))
+				operations, originals[pending] = append(operations, pending), op
 			}
 		}
 		of := s.store
 		of.startsAnywhere, of.start = true, nil
-		return newContradictionSearch(of, operations)
+		recent := newContradictionSearch(of, operations)
+		recent.originals = originals
+		return recent
 	}
 	isEnough := func(n int) bool {
 		recent := last(n)

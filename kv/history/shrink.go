@@ -24,7 +24,7 @@ type Contradiction struct {
 	// PossibleReads are results of Last that would have been linearizable. There may be
 	// others. It is empty if none was found, or if Last is not a read.
 	PossibleReads []Output `json:"valid_outputs,omitempty"`
-	// Reason explains what is wrong with Last if it is a stale read.
+	// Reason explains what is wrong with Last if it is a stale read, or has a wrong element.
 	Reason string `json:"reason,omitempty"`
 	// Minimal reports that none of the operations can be left out. It is false if the
 	// time was not sufficient to prove that. The first operations may then stand for all
@@ -114,6 +114,8 @@ type contradictionSearch struct {
 	suspects map[*Operation]bool
 	// relevant are the indexes of the operations that weaken must consider, or nil for all.
 	relevant []int
+	// originals has the recorded operation for each write whose response was left out by recent.
+	originals map[*Operation]*Operation
 }
 
 func (s *contradictionSearch) isSuspect(i int) bool {
@@ -170,6 +172,12 @@ func (s *contradictionSearch) contradiction(ctx context.Context) (Contradiction,
 			c.Operations = append(c.Operations, *s.operations[i])
 			c.Core = append(c.Core, withoutExpectation(*s.operations[i]))
 		}
+	} else if !s.stale {
+		for _, i := range s.causes(ctx, needed) {
+			op := *cmp.Or(s.originals[s.operations[i]], s.operations[i])
+			c.Operations, c.Core = append(c.Operations, op), append(c.Core, forget(op))
+		}
+		c.Reason = s.wrongElement(c)
 	}
 	c.Operations, c.Core = byCall(c.Operations), byCall(c.Core)
 	if !s.stale {

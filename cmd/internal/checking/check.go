@@ -52,8 +52,7 @@ It may be compressed with gzip.
 Exit codes:
   0  linearizable; the command prints what the history covers
   1  not linearizable
-  2  no result: timeout, reads or writes of which none succeeded, unreadable file or
-     invalid usage`,
+  2  no result: timeout, a history that proves nothing, unreadable file or invalid usage`,
 		Example: `  balsa check history.jsonl
   balsa check history.jsonl --visualize history.html
   balsa check store/latest/history.edn --counterexample core.jsonl`,
@@ -144,6 +143,9 @@ func (s *checkSettings) stopped(step string) error {
 // check checks the history and reports the result. Errors of the report come after the result, so
 // that they do not change the exit code of a violation.
 func (s *checkSettings) check(ctx context.Context, h history.History) error {
+	if err := checkRevisions(h); err != nil {
+		return err
+	}
 	verdict := history.Check(ctx, h, 0)
 	if verdict.Err != nil {
 		return verdict.Err
@@ -199,6 +201,9 @@ func (s *checkSettings) printText(text string) error {
 // hint explains a read of a value that no operation had written: the recording is probably
 // wrong, not the store.
 func hint(h history.History, c history.Contradiction) string {
+	if leavesOutKey(h, c.Last) {
+		return `In a store with revisions, a deletion without "found" and a conflict without "revision" mean that the key did not exist.`
+	}
 	value, ok := c.ReadOfUnwritten()
 	if !ok {
 		return ""

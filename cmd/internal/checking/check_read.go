@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"runtime/debug"
+	"slices"
 
 	"balsa/kv/history"
 )
@@ -65,6 +66,30 @@ func readHistory(path string, stdin io.Reader) (history.History, error) {
 		return history.History{}, fmt.Errorf("%s: %w", path, err)
 	}
 	return h, nil
+}
+
+// checkRevisions returns an error if only some responses have the revision that they need. The
+// others would count as wrong.
+func checkRevisions(h history.History) error {
+	if h.Model != history.Revisions || !slices.ContainsFunc(h.Operations, hasRevision) {
+		return nil
+	}
+	for _, op := range h.Operations {
+		writes := op.Input.Kind == history.Put || op.Input.Kind == history.CompareAndSet
+		if op.Output.Outcome == history.OK && (writes || op.Output.Found) && !hasRevision(op) {
+			return fmt.Errorf(`this response has no "revision", but others have one: %v; add it, or remove all and use "model":"values"`, op)
+		}
+	}
+	return nil
+}
+
+func hasRevision(op history.Operation) bool { return op.Output.Revision != 0 }
+
+// leavesOutKey reports whether a response says that there was no key only by leaving out a field.
+func leavesOutKey(h history.History, op history.Operation) bool {
+	deletes := op.Input.Kind == history.Delete || op.Input.Kind == history.CompareAndDelete
+	leavesOut := op.Output.Outcome == history.OK && deletes && !op.Output.Found || op.Output.Outcome == history.Conflict && !hasRevision(op)
+	return leavesOut && h.Model == history.Revisions && slices.ContainsFunc(h.Operations, hasRevision)
 }
 
 // largeHistory is the number of operations from which on the history takes most of the memory.
