@@ -93,6 +93,8 @@ var layers = map[string]struct{ internal, external []string }{
 
 	"balsa/cmd/balsa-exercise/internal/node": {internal: []string{"balsa/api/wire", "balsa/raft", "balsa/raft/course"}},
 
+	"balsa/api/torture/internal/volatile": {external: []string{"github.com/hanwen/go-fuse/v2", "golang.org/x/sys"}},
+
 	"balsa/rpc/ports":           {},
 	"balsa/rpc/ports/portstest": {internal: []string{"balsa/rpc/ports"}},
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"balsa/api/load"
+	"balsa/api/torture/internal/volatile"
 )
 
 // cluster runs the commands of [Config.Nodes].
@@ -24,6 +25,7 @@ type cluster struct {
 	network      network
 	watchdog     *watchdog
 	logger       *slog.Logger
+	withoutDisks error // why the nodes cannot lose power, although all faults were requested
 	// running ends when the cluster is closed.
 	running context.Context
 	stop    context.CancelFunc
@@ -40,6 +42,7 @@ type member struct {
 	id      int
 	command string
 	log     *os.File
+	disk    *volatile.Disk // nil without the fault powerLoss
 
 	// groups are the process groups of the node, first that of its command. Nil if it is down.
 	groups []int
@@ -62,7 +65,7 @@ func startCluster(cfg *Config) (_ *cluster, err error) {
 	}
 	c.running, c.stop = context.WithCancel(context.Background())
 	c.healthy, c.fail = context.WithCancelCause(context.Background())
-	for _, step := range []func(*Config) error{c.expand, c.startProxies, c.createLogs} {
+	for _, step := range []func(*Config) error{c.expand, c.mountDisks, c.startProxies, c.createLogs} {
 		if err := step(cfg); err != nil {
 			c.close()
 			return nil, err
@@ -252,8 +255,8 @@ func (c *cluster) groups() (groups [][]int) {
 // killTimeout is how long a node may take to end after SIGKILL.
 const killTimeout = 30 * time.Second
 
-// kill kills nodes at the same moment, and waits for their end.
-func (c *cluster) kill(members []*member) {
+// sendKill kills nodes at the same moment.
+func (c *cluster) sendKill(members []*member) {
 	c.mu.Lock()
 	for _, m := range members {
 		m.killed = true
@@ -261,6 +264,11 @@ func (c *cluster) kill(members []*member) {
 	}
 	c.mu.Unlock()
 	signalGroups(c.track(members), sigKill)
+}
+
+// kill also waits for their end.
+func (c *cluster) kill(members []*member) {
+	c.sendKill(members)
 	waiting, cancel := context.WithTimeout(context.Background(), killTimeout)
 	defer cancel()
 	for _, m := range members {
@@ -287,6 +295,7 @@ func (c *cluster) close() {
 	for _, m := range c.members {
 		m.log.Close()
 	}
+	c.unmountDisks()
 	c.placeholders.ports.Release()
 	if err := c.watchdog.stop(); err != nil {
 		c.logger.Warn("could not remove the data of the nodes", "error", err)

@@ -26,7 +26,7 @@ const (
 
 // checkFaults returns an error if [Config.Faults] is invalid.
 func checkFaults(cfg Config) error {
-	known := []string{killOne, killAll, pauseOne, pauseAll, isolation, cutLink, oneWay, slowLink, allFaults}
+	known := []string{killOne, killAll, pauseOne, pauseAll, isolation, cutLink, oneWay, slowLink, powerLoss, allFaults}
 	if len(cfg.Faults) > 0 && len(cfg.Nodes) == 0 {
 		return errors.New("torture: --faults needs --node")
 	}
@@ -51,6 +51,11 @@ func (r *Run) chooseKinds() ([]string, error) {
 		if c.network.proxies > 0 {
 			kinds = append(kinds, isolation)
 		}
+	}
+	if all && c.withoutDisks != nil {
+		r.leaveOut(powerLoss, c.withoutDisks)
+	} else if all {
+		kinds = append(kinds, powerLoss)
 	}
 	partial := []string{cutLink, oneWay, slowLink}
 	isNamed := func(kind string) bool { return slices.Contains(named, kind) }
@@ -127,6 +132,7 @@ func (r *Run) nodeFaults() ([]*nemesis, error) {
 	add(pauseAll, pauseAll, r.pause, all)
 	// By now the store has old data, and probably snapshots.
 	add(killAll, "the second "+killAll, r.kill, all)
+	add(powerLoss, powerLoss, r.cutPower, all)
 	return round, nil
 }
 
@@ -163,11 +169,14 @@ const killsInRow = 4
 // early loses it only within milliseconds. So the client that receives an acknowledgement kills the
 // nodes, and no later write hides the loss.
 func (r *Run) killAfterWrites() {
-	restart := func() {
+	r.restartAfterWrites(func() {
 		defer r.annotate(r.cluster.members, "killed")()
 		r.cluster.kill(r.cluster.members)
 		r.cluster.start(r.cluster.members)
-	}
+	})
+}
+
+func (r *Run) restartAfterWrites(restart func()) {
 	if !r.afterWrite(restart) {
 		restart()
 	}

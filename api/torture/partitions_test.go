@@ -116,9 +116,9 @@ func TestNewFaultsRunOnlyWhenNamed(t *testing.T) {
 	}{
 		{"", 3, 3, usual, ""},
 		{"one-way", 3, 3, []string{oneWay}, ""},
-		{"all", 3, 3, append([]string{cutLink, oneWay, slowLink}, usual...), ""},
-		{"all", 3, 0, []string{killOne, killAll, pauseOne, pauseAll}, "leaves out partition, cut-link, one-way, slow-link: a partition needs proxies"},
-		{"all", 1, 1, []string{killOne, pauseOne, isolation}, "leaves out cut-link, one-way, slow-link: a partial partition needs several nodes"},
+		{"all", 3, 3, append([]string{cutLink, oneWay, slowLink, powerLoss}, usual...), ""},
+		{"all", 3, 0, []string{killOne, killAll, pauseOne, pauseAll, powerLoss}, "leaves out partition, cut-link, one-way, slow-link: a partition needs proxies"},
+		{"all", 1, 1, []string{killOne, pauseOne, isolation, powerLoss}, "leaves out cut-link, one-way, slow-link: a partial partition needs several nodes"},
 		{"all slow-link", 3, 0, nil, "a partition needs proxies"},
 		{"cut-link", 1, 1, nil, "needs several nodes"},
 	} {

@@ -34,8 +34,8 @@ type Config struct {
 	// for addresses and directories: see docs/checking.md. Addresses default to those of {api}.
 	Nodes []string
 	// Faults selects faults for the Nodes. The default is those of kill, kill-all, pause, pause-all
-	// and partition that are possible. There are also cut-link, one-way and slow-link. The word all
-	// selects every kind that is possible, and none selects none.
+	// and partition that are possible. There are also cut-link, one-way, slow-link and power. The word
+	// all selects every kind that is possible, and none selects none.
 	Faults []string
 	// Setup is a shell command that prepares the store, for example by creating a bucket. It runs
 	// after the Nodes were started and before the first request, until it has succeeded once.
@@ -155,6 +155,7 @@ func Start(ctx context.Context, cfg Config) (*Run, error) {
 		r.close()
 		return nil, err
 	}
+	r.cluster.syncDisks()
 	cfg = r.cfg
 	r.recorder = history.NewRecorder() // its time begins when the clients are ready
 	r.working, r.stopWorking = r.cluster.whileHealthy(ctx)
@@ -370,6 +371,7 @@ func (r *Run) Stop(ctx context.Context) Report {
 	} else if len(report.Violations) == 0 && !r.aborted.Load() { // otherwise they explain the early end
 		report.Inconclusive = append(report.Inconclusive, r.missingFaults()...)
 	}
+	r.addPowerWarning(&report)
 	report.LongestGap = gap
 	return report
 }

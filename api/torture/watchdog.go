@@ -18,10 +18,16 @@ type watchdog struct {
 }
 
 // watchdogScript reads lines, each with all groups. It waits before it removes the directory,
-// because a process that is being killed may still create a file.
+// because a process that is being killed may still create a file. It also unmounts the disks of
+// package volatile, and waits before that because one may just be being mounted.
 const watchdogScript = `trap '' HUP INT TERM
 while read -r line; do groups=$line; done
 if [ -n "$groups" ]; then kill -s KILL -- $groups 2>/dev/null; sleep 1; fi
+for data in "$directory"/*.disk; do
+	[ -d "$data" ] || continue
+	[ -n "$groups" ] || sleep 1
+	fusermount3 -uzq "${data%.disk}"
+done
 rm -rf "$directory"`
 
 func startWatchdog(dir string) (*watchdog, error) {

@@ -83,7 +83,7 @@ func (t *Torture) AddFlags(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&t.Config.Nodes, "node", nil, "shell `command` that runs a node in the foreground, to start it and inject faults; can be repeated")
 	flags.IntVar(&t.copies, "nodes", 0, "`number` of nodes that run the same --node command")
 	flags.StringVar(&t.Config.Setup, "setup", "", "shell `command` that prepares the store before the first request; repeated until it has succeeded once")
-	flags.StringSliceVar(&t.Config.Faults, "faults", nil, "`kinds` of faults for --node: kill, kill-all, pause, pause-all, partition (the default, as far as possible); cut-link, one-way, slow-link; all, or none")
+	flags.StringSliceVar(&t.Config.Faults, "faults", nil, "`kinds` of faults for --node: kill, kill-all, pause, pause-all, partition (the default, as far as possible); cut-link, one-way, slow-link, power; all, or none")
 	flags.StringArrayVar(&t.Config.Nemesis, "nemesis", nil, "shell `command` that injects a fault until its standard input ends; can be repeated")
 	flags.StringArrayVar(&t.pause, "pause", nil, "`ID` of a process to pause and resume, or a shell expression such as '$(cat server.pid)'")
 	flags.StringArrayVar(&t.kill, "kill", nil, "`ID` of a process to kill, or a shell expression; something else must restart it")
