@@ -2,11 +2,9 @@
 
 package program
 
-import (
-	"os"
-	"syscall"
-)
+import "os/exec"
 
-func ownGroup() *syscall.SysProcAttr { return nil }
-
-func killGroup(p *os.Process) { _ = p.Kill() } // it may have ended
+// startGroup starts a command, and returns a function that kills it. This system has no process groups.
+func startGroup(command *exec.Cmd) (kill func(), err error) {
+	return func() { _ = command.Process.Kill() }, command.Start() // it may have ended
+}

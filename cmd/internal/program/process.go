@@ -28,6 +28,7 @@ const maxLine = 32 << 20
 // Process is a running program.
 type Process struct {
 	command *exec.Cmd
+	kill    func()
 	// in and out are this side of its standard input and output.
 	in, out *os.File
 	lines   *bufio.Reader
@@ -44,7 +45,7 @@ type Process struct {
 // killed when ctx ends. With lines, it is asked to report the lines that run.
 func (p *Program) Start(ctx context.Context, printed io.Writer, lines bool) (*Process, *protocol.Error) {
 	command := exec.Command(p.Command[0], p.Command[1:]...)
-	command.Dir, command.Stderr, command.SysProcAttr, command.WaitDelay = p.Dir, printed, ownGroup(), time.Second
+	command.Dir, command.Stderr, command.WaitDelay = p.Dir, printed, time.Second
 	// Without a fixed seed, the order of a set of strings in Python differs from process to process.
 	command.Env = append(command.Environ(), "PYTHONHASHSEED=0", "BALSA_LINES=")
 	if lines {
@@ -86,7 +87,7 @@ func (p *Process) start() error {
 	}
 	defer stdout.Close()
 	p.command.Stdin, p.command.Stdout = stdin, stdout
-	if err := p.command.Start(); err != nil {
+	if p.kill, err = startGroup(p.command); err != nil {
 		return errors.Join(err, in.Close(), out.Close())
 	}
 	p.in, p.out, p.lines = in, out, bufio.NewReader(out)
@@ -95,7 +96,9 @@ func (p *Process) start() error {
 
 // watch ends the program when it is late, and in any case the processes that it has started.
 func (p *Process) watch(ctx context.Context) {
-	defer killGroup(p.command.Process)
+	// A process that has left the group may hold the other ends. The delay lets the last line be read.
+	defer func() { time.AfterFunc(time.Second, p.closePipes) }()
+	defer p.kill()
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
 	for {
@@ -107,12 +110,13 @@ func (p *Process) watch(ctx context.Context) {
 		case <-ticker.C:
 			if left := p.ticksLeft.Load(); left > 0 && p.ticksLeft.CompareAndSwap(left, left-1) && left == 1 {
 				p.late.Store(true)
-				_ = errors.Join(p.in.Close(), p.out.Close()) // a process outside the group may hold the other ends
 				return
 			}
 		}
 	}
 }
+
+func (p *Process) closePipes() { _ = errors.Join(p.in.Close(), p.out.Close()) } // they may be closed
 
 // Exchange sends a request and returns the answer: see [protocol.NewClient].
 func (p *Process) Exchange(request []byte) ([]byte, *protocol.Error) {
@@ -162,5 +166,5 @@ func (p *Process) Close() {
 	p.ticksLeft.Store(endTicks)
 	_ = p.in.Close() // watch may have closed both
 	p.running.Wait()
-	_ = p.out.Close()
+	p.closePipes()
 }

@@ -3,8 +3,10 @@
 package program
 
 import (
+	"encoding/json"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -12,9 +14,30 @@ import (
 	"time"
 )
 
-// Each program has a child that holds a named pipe open. The pipe ends when no process is left.
+const greets = `echo '{"Protocol":1}'; `
+
+// withChild returns a program that starts a child before it runs a script. All its processes hold a
+// named pipe open, which ends when none is left.
+func withChild(t *testing.T, script string) (p Program, awaitEnd func()) {
+	p = Program{t.TempDir(), []string{"sh", "-c", "exec 3>alive; sleep 600 >/dev/null 2>&1 & " + script}}
+	name := filepath.Join(p.Dir, "alive")
+	if err := syscall.Mkfifo(name, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	alive, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p, func() {
+		defer alive.Close()
+		_ = alive.SetReadDeadline(time.Now().Add(time.Minute)) // not on macOS
+		if _, err := io.ReadAll(alive); err != nil {
+			t.Errorf("a process is left: %v", err)
+		}
+	}
+}
+
 func TestBrokenProgramIsExplainedAndEnded(t *testing.T) {
-	const greets = `echo '{"Protocol":1}'; `
 	for script, want := range map[string]string{
 		"echo hello; sleep 600":                     "Its first line must be {\"Protocol\":1}, but is `hello`",
 		`echo '{"Protocol":2}'; sleep 600`:          "It has version 2",
@@ -28,16 +51,7 @@ func TestBrokenProgramIsExplainedAndEnded(t *testing.T) {
 		greets + "while :; do echo noise >&2; done": "does not answer",
 	} {
 		t.Run(script, func(t *testing.T) {
-			p := Program{t.TempDir(), []string{"sh", "-c", "exec 3>alive; sleep 600 >/dev/null 2>&1 & " + script}}
-			name := filepath.Join(p.Dir, "alive")
-			if err := syscall.Mkfifo(name, 0o600); err != nil {
-				t.Fatal(err)
-			}
-			alive, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer alive.Close()
+			p, awaitEnd := withChild(t, script)
 			process, failed := p.Start(t.Context(), io.Discard, false)
 			if failed == nil {
 				ticks := int32(greetingTicks)
@@ -50,10 +64,41 @@ func TestBrokenProgramIsExplainedAndEnded(t *testing.T) {
 			if failed == nil || !strings.Contains(failed.Error(), want) {
 				t.Errorf("got %v, want %q", failed, want)
 			}
-			_ = alive.SetReadDeadline(time.Now().Add(time.Minute)) // not on macOS
-			if _, err := io.ReadAll(alive); err != nil {
-				t.Errorf("a process is left: %v", err)
-			}
+			awaitEnd()
 		})
+	}
+}
+
+func TestProgramEndsWhenCheckIsKilled(t *testing.T) {
+	const variable = "_BALSA_TEST_PROGRAM"
+	if described := os.Getenv(variable); described != "" {
+		var p Program
+		if err := json.Unmarshal([]byte(described), &p); err != nil {
+			t.Fatal(err)
+		}
+		if _, failed := p.Start(t.Context(), io.Discard, false); failed != nil {
+			t.Fatal(failed)
+		}
+		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
+		time.Sleep(time.Minute)
+	}
+	p, awaitEnd := withChild(t, greets+"wait")
+	described, _ := json.Marshal(p)
+	check := exec.Command(os.Args[0], "-test.run", t.Name())
+	check.Env = append(check.Environ(), variable+"="+string(described))
+	if out, err := check.CombinedOutput(); check.ProcessState.ExitCode() != -1 {
+		t.Fatalf("%v, want a signal:\n%s", err, out)
+	}
+	awaitEnd()
+}
+
+func TestEndIsNoticedAlthoughDaemonHasOutput(t *testing.T) {
+	if _, err := exec.LookPath("setsid"); err != nil {
+		t.Skip("needs setsid")
+	}
+	// The daemon ends with its standard input.
+	p := Program{t.TempDir(), []string{"sh", "-c", `mkfifo detached; exec 3<&0; setsid sh -c ': >detached; read line' <&3 2>&- & : <detached`}}
+	if _, failed := p.Start(t.Context(), io.Discard, false); failed == nil || !strings.Contains(failed.Summary, "ended too early") {
+		t.Errorf("got %v", failed)
 	}
 }
