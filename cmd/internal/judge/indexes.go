@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"regexp"
 	"strings"
 
 	"balsa/raft"
@@ -54,6 +55,13 @@ func showIndex(i raft.Index) string {
 	return fmt.Sprint(uint64(i))
 }
 
+var (
+	// badIndex matches how common languages report an index that a list does not have.
+	badIndex = regexp.MustCompile(`(?i)out ?of ?(range|bounds)|outside the bounds|of undefined`)
+	// badMessage matches the refusal of what a leader in Python sends instead: there, log[-1] is the last entry.
+	badMessage = regexp.MustCompile(`must have index|prev.index must be`)
+)
+
 // explainStop returns the broken rule that has made a server panic, or else the panic.
 func (s step) explainStop(stop *failure) *failure {
 	if s.now == nil {
@@ -63,7 +71,7 @@ func (s step) explainStop(stop *failure) *failure {
 		return f
 	}
 	request, isAppend := s.received.Body.(*raft.AppendEntries)
-	outOfRange := strings.Contains(stop.detail, "out of range")
+	outOfRange := badIndex.MatchString(stop.detail)
 	var cause *failure
 	switch {
 	case isAppend && outOfRange && request.Prev.Index > lastOf(&s.before).Index:
@@ -71,7 +79,7 @@ func (s step) explainStop(stop *failure) *failure {
 		cause.panics = true
 	case isAppend: // it may have cut its log too far
 		cause = s.checkRemoval(request)
-	case outOfRange && s.now.Role == raft.Leader:
+	case s.now.Role == raft.Leader && (outOfRange || badMessage.MatchString(stop.detail)):
 		cause = cmp.Or(s.checkMatchIndex(), checkNextIndex(s.now))
 		// A server that has got as far as a reply keeps its NextIndex elsewhere.
 		if cause == nil && len(s.now.NextIndex) == 0 && s.move.kind != appendReply && strings.Contains(stop.detail, fmt.Sprint(uint64(math.MaxUint64))) {

@@ -186,3 +186,28 @@ func TestSeedsAreParsed(t *testing.T) {
 		}
 	}
 }
+
+// foreign is a server whose panics have the text of another language.
+type foreign struct {
+	course.Server
+	text string
+}
+
+func (f foreign) Receive(m raft.Message) {
+	defer func() {
+		if recover() != nil {
+			panic(f.text)
+		}
+	}()
+	f.Server.Receive(m)
+}
+
+func TestNextIndexIsBlamedInAnyLanguage(t *testing.T) {
+	create := solution(readStage, "next-below-one")
+	for _, text := range []string{"TypeError: Cannot read properties of undefined (reading 'Term')", "java.lang.IndexOutOfBoundsException: -1"} {
+		r := check(func(s *course.State, h course.Host) course.Server { return foreign{create(s, h), text} }, 1)
+		if r.Failure == nil || r.Failure.Rule != nextInRange.text {
+			t.Errorf("%s: %s", text, show(r))
+		}
+	}
+}

@@ -175,23 +175,27 @@ func TestMistakesAreFoundAtTheirLine(t *testing.T) {
 	for name, e := range edits {
 		verdicts[name] = e.verdict
 	}
+	dir, names := writeServers(t, edits), slices.Sorted(maps.Keys(verdicts))
+	reports := checkWithProbes(t, dir, "mistakes", names)
+	for _, name := range names {
+		t.Run(name, func(t *testing.T) { verdicts[name].check(t, reports[name], dir) })
+	}
+}
+
+// checkWithProbes runs a program of testdata with the servers of a folder, for some of their mistakes.
+func checkWithProbes(t *testing.T, dir, program string, mistakes []string) (reports map[string]Report) {
 	const root = "../../.."
-	dir := writeServers(t, edits)
 	overlay, _, err := instrument.Build{Server: dir}.Generate(root, t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	names := slices.Sorted(maps.Keys(verdicts))
-	command := exec.Command("go", append([]string{"run", "-overlay", overlay, "./cmd/internal/judge/testdata/mistakes"}, names...)...)
+	command := exec.Command("go", append([]string{"run", "-overlay", overlay, "./cmd/internal/judge/testdata/" + program}, mistakes...)...)
 	command.Dir = root
 	out, err := command.CombinedOutput()
-	var reports map[string]Report
 	if err != nil || json.Unmarshal(out, &reports) != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	for _, name := range names {
-		t.Run(name, func(t *testing.T) { verdicts[name].check(t, reports[name], dir) })
-	}
+	return reports
 }
 
 func (want verdict) check(t *testing.T, r Report, dir string) {

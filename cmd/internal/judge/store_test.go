@@ -1,10 +1,8 @@
 package judge
 
 import (
-	"encoding/json"
 	"maps"
 	"os"
-	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,7 +11,6 @@ import (
 	figure2 "balsa/cmd/internal/judge/testdata/figure2"
 	"balsa/cmd/internal/judge/testdata/frugal"
 	"balsa/raft/course"
-	"balsa/raft/lab/instrument"
 	"balsa/raft/sim"
 )
 
@@ -152,23 +149,12 @@ func TestMistakesOfStoresAreFoundAtTheirLine(t *testing.T) {
 	if !*full {
 		t.Skip("builds a program: run with -full")
 	}
-	const root = "../../.."
 	source, err := os.ReadFile("testdata/figure2/store.go")
 	if err != nil {
 		t.Fatal(err)
 	}
-	overlay, _, err := instrument.Build{Server: "testdata/figure2"}.Generate(root, t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
 	names := slices.Sorted(maps.Keys(storeMistakes))
-	command := exec.Command("go", append([]string{"run", "-overlay", overlay, "./cmd/internal/judge/testdata/storemistakes"}, names...)...)
-	command.Dir = root
-	out, err := command.CombinedOutput()
-	var reports map[string]Report
-	if err != nil || json.Unmarshal(out, &reports) != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	reports := checkWithProbes(t, "testdata/figure2", "storemistakes", names)
 	for _, name := range names {
 		want, line := storeMistakes[name], ""
 		for i, text := range strings.Split(string(source), "\n") {
