@@ -30,11 +30,13 @@ func runFromCheckout(cmd *cobra.Command, pkg string, arguments []string) error {
 	if err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp("", "balsa")
+	dir, err := os.MkdirTemp(os.Getenv("GOTMPDIR"), "balsa")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
+	// The builds of the program go there, too, so that they are removed if a signal ends it.
+	environment = append(environment, "GOTMPDIR="+dir)
 	notices := logqueue.New(cmd.ErrOrStderr(), nil)
 	jobs := supervise.New(cmd.Context(), supervise.Config{Notices: notices})
 	defer jobs.Close()

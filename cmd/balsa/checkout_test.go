@@ -3,8 +3,10 @@ package main
 import (
 	"bytes"
 	"errors"
+	"os"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/spf13/cobra"
 )
@@ -21,6 +23,26 @@ func TestCheckoutCommandKeepsExitCode(t *testing.T) {
 	err := runFromCheckout(cmd, "./cmd/balsa-mutants/run", nil)
 	if exitCode(err) != 2 || !strings.HasPrefix(errs.String(), "usage: ") {
 		t.Errorf("exit code %d (%v), want 2, and the usage:\n%s", exitCode(err), err, errs.String())
+	}
+}
+
+// After Ctrl-C, balsa-exercise has not removed its build, like this program.
+func TestBuildsOfCheckoutCommandAreRemoved(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds a program")
+	}
+	const program = `package main; import "os"; func main() { os.MkdirTemp(os.Getenv("GOTMPDIR"), "") }`
+	temporary := t.TempDir()
+	t.Chdir(t.TempDir())
+	t.Setenv("GOTMPDIR", temporary)
+	if err := os.CopyFS(".", fstest.MapFS{"go.mod": {Data: []byte("module m")}, "cmd/p/main.go": {Data: []byte(program)}}); err != nil {
+		t.Fatal(err)
+	}
+	cmd := &cobra.Command{}
+	cmd.SetContext(t.Context())
+	err := runFromCheckout(cmd, "./cmd/p", nil)
+	if left, _ := os.ReadDir(temporary); err != nil || len(left) > 0 {
+		t.Errorf("%v, and these files are left: %v", err, left)
 	}
 }
 
