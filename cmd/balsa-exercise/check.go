@@ -26,7 +26,7 @@ func check(out io.Writer, f folder) error {
 	if err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp("", "exercise")
+	dir, err := makeBuildDir()
 	if err != nil {
 		return err
 	}
@@ -67,6 +67,10 @@ func check(out io.Writer, f folder) error {
 	p.Solved = r.Failure == nil
 	return errors.Join(r.finish(f.congratulation()), f.record(p))
 }
+
+// makeBuildDir creates a temporary directory where the go command has its own. balsa removes that
+// place even if a signal ends this process.
+func makeBuildDir() (string, error) { return os.MkdirTemp(os.Getenv("GOTMPDIR"), "exercise") }
 
 // writeOverlay writes a file for the flag -overlay of the go command.
 func writeOverlay(name string, replace map[string]string) error {
@@ -193,7 +197,7 @@ func testMessages(output string) string {
 }
 
 func (f folder) congratulation() string {
-	text := fmt.Sprintf("Compare your solution with the original, and read its comments:\n  %s\n", f.diffCommand())
+	text := fmt.Sprintf("Solved!\n\nCompare your solution with the original, and read its comments:\n  %s\n", f.diffCommand())
 	i := slices.IndexFunc(exercises, func(e exercise) bool { return e.Rule == f.Rule })
 	if i+1 < len(exercises) {
 		text += fmt.Sprintf("\nNext exercise:\n  %s\n", f.command("exercise", "start", exercises[i+1].Rule))

@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -77,6 +78,25 @@ func startGo(f folder) (first string, err error) {
 	return "Read and edit    " + f.Dir + "/server.go", errors.Join(os.WriteFile(f.path("server.go"), skeleton, 0o644), os.WriteFile(f.path("go.mod"), module, 0o644))
 }
 
+// goFiles returns the texts of the folder's Go files, by name.
+func (f folder) goFiles() (map[string]string, error) {
+	entries, err := os.ReadDir(f.path(""))
+	if err != nil {
+		return nil, err
+	}
+	files := map[string]string{}
+	for _, entry := range entries {
+		if name := entry.Name(); strings.HasSuffix(name, ".go") && name[0] != '.' && name[0] != '_' { // like the go command
+			text, err := platform.ReadText(f.path(name))
+			if err != nil {
+				return nil, err
+			}
+			files[name] = string(text)
+		}
+	}
+	return files, nil
+}
+
 // courseProgress is like progress, but a server alone is enough: an instructor may have only that.
 func (f folder) courseProgress() (progress, error) {
 	if _, err := os.Stat(f.path("progress.json")); err != nil {
@@ -123,8 +143,8 @@ func checkCourse(out io.Writer, f folder) error {
 	seeds := cmp.Or(f.options.seeds, &judge.DefaultSeeds)
 	r.Seeds = seeds.String()
 	report, err := f.judge(*seeds, r)
-	if problems, ok := errors.AsType[scanner.ErrorList](err); ok {
-		r.Failure = &judge.Failure{Summary: "Your server does not compile.", Output: f.listProblems(problems)}
+	if e, ok := errors.AsType[startError](err); ok {
+		r.Failure = e.Failure
 		return r.finish("")
 	}
 	if err != nil {
@@ -145,9 +165,29 @@ func checkCourse(out io.Writer, f folder) error {
 	}
 	p.Hints = max(p.Hints, report.Hint) // so that the next hint is the one for this failure
 	p.Stages, p.Solved = report.Passed, report.Failure == nil
-	next := "Your Raft passes all five stages. Now run it as a real store, in three processes:\n  " + f.Command("run") +
+	return errors.Join(r.finish(f.afterStages(*seeds)), f.record(p))
+}
+
+// startError means that no stage has begun, because the server does not compile or does not start.
+type startError struct{ *judge.Failure }
+
+func (e startError) Error() string { return e.Summary }
+
+// afterStages returns the text for a student who has passed the last stage with these seeds.
+func (f folder) afterStages(seeds judge.Seeds) string {
+	if runs, all := seeds.Count(), judge.DefaultSeeds.Count(); runs < all {
+		return fmt.Sprintf("Passed, but this was a short check: %d of %d random runs per stage. For the full check, run:\n  %s\n", runs, all, f.Command("check"))
+	}
+	if f.Rule == judge.StoreExercise {
+		return "Solved!\n\nYour store passes both stages. Compare it with balsa's: kv/session.go and raft/snapshot.go.\n\nNext, repair membership changes:\n  " +
+			f.command("exercise", "start", "member.joint") + "\n"
+	}
+	text := "Solved!\n\nYour Raft passes all five stages. Now run it as a real store, in three processes:\n  " + f.Command("run") +
 		"\n\nThen finish the course with a test under real faults:\n  " + f.Command("torture") + "\n"
-	return errors.Join(r.finish(f.afterStages(next)), f.record(p))
+	if p, _ := program.Find(f.Root, f.path("")); p != nil { // your-store is only for Go
+		return text
+	}
+	return text + "\nTo go further, add clients and snapshots to your server:\n  " + f.command("exercise", "start", judge.StoreExercise) + "\n"
 }
 
 func (f folder) stageName(i int) string {
@@ -174,12 +214,15 @@ func (f folder) judge(seeds judge.Seeds, r *result) (report judge.Report, err er
 	case p != nil:
 		return judgeProgram(p, seeds, r.addPassedStages)
 	}
-	dir, err := os.MkdirTemp("", "exercise")
+	dir, err := makeBuildDir()
 	if err != nil {
 		return report, err
 	}
 	defer os.RemoveAll(dir)
 	built, err := f.buildJudge(dir)
+	if problems, ok := errors.AsType[scanner.ErrorList](err); ok {
+		return report, startError{&judge.Failure{Summary: "Your server does not compile.", Output: f.listProblems(problems)}}
+	}
 	if err != nil {
 		return report, err
 	}
@@ -187,7 +230,7 @@ func (f folder) judge(seeds judge.Seeds, r *result) (report judge.Report, err er
 }
 
 // buildJudge builds the program that runs the stages, with the student's server in it.
-func (f folder) buildJudge(dir string) (program string, err error) {
+func (f folder) buildJudge(dir string) (path string, err error) {
 	root, err := filepath.Abs(f.Root)
 	if err != nil {
 		return "", err
@@ -226,11 +269,11 @@ func (f folder) listProblems(problems scanner.ErrorList) string {
 
 // runJudge runs the stages, and meanwhile tells passed how many have passed. Its time limit gives
 // no verdict: the judge ends endless loops itself.
-func (f folder) runJudge(program string, seeds judge.Seeds, file string, passed func(stages int)) (report judge.Report, err error) {
+func (f folder) runJudge(built string, seeds judge.Seeds, file string, passed func(stages int)) (report judge.Report, err error) {
 	limit := mutants.CheckTimeout * time.Duration(1+(seeds.Last-seeds.First)/500)
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	command := exec.CommandContext(ctx, program, f.Rule, seeds.String(), file)
+	command := exec.CommandContext(ctx, built, f.Rule, seeds.String(), file)
 	output := new(tail)
 	command.Stdout, command.Stderr = output, output
 	result := make(chan error)
@@ -250,14 +293,14 @@ func (f folder) runJudge(program string, seeds judge.Seeds, file string, passed 
 		return report, fmt.Errorf("the check has not finished within %s, so there is no result", limit)
 	}
 	report, err = readReport(file)
-	_, printed, _ := strings.Cut(output.String(), judge.OutputBegins)
 	switch fatal := fatalError.FindString(output.String()); {
 	case ended != nil && fatal != "":
 		report.Failure = explainFatal(fatal, output.String())
 	case ended != nil || err != nil:
 		return report, fmt.Errorf("the check has ended without a result: %w\n%s", cmp.Or(ended, err), lastLines(output.String()))
-	case report.Failure != nil:
-		report.Failure.Output = lastLines(printed)
+	case report.Failure != nil && report.Failure.Run != "":
+		parts := strings.Split(output.String(), judge.OutputBegins) // a flood can have pushed the mark out
+		report.Failure.Output = lastLines(parts[len(parts)-1])
 	}
 	return report, nil
 }
@@ -289,10 +332,15 @@ func explainFatal(message, output string) *judge.Failure {
 	return f
 }
 
+// lastLines returns the end of a program's output, with long lines cut off.
 func lastLines(text string) string {
-	const most = 60
-	lines := strings.SplitAfter(text, "\n")
-	return strings.Join(lines[max(0, len(lines)-most):], "")
+	const most, longest = 60, 500
+	var b strings.Builder
+	lines := slices.Collect(strings.Lines(text))
+	for _, line := range lines[max(0, len(lines)-most):] {
+		fmt.Fprintf(&b, "%.*s\n", longest, strings.TrimRight(line, "\r\n"))
+	}
+	return b.String()
 }
 
 // tail keeps the end of a program's output.

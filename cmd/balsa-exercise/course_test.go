@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"balsa/cmd/internal/judge"
 )
 
 // student has started the course in a folder outside the source tree.
@@ -103,6 +105,8 @@ func TestCodeThatDoesNotReturnIsExplained(t *testing.T) {
 	s := newStudent(t)
 	for _, c := range []struct{ imports, code, want string }{
 		{`"fmt"`, `fmt.Println("term", s.CurrentTerm); for {}`, "your code has printed: term 1 Your server cannot continue. What happened: n1 is stopped: an endless loop"},
+		{`"fmt"`, `for { fmt.Printf("\x1b[2J%99d\n", 7) }`, `\u001b[2J 7 Your server cannot continue.`},
+		{``, `panic("\x1b[2J")`, `n1 is stopped: \u001b[2J`},
 		{`"sync"`, "var m sync.Mutex; m.Lock(); m.Lock()", "waits for ever"},
 	} {
 		s.expectFailure(c.code, s.writeTimeout(c.imports, c.code), c.want)
@@ -162,6 +166,17 @@ func TestInvalidFlagsAreRefused(t *testing.T) {
 	for _, arguments := range []string{"list --json", "check vote.once --seeds 1-5", "check your-raft --seeds 5-1", "check your-raft --fast", "solve your-raft"} {
 		if out, err := s.run(strings.Fields(arguments)...); err == nil || errors.Is(err, errUnsolved) || out != "" {
 			t.Errorf("%s: %v, want an error of usage:\n%s", arguments, err, out)
+		}
+	}
+}
+
+func TestShortCheckSaysSo(t *testing.T) {
+	for _, f := range []folder{courseFolder(root, options{dir: workDir}), storeFolder(root, options{dir: workDir})} {
+		if text := f.afterStages(judge.Seeds{First: 1, Last: 10}); strings.Contains(text, "Solved") || !strings.Contains(text, "short check: 10 of 400") {
+			t.Errorf("with 10 seeds: %s", text)
+		}
+		if text := f.afterStages(judge.Seeds{First: 5000, Last: 5399}); !strings.HasPrefix(text, "Solved!") {
+			t.Errorf("with 400 seeds: %s", text)
 		}
 	}
 }

@@ -48,7 +48,7 @@ func main() {
 	case errors.Is(err, errReported):
 		os.Exit(2)
 	case err != nil:
-		fmt.Fprintln(os.Stderr, "balsa exercise:", err)
+		fmt.Fprint(os.Stderr, "balsa exercise: ", printableLines(err.Error()))
 		os.Exit(2)
 	}
 }

@@ -1,22 +1,16 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"runtime/debug"
-	"strings"
-	"syscall"
 
 	"balsa/cmd/internal/judge"
 	"balsa/cmd/internal/program"
 	"balsa/cmd/internal/protocol"
-	"balsa/kv/history"
 	"balsa/raft/platform"
 	"balsa/raft/sim"
 )
@@ -67,58 +61,44 @@ func judgeProgramQuickly(p *program.Program, r *result) (judge.Report, error) {
 
 // judgeProgram runs the stages on a program, and meanwhile tells passed how many have passed.
 func judgeProgram(p *program.Program, seeds judge.Seeds, passed func(stages int)) (report judge.Report, err error) {
-	// The program has a process group of its own, so it does not get these signals.
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
-	defer stop()
+	ctx := context.Background()
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the heap is small
 	printed := new(tail)
 	process, failed := p.Start(ctx, printed, false)
-	if failed == nil {
-		client, inRun, reached := protocol.NewClient(process.Exchange), new(tail), 0
-		client.CompareAnswers()
-		sim.CourseServer = client.New
-		defer func(before func(func())) { judge.WithProbes = before }(judge.WithProbes)
-		judge.WithProbes = func(search func()) {
-			if client.Failed() == nil {
-				_, _ = p.Record(ctx, io.Discard, search) // with an inverted condition, it may fail in any way
-			}
-		}
-		report = judge.Check(seeds, func(stage int) {
-			if client.Failed() == nil {
-				reached = stage - 1
-				passed(reached)
-			}
-		}, func(replay func()) {
-			if client.Failed() == nil {
-				_, failed = p.Record(ctx, inRun, replay)
-			}
-		})
-		process.Close()
-		if client.Failed() == nil {
-			printed = inRun
-		}
-		if failed = cmp.Or(client.Failed(), failed); failed != nil {
-			report = judge.Report{Passed: reached}
-		}
-	}
-	if ctx.Err() != nil {
-		return report, errors.New("the check was interrupted, so there is no result")
-	}
 	if failed != nil {
-		report.Failure = &judge.Failure{Summary: failed.Summary + " " + failed.Remedy, Detail: failed.Detail}
+		return report, startError{programFailure(failed, printed)}
 	}
-	if report.Failure != nil {
-		report.Failure.Output = printableLines(lastLines(printed.String()))
+	client, inRun, reached := protocol.NewClient(process.Exchange), new(tail), 0
+	client.CompareAnswers()
+	sim.CourseServer = client.New
+	defer func(before func(func())) { judge.WithProbes = before }(judge.WithProbes)
+	judge.WithProbes = func(search func()) {
+		if client.Failed() == nil {
+			_, _ = p.Record(ctx, io.Discard, search) // with an inverted condition, it may fail in any way
+		}
+	}
+	report = judge.Check(seeds, func(stage int) {
+		if client.Failed() == nil {
+			reached = stage - 1
+			passed(reached)
+		}
+	}, func(replay func()) {
+		if client.Failed() == nil {
+			_, failed = p.Record(ctx, inRun, replay)
+		}
+	})
+	process.Close()
+	switch {
+	case client.Failed() != nil:
+		report = judge.Report{Passed: reached, Failure: programFailure(client.Failed(), printed)}
+	case failed != nil:
+		report = judge.Report{Passed: reached, Failure: programFailure(failed, inRun)}
+	case report.Failure != nil:
+		report.Failure.Output = lastLines(inRun.String())
 	}
 	return report, nil
 }
 
-// printableLines makes the output of a program safe for a terminal.
-func printableLines(text string) string {
-	var b strings.Builder
-	for line := range strings.Lines(text) {
-		line = strings.ReplaceAll(strings.TrimRight(line, "\r\n"), "\t", "    ")
-		fmt.Fprintf(&b, "%.500s\n", history.Printable(line))
-	}
-	return b.String()
+func programFailure(e *protocol.Error, printed *tail) *judge.Failure {
+	return &judge.Failure{Summary: e.Summary + " " + e.Remedy, Detail: e.Detail, Output: lastLines(printed.String())}
 }

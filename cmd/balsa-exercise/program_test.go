@@ -68,9 +68,10 @@ func TestMistakeInPythonIsJudgedAsInGo(t *testing.T) {
 		"always-truncate": {"round=b.round))\n            return", "round=b.round))\n            return\n        del s.log[b.prev.index + 1 :]"},
 		"vote-unsaved":    {"self.host.save()  # the vote", ""},
 		"longest-log":     {"(b.last_log.term, b.last_log.index) >= (mine.term, mine.index)", "b.last_log.index >= mine.index"},
+		"next-below-one":  {"if s.next_index[p] > 1:\n                s.next_index[p] -= 1", "if True:\n                s.next_index[p] -= 1"},
 		"no-noop":         {"self.add(Kind.NOOP)", "self.heartbeat_timeout()"},
 	} {
-		if !*full && name != "vote-cleared" && name != "longest-log" {
+		if !*full && name != "next-below-one" && name != "longest-log" {
 			continue
 		}
 		figure2.Mistake, sim.CourseServer = name, figure2.New
@@ -98,7 +99,7 @@ func TestAccidentInPythonIsExplained(t *testing.T) {
 		{"while s.id: s.commit_index += 0", "an endless loop", true},
 		{"self.request_vote(m, b)", "an endless loop or recursion", false},
 		{"s.role = 'follower'", "role must be of type Role, but is 'follower'", false},
-		{`print("voted\x1b[2J", s.id); s.voted_for = None`, `voted\u001b[2J 2`, false},
+		{`print("voted\x1b[2J", s.id); s.voted_for = None`, "voted\x1b[2J 2", false},
 		{"if", "SyntaxError", false},
 		{"import os; os._exit(7)", "It has ended (exit status 7)", false},
 		{"import os; s.next_index[1] = int.from_bytes(os.urandom(4), 'big')", "not deterministic", false},
@@ -109,6 +110,19 @@ func TestAccidentInPythonIsExplained(t *testing.T) {
 			test.atLine && (!strings.Contains(f.Detail, line) || f.Steps[len(f.Steps)-1].Line != line) {
 			t.Errorf("%s: want %q, in %s: %s", test.code, test.want, line, out)
 		}
+	}
+}
+
+func TestTypoInPythonKeepsProgress(t *testing.T) {
+	s := newPythonStudent(t)
+	f, before := courseFolder(root, options{dir: s.dir}), progress{Hints: 2, Stages: 3}
+	if err := f.record(before); err != nil {
+		t.Fatal(err)
+	}
+	s.editPython("class Server:", `raise Exception("\x1b[2J")`+"\nclass Server:")
+	out, err := s.run("check", "your-raft")
+	if after, _ := f.progress(); !errors.Is(err, errUnsolved) || after != before || strings.Contains(out, "Stage 1") || !strings.Contains(out, `Exception: \u001b[2J`) {
+		t.Errorf("%v, and the progress is %+v:\n%s", err, after, out)
 	}
 }
 
@@ -140,7 +154,12 @@ func TestLanguageIsChosenAtTheStart(t *testing.T) {
 	if out, err := s.run("start", "your-raft", "--language", "other"); err != nil || !strings.Contains(out, "course-protocol.md") {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	for content, want := range map[string]string{`{"command": "node server.js"}`: "must name the command", `{"command": ["./missing"]}`: "cannot be started"} {
+	for content, want := range map[string]string{
+		`{"command": "node server.js"}`:     "must name the command",
+		`{"command": ["./missing"]}`:        "cannot be started",
+		"{\n" + `"command": [".\server"]}`:  "line 2 of",
+		`{"command": ["a"]}{"command": []}`: "is not valid JSON",
+	} {
 		if err := os.WriteFile(filepath.Join(s.dir, "your-raft", "program.json"), []byte(content), 0o644); err != nil {
 			t.Fatal(err)
 		}

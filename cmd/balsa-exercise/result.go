@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"balsa/cmd/internal/judge"
+	"balsa/kv/history"
 )
 
 // result is the result of a check. docs/instructors.md describes its JSON form.
@@ -44,15 +45,17 @@ func (r *result) add(name string, passed bool) {
 	fmt.Fprintf(r.text, "%s %s\n", map[bool]string{true: "✓", false: "✗"}[passed], name)
 }
 
-// finish prints the failure and returns errUnsolved, or prints what a reader can do next.
-func (r *result) finish(next string) error {
+// finish prints the failure and returns errUnsolved, or else prints the text for a success.
+func (r *result) finish(success string) error {
 	for _, advice := range r.Advice {
 		fmt.Fprintf(r.text, "\n%s\n", wrap("Advice: "+advice))
 	}
 	if r.Solved = r.Failure == nil; r.Solved {
-		fmt.Fprintf(r.text, "\nSolved!\n\n%s", next)
+		fmt.Fprintf(r.text, "\n%s", success)
 	} else {
-		r.printFailure()
+		var text strings.Builder
+		r.printFailure(&text)
+		fmt.Fprint(r.text, printableLines(text.String()))
 	}
 	if r.text == io.Discard {
 		encoder := json.NewEncoder(r.out)
@@ -68,14 +71,24 @@ func (r *result) finish(next string) error {
 	return nil
 }
 
+// printableLines makes a text safe for a terminal. A student's code can put anything into its output,
+// its panics and the compiler's messages.
+func printableLines(text string) string {
+	var b strings.Builder
+	for line := range strings.Lines(text) {
+		fmt.Fprintln(&b, history.Printable(strings.ReplaceAll(strings.TrimRight(line, "\r\n"), "\t", "    ")))
+	}
+	return b.String()
+}
+
 // chapters are the files of the book.
 var chapters = []string{1: "01-replicated-logs", "02-elections", "03-replication", "04-crashes", "05-safety", "06-reads", "07-clients", 9: "09-snapshots"}
 
 // printFailure prints the run first, so that the explanation stays on the screen.
-func (r *result) printFailure() {
-	f, out := r.Failure, r.text
+func (r *result) printFailure(out io.Writer) {
+	f := r.Failure
 	if len(f.Steps) > 0 {
-		r.printRun()
+		printRun(out, f)
 	}
 	fmt.Fprintf(out, "\n%s\n", wrap(f.Summary))
 	paragraph := func(label, text string) {
@@ -108,8 +121,7 @@ func (r *result) printFailure() {
 // maxSteps limits the steps that are printed. The link has all.
 const maxSteps = 40
 
-func (r *result) printRun() {
-	f, out := r.Failure, r.text
+func printRun(out io.Writer, f *judge.Failure) {
 	fmt.Fprintf(out, "\nThe run: %s. Messages that are not listed are lost or late; 3/t2 is entry 3 of term 2.\n", f.Run)
 	first := max(0, len(f.Steps)-maxSteps)
 	if first > 0 {

@@ -60,6 +60,9 @@ func tortureCourse(out io.Writer, f folder) error {
 	if err := f.runCluster(out, strings.NewReader(""), "torture", "torture", f.options.tortureFlags...); err != nil {
 		return err
 	}
+	if slices.Contains(f.options.tortureFlags, "--help") || slices.Contains(f.options.tortureFlags, "-h") {
+		return nil // nothing was tested
+	}
 	fmt.Fprintf(out, "\nYour Raft has kept a real store linearizable under these faults. That is the end of the course.\n"+
 		"Compare it with balsa's, in the folder raft.\n\nIf you want more, repair membership changes and snapshots:\n  %s\n",
 		f.command("exercise", "start", "member.joint"))
@@ -78,7 +81,7 @@ func (f folder) runCluster(out io.Writer, in io.Reader, command, subfolder strin
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	dir, err := os.MkdirTemp("", "exercise")
+	dir, err := makeBuildDir()
 	if err != nil {
 		return err
 	}
@@ -99,7 +102,7 @@ func (f folder) runCluster(out io.Writer, in io.Reader, command, subfolder strin
 		return errors.New("interrupted")
 	}
 	if problems, ok := errors.AsType[scanner.ErrorList](err); ok {
-		fmt.Fprintf(out, "\nYour server does not compile.\n\n%s", f.listProblems(problems))
+		fmt.Fprintf(out, "\nYour server does not compile.\n\n%s", printableLines(f.listProblems(problems)))
 		return errUnsolved
 	}
 	if err != nil {
@@ -146,23 +149,15 @@ func (f folder) buildWithServer(ctx context.Context, dir, built string) error {
 	if err != nil {
 		return err
 	}
-	files, err := os.ReadDir(server)
+	files, err := f.goFiles()
 	if err != nil {
 		return err
 	}
 	skeleton := filepath.Join(root, "cmd", "internal", "yourraft")
-	replace := map[string]string{filepath.Join(skeleton, "server.go"): ""}
-	for _, file := range files {
-		name := file.Name()
-		if !strings.HasSuffix(name, ".go") || strings.ContainsAny(name[:1], "._") { // like the go command
-			continue
-		}
-		text, err := platform.ReadText(filepath.Join(server, name))
-		if err != nil {
-			return err
-		}
+	replace := map[string]string{filepath.Join(skeleton, "server.go"): "", filepath.Join(skeleton, "store.go"): ""}
+	for name, text := range files {
 		plain := filepath.Join(dir, "plain-"+name)
-		if err := os.WriteFile(plain, text, 0o600); err != nil {
+		if err := os.WriteFile(plain, []byte(text), 0o600); err != nil {
 			return err
 		}
 		replace[filepath.Join(skeleton, name)] = plain

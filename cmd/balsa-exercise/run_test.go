@@ -47,9 +47,13 @@ func (t trapped) Propose(command []byte) {
 		recurse(0)
 	case 5:
 		fmt.Println("\x1b[2J")
+	case 6:
+		for { fmt.Printf("%999d\n", 0) }
 	}
 	t.Server.Propose(command)
 }
+
+type store struct{} // the skeleton of your-store has this name, too
 `
 
 // writeCorrect gives the student a correct server, with some texts replaced.
@@ -75,6 +79,7 @@ type terminal struct {
 }
 
 func (t *terminal) Write(p []byte) (int, error) {
+	time.Sleep(time.Duration(len(p)) * 10 * time.Microsecond) // slower than a loop that prints
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.screen.Write(p)
@@ -238,6 +243,7 @@ func TestServerRunsAsProcesses(t *testing.T) {
 		1000: `\(traps.go:18\): panic: .*index out of range`,
 		2000: `\(traps.go:20\): the method does not return`,
 		3300: `\(traps.go:13\): the method does not return`,
+		4600: `\(traps.go:26\): the method does not return`,
 	} {
 		run(want, func(t *testing.T) {
 			term := launchReady(t, program, t.TempDir())
@@ -303,5 +309,17 @@ func TestTortureJudgesServer(t *testing.T) {
 			}
 		}
 		tests.Go(func() { t.Run(c.name, test) }) // t.Parallel cannot follow t.Setenv
+	}
+}
+
+func TestHelpOfTortureIsNoSuccess(t *testing.T) {
+	if !*full {
+		t.Skip("needs -full")
+	}
+	provideChecker(t)
+	var out strings.Builder
+	err := run(&out, root, []string{"torture", "your-raft", "--dir", newStudent(t).dir, "--", "--help"})
+	if err != nil || !strings.Contains(out.String(), "--duration") || strings.Contains(out.String(), "the end of the course") {
+		t.Errorf("%v\n%s", err, &out)
 	}
 }

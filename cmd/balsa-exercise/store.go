@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"balsa/cmd/internal/judge"
-	"balsa/cmd/internal/program"
 	"balsa/raft/platform"
 )
 
@@ -28,18 +27,6 @@ func (f folder) stages() (stages []judge.Stage, first int) {
 		return judge.StoreStages, len(judge.Stages) + 1
 	}
 	return judge.Stages, 1
-}
-
-// afterStages returns what a student can do after the last stage. next is that of your-raft.
-func (f folder) afterStages(next string) string {
-	if p, _ := program.Find(f.Root, f.path("")); p != nil { // your-store is only for Go
-		return next
-	}
-	if f.Rule != judge.StoreExercise {
-		return next + "\nTo go further, add clients and snapshots to your server:\n  " + f.command("exercise", "start", judge.StoreExercise) + "\n"
-	}
-	return "Your store passes both stages. Compare it with balsa's: kv/session.go and raft/snapshot.go.\n\nNext, repair membership changes:\n  " +
-		f.command("exercise", "start", "member.joint") + "\n"
 }
 
 // startStore copies the student's server, and adds the skeleton of the store.
@@ -83,19 +70,9 @@ func (f folder) solvedServer() (map[string]string, error) {
 	if !f.isStarted() {
 		return nil, fmt.Errorf("%s, but there is none in %s; begin with: %s", needs, f.Dir, f.Command("start"))
 	}
-	entries, err := os.ReadDir(f.path(""))
+	files, err := f.goFiles()
 	if err != nil {
 		return nil, err
-	}
-	files := map[string]string{}
-	for _, entry := range entries {
-		if name := entry.Name(); strings.HasSuffix(name, ".go") && name[0] != '.' && name[0] != '_' { // like the go command
-			text, err := platform.ReadText(f.path(name))
-			if err != nil {
-				return nil, err
-			}
-			files[name] = string(text)
-		}
 	}
 	switch p, err := f.courseProgress(); {
 	case err != nil:

@@ -56,7 +56,7 @@ func dispatch(command string, arguments []string) error {
 	case "driver":
 		return drive(arguments)
 	}
-	program, err := os.Executable()
+	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
@@ -69,13 +69,13 @@ func dispatch(command string, arguments []string) error {
 	}
 	defer unlock()
 	if command == "torture" {
-		return runTorture(ctx, program, arguments[0], arguments[1:])
+		return runTorture(ctx, self, arguments[0], arguments[1:])
 	}
 	port, err := strconv.Atoi(arguments[1])
 	if err != nil {
 		return err
 	}
-	return runCluster(ctx, program, arguments[0], port)
+	return runCluster(ctx, self, arguments[0], port)
 }
 
 func runNode(arguments []string) error {

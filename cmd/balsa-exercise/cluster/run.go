@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -16,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"balsa/cmd/balsa-exercise/internal/node"
 	"balsa/cmd/internal/child"
 	"balsa/cmd/internal/logqueue"
 	"balsa/kv/history"
@@ -28,7 +28,7 @@ type cluster struct {
 	program, dir string
 	members      []*member
 	// out does not block: a server that waits in a print would seem to have an endless loop.
-	out   io.Writer
+	out   *logqueue.Queue
 	ended chan ending
 	view  view
 }
@@ -39,6 +39,8 @@ type member struct {
 	process  *os.Process // nil if the node is down
 	// hasAnswered is set when the process has first told its status.
 	hasAnswered bool
+	// failure is the line about a panic or an endless loop. It is valid when the process has ended.
+	failure string
 }
 
 type ending struct {
@@ -56,7 +58,6 @@ func runCluster(ctx context.Context, program, dir string, port int) error {
 		return err
 	}
 	out := logqueue.New(os.Stdout, func(lines uint64) []byte { return fmt.Appendf(nil, "(%d lines are missing here)\n", lines) })
-	defer out.Close()
 	c := &cluster{program: program, dir: dir, members: members, out: out, ended: make(chan ending, nodes)}
 	defer c.stop()
 	for _, m := range members {
@@ -129,9 +130,13 @@ func (c *cluster) start(m *member) error {
 	for _, other := range c.members {
 		cmd.Args = append(cmd.Args, other.rpc)
 	}
+	cmd.WaitDelay = time.Second // a process of the student's program may keep the output open
 	err := child.Start(cmd, func(line string) {
-		if line != "" {
-			c.printf("n%d| %s", m.id, history.Printable(strings.ReplaceAll(line, "\t", "    ")))
+		text := fmt.Sprintf("n%d| %s\n", m.id, history.Printable(strings.ReplaceAll(line, "\t", "    ")))
+		if strings.HasPrefix(line, node.ServerErrorPrefix) {
+			m.failure = text
+		} else if line != "" {
+			fmt.Fprint(c.out, text)
 		}
 	}, func(err error) { c.ended <- ending{m, err} })
 	m.process, m.hasAnswered = cmd.Process, false
@@ -188,6 +193,8 @@ func (c *cluster) obey(line string) error {
 	return nil
 }
 
+// stop kills the nodes, and says why. That bypasses the queue, which is full after an endless loop
+// that prints.
 func (c *cluster) stop() {
 	running := 0
 	for _, m := range c.members {
@@ -199,5 +206,10 @@ func (c *cluster) stop() {
 	for range running {
 		<-c.ended
 	}
-	c.printf("\nAll nodes have stopped. The next run continues with their logs, unless you delete the folder\n  %s", c.dir)
+	c.out.Close()
+	failures := ""
+	for _, m := range c.members {
+		failures += m.failure
+	}
+	fmt.Fprintf(logqueue.LastWords{Out: os.Stdout}, "%s\nAll nodes have stopped. The next run continues with their logs, unless you delete the folder\n  %s\n", failures, c.dir)
 }

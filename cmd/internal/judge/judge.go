@@ -32,6 +32,9 @@ const maxSeeds = 100_000
 
 func (s *Seeds) String() string { return fmt.Sprintf("%d-%d", s.First, s.Last) }
 
+// Count returns the number of seeds.
+func (s *Seeds) Count() uint64 { return s.Last - s.First + 1 }
+
 // Set parses FIRST-LAST, or a single seed.
 func (s *Seeds) Set(text string) error {
 	from, to, isRange := strings.Cut(text, "-")

@@ -1,8 +1,8 @@
 // Package program runs a student's server that is not written in Go, as a process that speaks the
 // protocol of package protocol.
 //
-// Files: program.go (which command a folder has), process.go (the process and its limits), record.go
-// (a run with its lines), python (the skeleton, and the protocol in Python).
+// Files: program.go (which command a folder has), process.go (the process and its limits),
+// group_unix.go (what it starts), record.go (a run with its lines), python (the skeleton, and the protocol in Python).
 package program
 
 import (
@@ -56,6 +56,9 @@ func Find(root, dir string) (*Program, error) {
 	var content struct{ Command []string }
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.DisallowUnknownFields()
+	if e, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(any))); ok && len(text) > 0 {
+		return nil, fmt.Errorf("line %d of %s is not valid JSON: %w; use straight double quotes, / in paths, and no comments", 1+bytes.Count(text[:e.Offset-1], []byte("\n")), file, e)
+	}
 	if decoder.Decode(&content) != nil || len(content.Command) == 0 || content.Command[0] == "" {
 		return nil, fmt.Errorf(`%s must name the command of your program, as in {"command": ["node", "server.js"]}: see %s`, file, protocol.Page)
 	}

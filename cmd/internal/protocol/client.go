@@ -63,6 +63,10 @@ func (c *Client) fail(e *Error) {
 // CheckGreeting checks the first line of a program.
 func CheckGreeting(line []byte) *Error {
 	var greeting struct{ Protocol int }
+	line = bytes.TrimPrefix(line, []byte("\ufeff")) // .NET can begin a stream with a byte order mark
+	if bytes.IndexByte(line, 0) >= 0 {
+		return &Error{"Your program does not print UTF-8.", fmt.Sprintf("Its first line is %s.", Excerpt(line)), "Set the encoding of its standard output to UTF-8."}
+	}
 	switch err := json.Unmarshal(line, &greeting); {
 	case err != nil || greeting.Protocol == 0:
 		return foreignOutput(fmt.Sprintf(`Its first line must be {"Protocol":%d}, but is %s.`, Version, Excerpt(line)))
