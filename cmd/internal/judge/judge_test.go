@@ -1,8 +1,11 @@
 package judge
 
 import (
+	"compress/flate"
+	"encoding/base64"
 	"encoding/json"
 	"flag"
+	"io"
 	"reflect"
 	"strings"
 	"testing"
@@ -210,4 +213,26 @@ func TestNextIndexIsBlamedInAnyLanguage(t *testing.T) {
 			t.Errorf("%s: %s", text, show(r))
 		}
 	}
+}
+
+// The simulator finds only a consequence in the same step, which the lab shows below the heading.
+func TestLabGetsCauseAsHeading(t *testing.T) {
+	create := solution(readStage, "")
+	f := check(func(s *course.State, h course.Host) course.Server { return create(s, boasting{h}) }, 1).Failure
+	_, encoded, _ := strings.Cut(f.Link, "#s=")
+	encoded, _, _ = strings.Cut(encoded, "/")
+	text, err := io.ReadAll(flate.NewReader(base64.NewDecoder(base64.RawURLEncoding, strings.NewReader(encoded))))
+	if err != nil || f.Rule != reportsMatch.text || !strings.Contains(string(text), "\n# "+f.Detail+"\n") {
+		t.Errorf("%v: want the heading %q:\n%s", err, f.Detail, text)
+	}
+}
+
+// boasting acknowledges one entry too many.
+type boasting struct{ course.Host }
+
+func (b boasting) Send(to raft.NodeID, body raft.Body) {
+	if reply, ok := body.(*raft.AppendEntriesReply); ok && reply.Success {
+		reply.MatchIndex++
+	}
+	b.Host.Send(to, body)
 }

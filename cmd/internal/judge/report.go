@@ -136,8 +136,8 @@ func (f *Failure) addRun(c *cluster, stage int, m mistake) {
 		return // it is too long for the lab
 	}
 	outcome := f.Detail
-	if last := run.Steps[len(run.Steps)-1]; len(last.Violations)+len(last.Risks) > 0 {
-		outcome = f.Summary // the lab adds the detail
+	if last := run.Steps[len(run.Steps)-1]; len(last.Violations)+len(last.Risks) > 0 && (c.failure.violation != nil || c.failure.rule == leaderFirst) {
+		outcome = f.Summary // the simulator has found it, so the lab adds the detail
 	}
 	var line []string
 	if f.Line != "" && f.Cause == 0 {
