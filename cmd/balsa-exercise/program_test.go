@@ -98,7 +98,7 @@ func TestAccidentInPythonIsExplained(t *testing.T) {
 		{"self.host.send(m.sender, RequestVoteReply(1))", "granted must be of type bool, but is 1", true},
 		{"while s.id: s.commit_index += 0", "an endless loop", true},
 		{"self.request_vote(m, b)", "an endless loop or recursion", false},
-		{"s.role, s.next_index[1] = Role.LEADER, 0; self.send_entries(1)", "has set NextIndex[n1] to 0", false},
+		{"s.role, s.next_index[m.sender] = Role.LEADER, 0; self.send_entries(m.sender)", "has set NextIndex[", false},
 		{"s.role = 'follower'", "role must be of type Role, but is 'follower'", false},
 		{`print("voted\x1b[2J", s.id); s.voted_for = None`, "voted\x1b[2J 2", false},
 		{"if", "SyntaxError", false},

@@ -31,6 +31,10 @@ func (s step) checkMatchIndex() *failure {
 	return nil
 }
 
+func (s step) commitsPastLog() *failure {
+	return s.here(commitsStored.broken("%s sets CommitIndex to %s, but its log ends at %d", s.now.ID, showIndex(s.now.CommitIndex), lastOf(s.now).Index), commitIndex)
+}
+
 // checkNextIndex explains why a leader panics or is stuck. Without such a symptom, any NextIndex
 // is allowed, because a correct server may limit the value where it uses it.
 func checkNextIndex(l *course.State) *failure {
@@ -79,6 +83,8 @@ func (s step) explainStop(stop *failure) *failure {
 		cause.panics = true
 	case isAppend: // it may have cut its log too far
 		cause = s.checkRemoval(request)
+	case s.now.Role == raft.Leader && outOfRange && s.now.CommitIndex > lastOf(s.now).Index:
+		cause = s.commitsPastLog()
 	case s.now.Role == raft.Leader && (outOfRange || badMessage.MatchString(stop.detail)):
 		cause = cmp.Or(s.checkMatchIndex(), checkNextIndex(s.now))
 		// A server that has got as far as a reply keeps its NextIndex elsewhere.

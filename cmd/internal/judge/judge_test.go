@@ -236,3 +236,28 @@ func (b boasting) Send(to raft.NodeID, body raft.Body) {
 	}
 	b.Host.Send(to, body)
 }
+
+// hasty is a leader that commits up to the length of its log, and may then use that index.
+type hasty struct {
+	course.Server
+	*course.State
+	panics bool
+}
+
+func (h hasty) Receive(m raft.Message) {
+	if h.Server.Receive(m); h.Role == raft.Leader && h.CommitIndex > 0 {
+		if h.CommitIndex = raft.Index(len(h.Log)); h.panics {
+			_ = h.Log[h.CommitIndex]
+		}
+	}
+}
+
+func TestCommitPastLogGetsRuleOfLeader(t *testing.T) {
+	create := solution(readStage, "")
+	for _, panics := range []bool{false, true} {
+		r := check(func(s *course.State, h course.Host) course.Server { return hasty{create(s, h), s, panics} }, 1)
+		if r.Passed != 1 || r.Failure.Rule != commitsStored.text {
+			t.Errorf("panics=%t: %s", panics, show(r))
+		}
+	}
+}

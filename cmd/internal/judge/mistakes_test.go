@@ -93,7 +93,6 @@ var reportedMistakes = map[string]edit{
 
 // moreMistakes are of the same kinds. They run with -full.
 var moreMistakes = map[string]edit{
-	"commits-past-log":       {replace("s.CommitIndex = n", "s.CommitIndex = n + 1"), verdict{2, commitsStored, "s.CommitIndex = n + 1", ""}},
 	"timer-on-old-candidate": {replace("s.Send(m.From, &raft.RequestVoteReply{})", "s.ResetElectionTimer() // old\ns.Send(m.From, &raft.RequestVoteReply{})"), verdict{1, keepsTimer, "// old", ""}},
 	"timer-on-reply":         {replace("s.ballots[m.From] = true", "s.ballots[m.From] = true\ns.ResetElectionTimer() // reply"), verdict{1, keepsTimer, "// reply", ""}},
 	"timer-before-logs":      {replace("if free && fresh {", "if free {\ns.ResetElectionTimer() // early\n}\nif free && fresh {"), verdict{1, keepsTimer, "// early", ""}},

@@ -172,7 +172,7 @@ func (s step) check() *failure {
 	case now.CurrentTerm == before.CurrentTerm && before.VotedFor != raft.None && now.VotedFor != before.VotedFor:
 		return oneVote.broken("%s changes its vote in term %d from %s to %s", now.ID, now.CurrentTerm, before.VotedFor, now.VotedFor)
 	case now.Role == raft.Leader && now.CommitIndex > lastOf(now).Index:
-		return s.here(commitsStored.broken("%s sets CommitIndex to %s, but its log ends at %d", now.ID, showIndex(now.CommitIndex), lastOf(now).Index), commitIndex)
+		return s.commitsPastLog()
 	case s.received.Body == nil:
 		return s.checkMatchIndex()
 	case s.received.Term < before.CurrentTerm && s.move.kind != installSnapshot: // see checkInstall
