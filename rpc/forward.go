@@ -54,12 +54,26 @@ func (t *Transport) forward(ctx context.Context, to raft.NodeID, method string, 
 	if p == nil || t.ctx.Err() != nil {
 		return nil, false, node.ErrStopped
 	}
-	codec, err := p.forwarder.connection(ctx)
+	codec, abandoned, err := p.forwarder.connection(ctx)
 	if err != nil {
 		return nil, false, err
 	}
-	return codec.forward(ctx, deadline, method, payload, reserved)
+	return codec.forward(ctx, abandoned, deadline, method, payload, reserved)
 }
+
+// AbandonForwarded ends the calls of Forward, ForwardReserved and ForwardChange that are waiting for a
+// peer, with [ErrUnreachable] or, if they were sent, with [ErrConnectionLost]. Later calls work as usual.
+func (t *Transport) AbandonForwarded(to raft.NodeID) {
+	if p := t.knownPeer(to); p != nil {
+		f := &p.forwarder
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		close(f.abandoned)
+		f.abandoned = make(chan struct{})
+	}
+}
+
+var errAbandoned = errors.New("the node has not answered, and no longer leads")
 
 // forwarder holds the connection for commands to one peer. The first command opens it.
 type forwarder struct {
@@ -71,6 +85,8 @@ type forwarder struct {
 	// attempt is closed when the connection attempt in progress ends. It is nil if
 	// there is none.
 	attempt chan struct{}
+	// abandoned is closed and replaced to end the calls in progress.
+	abandoned chan struct{}
 	// failure is the error of the last attempt, and notBefore the time of the next one.
 	failure   error
 	notBefore time.Time
@@ -80,31 +96,36 @@ type forwarder struct {
 // connection returns a connection that is not known to be ending. During a connection
 // attempt all callers wait for its result. In the pause after a failed attempt they get
 // its error immediately. An error means that nothing was sent.
-func (f *forwarder) connection(ctx context.Context) (*forwardConn, error) {
+func (f *forwarder) connection(ctx context.Context) (_ *forwardConn, abandoned <-chan struct{}, _ error) {
 	for {
 		f.mu.Lock()
+		if abandoned == nil {
+			abandoned = f.abandoned
+		}
 		if f.current != nil && !f.current.ending() {
 			defer f.mu.Unlock()
-			return f.current, nil
+			return f.current, abandoned, nil
 		}
 		if f.attempt == nil {
 			if time.Now().Before(f.notBefore) {
 				defer f.mu.Unlock()
-				return nil, fmt.Errorf("%w: %w", ErrUnreachable, f.failure)
+				return nil, nil, fmt.Errorf("%w: %w", ErrUnreachable, f.failure)
 			}
 			f.attempt = make(chan struct{})
 			if !f.peer.t.start(f.connect) {
 				f.attempt = nil
 				f.mu.Unlock()
-				return nil, node.ErrStopped
+				return nil, nil, node.ErrStopped
 			}
 		}
 		attempt := f.attempt
 		f.mu.Unlock()
 		select {
 		case <-attempt:
+		case <-abandoned:
+			return nil, nil, fmt.Errorf("%w: %w", ErrUnreachable, errAbandoned)
 		case <-ctx.Done():
-			return nil, ctx.Err()
+			return nil, nil, ctx.Err()
 		}
 	}
 }
@@ -165,7 +186,7 @@ func newForwardConn(c *conn, limits Limits) *forwardConn {
 
 // forward makes one call. net/rpc's error only tells whether the request was sent; the
 // cause of the connection tells what went wrong.
-func (c *forwardConn) forward(ctx context.Context, deadline time.Time, method string, payload []byte, reserved bool) (reply []byte, sent bool, err error) {
+func (c *forwardConn) forward(ctx context.Context, abandoned <-chan struct{}, deadline time.Time, method string, payload []byte, reserved bool) (reply []byte, sent bool, err error) {
 	timeout, reserve := time.Until(deadline), 0
 	if reserved {
 		reserve = c.limits.ReservedCommands
@@ -191,6 +212,9 @@ func (c *forwardConn) forward(ctx context.Context, deadline time.Time, method st
 		// connection is closed.
 		c.closeIfOverdue(call, deadline)
 		return nil, true, ctx.Err()
+	case <-abandoned:
+		c.closeIfOverdue(call, deadline)
+		return nil, true, lostAfterSending(errAbandoned)
 	}
 	_, unsent := errors.AsType[unsentError](call.Error)
 	switch {

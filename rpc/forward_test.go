@@ -469,3 +469,27 @@ func TestSentCommandNeverFailsWithErrStopped(t *testing.T) {
 		t.Errorf("sent is %v, and the error %q; want a lost connection", sent, err)
 	}
 }
+
+func TestAbandonedForwardsEnd(t *testing.T) {
+	d := newDirectory()
+	arrived, release := make(chan struct{}), make(chan struct{})
+	defer close(release)
+	start(t, d, 2, &host{execute: func(_ context.Context, c []byte) []byte {
+		if string(c) == "slow" {
+			close(arrived)
+			<-release
+		}
+		return c
+	}})
+	a := start(t, d, 1, &host{})
+	go func() {
+		<-arrived
+		a.AbandonForwarded(2)
+	}()
+	if _, sent, err := a.Forward(t.Context(), 2, []byte("slow")); !sent || !errors.Is(err, ErrConnectionLost) {
+		t.Errorf("a command that has arrived: sent %v, %v", sent, err)
+	}
+	if reply, _, err := a.Forward(t.Context(), 2, []byte("next")); err != nil || string(reply) != "next" {
+		t.Errorf("the next command: %q, %v", reply, err)
+	}
+}

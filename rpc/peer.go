@@ -36,8 +36,9 @@ func newPeer(t *Transport, id raft.NodeID) *peer {
 		pause:  backoff{min: t.limits.BackoffMin, max: t.limits.BackoffMax},
 	}
 	p.forwarder = forwarder{
-		peer:  p,
-		pause: backoff{min: t.limits.BackoffMin, max: t.limits.BackoffMax},
+		abandoned: make(chan struct{}),
+		peer:      p,
+		pause:     backoff{min: t.limits.BackoffMin, max: t.limits.BackoffMax},
 	}
 	return p
 }
