@@ -141,8 +141,9 @@ func (c *Config) listen(ctx context.Context) error {
 	if local {
 		c.Gossip.Timing = gossip.TimingLocal
 	}
+	log := cmp.Or(c.Logger, slog.Default())
 	if c.RPC.Listener == nil {
-		if c.RPC.Listener, err = rpc.Listen(ctx, c.RPCAddr); err != nil {
+		if c.RPC.Listener, err = Listen(ctx, c.RPCAddr, rpc.Listen, log); err != nil {
 			return fmt.Errorf("Config.RPCAddr: %w", err)
 		}
 	}
@@ -152,11 +153,15 @@ func (c *Config) listen(ctx context.Context) error {
 	if err := checkReachable("Config.Gossip.RPCAddr", c.Gossip.RPCAddr); err != nil {
 		return err
 	}
-	probe, err := new(net.ListenConfig).Listen(ctx, "tcp", c.GossipAddr)
+	probe, err := Listen(ctx, c.GossipAddr, listenTCP, log)
 	if err != nil {
 		return fmt.Errorf("Config.GossipAddr: %w", err)
 	}
 	return probe.Close()
+}
+
+func listenTCP(ctx context.Context, addr string) (net.Listener, error) {
+	return new(net.ListenConfig).Listen(ctx, "tcp", addr)
 }
 
 // checkExposure checks an address to listen on, and reports whether only this machine reaches it.
@@ -166,15 +171,16 @@ func (c Config) checkExposure(ctx context.Context, field, addr, advertiseField, 
 		return false, fmt.Errorf("%s: invalid address %q: want host:port, such as 127.0.0.1:7001", field, addr)
 	}
 	everywhere := host == "" || net.ParseIP(host).IsUnspecified()
+	mayBeExposed := c.Insecure || c.RPC.TLS != nil && len(c.Gossip.Keys) > 0
 	if !everywhere {
 		ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-		if err != nil {
+		if err != nil && (!mayBeExposed || ctx.Err() != nil) { // otherwise the name may resolve later: see Listen
 			return false, fmt.Errorf("%s: %w", field, err)
 		}
-		local = !slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !ip.Unmap().IsLoopback() })
+		local = err == nil && !slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !ip.Unmap().IsLoopback() })
 	}
 	switch {
-	case !local && !c.Insecure && (c.RPC.TLS == nil || len(c.Gossip.Keys) == 0):
+	case !local && !mayBeExposed:
 		return false, fmt.Errorf("%s %s is reachable from other machines: set Config.RPC.TLS and Config.Gossip.Keys, "+
 			"or use 127.0.0.1, or set Config.Insecure if the network is trusted", field, addr)
 	case everywhere && advertise == "":

@@ -33,4 +33,17 @@
 //	peers.go      messages and requests from other nodes
 //	leave.go      leaving the cluster
 //	copied.go     stopping a copy of another node; restored_twice.go stops a second restore
+//
+// The safeguards, which the store and a replica share:
+//
+//	guarded.go          what they need from the owner of a server; replica_disk.go is a replica's part
+//	report.go           what they need from other nodes
+//	missing_members.go  finding members that gossip has lost
+//	former_leader.go    requests that wait for a node which no longer leads
+//	deleted_dir.go      files that are deleted while the node runs
+//	room.go             the free space on the disk
+//	permissions.go      the permissions of existing data
+//	listen.go           addresses and host names that do not exist yet
+//
+// Package raft/divergence detects diverged logs.
 package cluster

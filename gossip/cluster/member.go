@@ -3,7 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"errors"
+	"sync"
 	"time"
 
 	"balsa/gossip/autopilot"
@@ -15,7 +15,15 @@ import (
 type member struct {
 	node      *node.Node
 	autopilot *autopilot.Autopilot
+
+	// running ends at StopNode or Close. StopNode waits for the tasks.
+	running    context.Context
+	endRunning context.CancelFunc
+	tasks      sync.WaitGroup
 }
+
+// run calls f in a goroutine that StopNode ends.
+func (m *member) run(f func(context.Context)) { m.tasks.Go(func() { f(m.running) }) }
 
 // StartNode starts the Raft node and the autopilot, which run until StopNode or Close. Call it once,
 // after Start, when Joined is closed. For wasApplied, which may be zero, see [node.Config].
@@ -23,7 +31,7 @@ func (s *Server) StartNode(state node.StateMachine, wasApplied raft.EntryID) (*n
 	c, identity := s.cfg.Node, s.logStore.Identity()
 	c.ID, c.Instance, c.Logger = s.cfg.ID, identity.InstanceID, s.log
 	c.Log, c.Transport, c.StateMachine, c.WasApplied = s.logStore, s.Transport, state, wasApplied
-	n, err := node.Start(c)
+	n, err := s.startRaft(c)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -31,11 +39,32 @@ func (s *Server) StartNode(state node.StateMachine, wasApplied raft.EntryID) (*n
 	a.Raft, a.View, a.ClusterID, a.Changed, a.Logger = n, s.Gossip, identity.ClusterID, changed, s.log
 	pilot, err := autopilot.Start(a)
 	if err != nil {
-		return nil, nil, errors.Join(err, n.Stop())
+		s.stopRaft(n)
+		return nil, nil, err
 	}
-	s.member.Store(&member{n, pilot})
+	m := &member{node: n, autopilot: pilot}
+	m.running, m.endRunning = context.WithCancel(s.running)
+	s.member.Store(m)
+	if s.guarded() != nil {
+		s.guardMember(m)
+	}
 	s.run(func(ctx context.Context) { s.watch(ctx, n, changed) })
 	return n, pilot, nil
+}
+
+func (s *Server) startRaft(c node.Config) (*node.Node, error) {
+	if s.guarded() != nil {
+		return s.divergence.StartNode(c)
+	}
+	return node.Start(c)
+}
+
+func (s *Server) stopRaft(n *node.Node) {
+	if s.guarded() != nil {
+		s.divergence.StopNode()
+		return
+	}
+	_ = n.Stop() // the owner gets a failure from the node
 }
 
 // autopilot returns the settings of the autopilot, with defaults that fit the other settings.
@@ -51,8 +80,10 @@ func (c Config) autopilot() autopilot.Config {
 // and answers other nodes.
 func (s *Server) StopNode() {
 	if m := s.member.Swap(nil); m != nil {
+		m.endRunning()
 		m.autopilot.Close()
-		_ = m.node.Stop() // the owner gets a failure from the node
+		s.stopRaft(m.node)
+		m.tasks.Wait()
 	}
 }
 

@@ -40,21 +40,34 @@ func (s inbound) ChangeMembers(ctx context.Context, request []byte) []byte {
 }
 
 func (s inbound) Report(ctx context.Context) []byte {
-	if service := s.service.Load(); service != nil {
+	service := s.service.Load()
+	switch {
+	case service == nil:
+		return nil
+	case s.guarded() == nil:
 		return (*service).Report(ctx)
 	}
-	return nil
+	return s.completeReport(ctx, (*service).Report(ctx))
 }
 
 // OfferSnapshot passes the offer of a snapshot to the Raft node.
 func (s inbound) OfferSnapshot(ctx context.Context, offer node.SnapshotOffer) (node.Position, error) {
 	if m := s.member.Load(); m != nil {
-		if err := (*s.service.Load()).CheckSnapshot(ctx, offer); err != nil {
+		if err := s.checkSnapshot(ctx, offer); err != nil {
 			return node.Position{}, err
 		}
 		return m.node.OfferSnapshot(ctx, offer)
 	}
 	return node.Position{}, node.ErrSnapshotRefused
+}
+
+func (s *Server) checkSnapshot(ctx context.Context, offer node.SnapshotOffer) error {
+	if err := (*s.service.Load()).CheckSnapshot(ctx, offer); err != nil || s.guarded() == nil {
+		return err
+	}
+	return s.divergence.CheckSnapshot(ctx, offer, func(ctx context.Context) ([]byte, error) {
+		return s.Transport.AskReport(ctx, offer.From)
+	})
 }
 
 // SnapshotChunk passes a chunk of a snapshot to the Raft node.

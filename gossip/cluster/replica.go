@@ -20,6 +20,7 @@ type Replica struct {
 	server *Server
 	log    *logstore.Store
 	state  *node.InMemory
+	disk   replicaDisk
 
 	// started is closed once node is set.
 	started chan struct{}
@@ -56,7 +57,7 @@ func Replicate(ctx context.Context, cfg Config, m node.Machine) (*Replica, error
 		if cfg.RPC.Listener != nil {
 			_ = cfg.RPC.Listener.Close()
 		}
-		return nil, rewordedError{err}
+		return nil, rewordedError{explainDiverged(err)}
 	}
 	go r.run()
 	return r, nil
@@ -78,6 +79,7 @@ func (r *Replica) start(ctx context.Context, cfg *Config, m node.Machine) (err e
 	cfg.Logger = slog.New(rewordingHandler{cmp.Or(cfg.Logger, slog.Default()).Handler()})
 	cfg.Gossip.Cluster = cmp.Or(cfg.Gossip.Cluster, defaultName)
 	cfg.Log.NodeID, cfg.Log.Logger = cfg.ID, cfg.Logger
+	r.disk.open(cfg)
 	if r.log, err = logstore.Open(filepath.Join(cfg.DataDir, "log"), cfg.Log); err != nil {
 		return err
 	}
@@ -100,7 +102,7 @@ func (r *Replica) start(ctx context.Context, cfg *Config, m node.Machine) (err e
 }
 
 func (r *Replica) startNode() (err error) {
-	if r.node, _, err = r.server.StartNode(r.state, raft.EntryID{}); err == nil {
+	if r.node, _, err = r.server.StartNode(guardedState{r.state, &r.disk}, raft.EntryID{}); err == nil {
 		close(r.started)
 	}
 	return err
@@ -131,7 +133,7 @@ func (r *Replica) serve() error {
 				return err
 			}
 		case <-done:
-			return r.node.Err()
+			return explainDiverged(cmp.Or(r.server.Diverged(), r.node.Err()))
 		case err := <-r.server.Failed():
 			return err
 		case <-r.running.Done():
@@ -147,7 +149,7 @@ func (r *Replica) closeParts() (err error) {
 	if r.log != nil {
 		err = errors.Join(err, r.log.Close())
 	}
-	return err
+	return errors.Join(err, r.disk.close())
 }
 
 // Failed receives the reason if the replica has stopped by itself: Apply or UnmarshalBinary has failed,

@@ -22,6 +22,9 @@ func (r *Replica) Propose(ctx context.Context, command []byte) ([]byte, error) {
 	if err := raft.CheckSize("the command", len(command), rpc.MaxCommand); err != nil {
 		return nil, err
 	}
+	if err := r.disk.checkWritable(); err != nil {
+		return nil, err
+	}
 	result, err := r.onLeader(ctx, command, r.propose, r.server.Transport.Forward)
 	if len(result) >= rpc.MaxCommand { // as on a follower, whose reply has one more byte
 		return nil, fmt.Errorf("%w: %w", node.ErrOutcomeUnknown, rpc.ErrReplyTooLarge)
@@ -140,6 +143,9 @@ func (r *Replica) explainTimeout(ctx context.Context, err error) error {
 }
 
 func (r *Replica) propose(ctx context.Context, command []byte) ([]byte, error) {
+	if err := r.checkRoom(); err != nil {
+		return nil, err
+	}
 	result, err := r.node.Propose(ctx, command)
 	b, _ := result.([]byte)
 	return b, err

@@ -50,6 +50,8 @@ func (r *Replica) shutDownWithin(limit time.Duration, reason error) error {
 		select {
 		case err := <-done:
 			return err
+		case missing := <-r.disk.waiting:
+			return r.closePorts(missing)
 		case <-time.After(pause):
 			r.server.log.Warn("the replica is stopping, and waits for "+waitsFor(), "for", time.Since(began).Round(time.Second))
 		case <-timeout:
@@ -75,7 +77,7 @@ func (r *Replica) shutDown(reason error) error {
 	err := r.server.Close()
 	interrupting.Wait()
 	if reason == errClosed {
-		err = errors.Join(err, r.state.Flush()) // so that the next start applies fewer commands
+		err = errors.Join(err, r.disk.changeSnapshot(r.state.Flush)) // so that the next start applies fewer commands
 	}
-	return errors.Join(err, r.log.Close())
+	return errors.Join(err, r.log.Close(), r.disk.close())
 }

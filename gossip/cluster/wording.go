@@ -14,6 +14,9 @@ var fieldNames = strings.NewReplacer(
 	"run balsa remove", "call Replica.Remove for node",
 	"balsa status shows on each node what to do", "if both should exist, give each a different Config.Gossip.Cluster; "+
 		"if one was created by mistake, start its nodes with a new Config.DataDir, and with Config.Seeds of the other",
+	"on its disk, or delete keys", "on its disk",
+	"delete keys, or free", "free",
+	"accepts only deletions", "accepts no commands",
 	"Config.Gossip.Bind", "Config.GossipAddr",
 	" --id", " Config.ID",
 	" --data-dir", " Config.DataDir",
@@ -21,6 +24,7 @@ var fieldNames = strings.NewReplacer(
 	" --bootstrap-expect", " Config.BootstrapExpect",
 	" --cluster-name", " Config.Gossip.Cluster",
 	" --advertise-gossip-addr", " Config.Gossip.Advertise",
+	" --storage-quota", " its quota",
 	" --certs-dir", " Config.RPC.TLS and Config.Gossip.Keys",
 )
 

@@ -2,8 +2,9 @@
 // process and in virtual time, and inject faults.
 //
 // Package raft/sim simulates only the algorithm. These tests also include the code
-// around it: the goroutines of raft/node, the log in raft/logstore, and the state in kv
-// on Pebble, with its flushes, compactions and snapshots. Only three parts are
+// around it: the goroutines of raft/node, the log in raft/logstore, the checks of
+// raft/divergence, and the state in kv on Pebble,
+// with its flushes, compactions and snapshots. Only three parts are
 // simulated. The disk is Pebble's crashable in-memory file system. The network passes
 // encoded messages between goroutines. The clock is that of a testing/synctest bubble,
 // in which time jumps ahead as soon as all goroutines wait.

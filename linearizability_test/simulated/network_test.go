@@ -201,6 +201,15 @@ func (t transport) SendSnapshot(ctx context.Context, offer node.SnapshotOffer, s
 	if err != nil {
 		return err
 	}
+	err = to.divergence.CheckSnapshot(ctx, offer, func(ctx context.Context) ([]byte, error) {
+		if err := t.sameConnection(ctx, to); err != nil {
+			return nil, err
+		}
+		return t.p.divergence.Report(ctx), nil
+	})
+	if err != nil {
+		return err
+	}
 	position, err := to.node.OfferSnapshot(ctx, offer)
 	if err != nil {
 		return err

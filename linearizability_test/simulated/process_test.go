@@ -1,6 +1,7 @@
 package simulated_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 
 	"balsa/kv"
 	"balsa/raft"
+	"balsa/raft/divergence"
 	"balsa/raft/logstore"
 	"balsa/raft/node"
 )
@@ -36,6 +38,8 @@ type process struct {
 	state *kv.State
 	node  *node.Node
 	store *kv.Store
+	// divergence must find nothing, because no server starts with an old copy of its disk.
+	divergence *divergence.Detector
 
 	// stopped reports that the process has crashed or ended: nothing that it does from
 	// then on counts. After that, diskAfter is set to the remaining contents of the
@@ -90,7 +94,8 @@ func (w *world) startProcess(id raft.NodeID, d *disk) (*process, error) {
 		return p, errors.Join(err, p.log.Close())
 	}
 	p.checkState()
-	p.node, err = node.Start(node.Config{
+	p.divergence = divergence.New(d.mem, "data", p.log, logger)
+	p.node, err = p.divergence.StartNode(node.Config{
 		ID: id, Instance: p.log.Identity().InstanceID,
 		Log: logOf{p.log, p}, StateMachine: machineOf{p.state, p}, Transport: transport{p}, Logger: logger,
 		TailEntries: w.plan.tail, TailBytes: w.plan.tailBytes,
@@ -188,7 +193,7 @@ func (p *process) watch() {
 		p.die(*remains)
 		return
 	}
-	p.w.violation("n%d stopped without a reason: %v", p.id, p.node.Err())
+	p.w.violation("n%d stopped without a reason: %v", p.id, cmp.Or(p.divergence.Err(), p.node.Err()))
 	p.crash(100)
 }
 
@@ -197,7 +202,8 @@ func (p *process) watch() {
 // continues.
 func (p *process) end() {
 	p.stopping.Store(true)
-	err := errors.Join(p.node.Stop(), p.state.Close(), p.log.Close())
+	p.divergence.StopNode()
+	err := errors.Join(p.node.Err(), p.state.Close(), p.log.Close())
 	if remains := p.diskFailure.Load(); remains != nil {
 		p.die(*remains)
 	}

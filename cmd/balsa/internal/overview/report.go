@@ -43,9 +43,6 @@ type Report struct {
 	LeaderContactMS int64 `json:"leader_contact_ms,omitempty"`
 	// Terms are the terms of the last entries of the log, in runs.
 	Terms []view.Run `json:"terms,omitempty"`
-	// CompactedTerms are those of the entries before the log. They are reported only while the node
-	// sends a snapshot, whose receiver compares them with its own.
-	CompactedTerms []view.Run `json:"compacted_terms,omitempty"`
 	// SavedDir is an unused name for the data directory of a node that has diverged.
 	SavedDir string `json:"saved_dir,omitempty"`
 	// Unreachable lists the members to which the node tried to connect in vain.

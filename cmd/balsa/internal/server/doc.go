@@ -1,5 +1,6 @@
-// Package server runs one balsa node. Package cluster forms the cluster. This package adds the
-// key-value store, the HTTP API and all that operators need, and stops the parts in order.
+// Package server runs one balsa node. Package cluster forms the cluster, and has the safeguards
+// that do not depend on keys, HTTP or flags. This package adds the key-value store,
+// the HTTP API and all that operators need, and stops the parts in order.
 //
 // # Servers and members
 //
@@ -25,16 +26,14 @@
 //	config.go      the settings and their validation
 //	server.go      starting and stopping
 //	raft_node.go   the Raft node and its store, once this server is a member
-//	listen.go      opening the ports; late_listener.go if a host name does not resolve yet, and
-//	               missing_address.go if this machine lacks an address
+//	listen.go      opening the ports
 //	descriptors.go dividing the file descriptors among files and connections
 //	memory.go      dividing the memory; garbage.go and malloc.go limit the process
 //	state.go       opening the state store
 //	log.go         opening the log
 //	peers.go       requests from other nodes
-//	missing_members.go finding members that gossip has lost
 //	members.go     membership changes and leadership transfers
-//	diverged.go    a node whose log conflicts with the leader's; applied.go helps to detect that
+//	diverged.go    a node whose log conflicts with the leader's
 //	cluster.go     the status of the cluster; notes.go adds the autopilot's notes
 //	readiness.go   logs why this node is not ready; systemd.go reports its start
 //	overview.go    the overview for operators, from the reports of all members
@@ -44,10 +43,9 @@
 //	usage.go       disk space and number of keys, for the metrics
 //	deleted_dir.go a node whose files are deleted while it runs
 //	read_only.go   the store of such a node
-//	room.go        the free space on the disk, for the Raft node
+//	room.go        the quota, and freeing space while the node has no room
 //	state_version.go raising the state version, and keeping old programs from joining
 //	security.go    certificates and tokens; reload.go reads them again
 //	recover.go     balsa recover; restore.go is balsa restore, and revisions.go checks the clock for both
-//	permissions.go the permissions of existing data
 //	background.go  goroutines of the server
 package server

@@ -4,13 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"syscall"
+	"time"
 
 	"balsa/gossip"
+	"balsa/gossip/cluster"
 	"balsa/raft/platform"
 	"balsa/rpc"
 )
+
+// lookupTimeout limits how long the start waits for the name service.
+const lookupTimeout = time.Second
 
 // ports contains the open TCP listeners, until another part takes them, and the addresses to
 // announce to others.
@@ -27,18 +33,18 @@ func openPorts(ctx context.Context, cfg Config) (p ports, err error) {
 			p.close()
 		}
 	}()
-	if p.rpc, err = listen(ctx, cfg.RPCAddr, rpc.Listen, cfg.Logger); err != nil {
+	if p.rpc, err = cluster.Listen(ctx, cfg.RPCAddr, rpc.Listen, cfg.Logger); err != nil {
 		return p, explainListen("--rpc-addr", cfg.RPCAddr, err)
 	}
-	if p.api, err = listen(ctx, cfg.APIAddr, listenTCP, cfg.Logger); err != nil {
+	if p.api, err = cluster.Listen(ctx, cfg.APIAddr, listenTCP, cfg.Logger); err != nil {
 		return p, explainListen("--api-addr", cfg.APIAddr, err)
 	}
 	if cfg.HealthAddr != "" {
-		if p.health, err = listen(ctx, cfg.HealthAddr, listenTCP, cfg.Logger); err != nil {
+		if p.health, err = cluster.Listen(ctx, cfg.HealthAddr, listenTCP, cfg.Logger); err != nil {
 			return p, explainListen("--health-addr", cfg.HealthAddr, err)
 		}
 	}
-	if err = probeGossip(ctx, cfg.GossipAddr); err != nil && !isUnresolved(err) {
+	if err = probeGossip(ctx, cfg.GossipAddr, cfg.Logger); err != nil {
 		return p, explainListen("--gossip-addr", cfg.GossipAddr, err)
 	}
 	p.rpcAddr = advertised(cfg.AdvertiseRPC, cfg.RPCAddr, p.rpc)
@@ -52,18 +58,21 @@ func openPorts(ctx context.Context, cfg Config) (p ports, err error) {
 
 // probeGossip opens and closes the gossip port, for TCP and UDP. Gossip itself opens it only
 // after the server has touched the data directory, which is too late to report a mistake.
-func probeGossip(ctx context.Context, addr string) error {
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
-	l, err := listenTCP(ctx, addr)
+func probeGossip(ctx context.Context, addr string, log *slog.Logger) error {
+	l, err := cluster.Listen(ctx, addr, listenTCP, log)
 	if err != nil {
 		return err
 	}
 	if err := l.Close(); err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
 	var lc net.ListenConfig
 	packets, err := lc.ListenPacket(ctx, "udp", addr)
+	if _, unresolved := errors.AsType[*net.DNSError](err); unresolved {
+		return nil // gossip opens the port once the name resolves
+	}
 	if err != nil {
 		return err
 	}
@@ -81,7 +90,7 @@ func explainListen(flag, addr string, err error) error {
 	case platform.IsErrno(err, syscall.EADDRINUSE):
 		return fmt.Errorf("%s %s: the port is in use by another process: stop that process, or use another port", flag, addr)
 	case platform.IsErrno(err, syscall.EADDRNOTAVAIL):
-		return fmt.Errorf("%s %s: %w: use one of its own addresses", flag, addr, errMissingAddress)
+		return fmt.Errorf("%s %s: this machine does not have this address: use one of its own addresses", flag, addr)
 	case errors.Is(err, syscall.EACCES):
 		return fmt.Errorf("%s %s: permission denied: use a port above 1023", flag, addr)
 	}

@@ -32,7 +32,6 @@ func (s *server) openLog() error {
 	if store.Empty() {
 		return s.checkLogExists()
 	}
-	s.removeAccess()
 	return nil
 }
 

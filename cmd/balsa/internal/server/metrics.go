@@ -285,7 +285,7 @@ func (c collector) collectCluster(e emitter) {
 		e.gauge(ready, 0)
 		return
 	}
-	collectRaft(e, m.node.Node, status)
+	collectRaft(e, m.node, status)
 	e.gauge(ready, oneIf(clusterView(c).Ready(ctx) == nil))
 	if status.Role != raft.Leader {
 		return

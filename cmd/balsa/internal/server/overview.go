@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net"
 	"path/filepath"
-	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -15,7 +14,6 @@ import (
 	"balsa/cmd/balsa/internal/overview"
 	"balsa/gossip"
 	"balsa/raft"
-	"balsa/raft/node"
 	"balsa/raft/platform"
 	"balsa/raft/view"
 	"balsa/rpc"
@@ -64,7 +62,9 @@ func (s *server) report(ctx context.Context) (overview.Report, error) {
 	if r.State == stateDiverged {
 		r.SavedDir = savedDir(r.DataDir)
 	}
-	r.MissingFile, _ = s.missingFile.Load().(string)
+	if missing := s.missingFile.Load(); missing != nil {
+		r.MissingFile = missing.path
+	}
 	s.history.addTo(&r)
 	for _, c := range s.gossip.Conflicts() {
 		if c.Kind == gossip.ConflictCluster {
@@ -100,9 +100,6 @@ func (s *server) report(ctx context.Context) (overview.Report, error) {
 	r.DiskWriteMS = (time.Duration(raftStatus.TicksWriting) * tick).Milliseconds()
 	r.LeaderContactMS = (time.Duration(raftStatus.TicksSinceLeader) * tick).Milliseconds()
 	r.Terms = runs(raftStatus.Terms, raftStatus.LastIndex)
-	if slices.ContainsFunc(m.node.Snapshots(), func(p node.SnapshotProgress) bool { return p.To != raft.None }) {
-		r.CompactedTerms = s.compactedTerms()
-	}
 	return r, nil
 }
 

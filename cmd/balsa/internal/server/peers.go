@@ -3,11 +3,14 @@ package server
 import (
 	"context"
 
+	"balsa/gossip/cluster"
 	"balsa/raft/node"
 )
 
 // inbound handles the requests of other nodes: see [cluster.Service]. There may be no Raft node yet.
 type inbound struct{ *server }
+
+var _ cluster.GuardedService = inbound{}
 
 // Execute runs a command that another node has forwarded to the leader. Without a Raft node
 // it returns nil, which the caller treats as an unknown outcome. In practice this does not
@@ -20,10 +23,5 @@ func (s inbound) Execute(ctx context.Context, command []byte) []byte {
 	return m.store.Execute(ctx, command)
 }
 
-// CheckSnapshot refuses a snapshot that would replace a diverged history.
-func (s inbound) CheckSnapshot(ctx context.Context, offer node.SnapshotOffer) error {
-	if m := s.member.Load(); m != nil {
-		return s.compareSnapshot(ctx, m, offer)
-	}
-	return node.ErrSnapshotRefused
-}
+// CheckSnapshot adds nothing to the checks of package cluster.
+func (inbound) CheckSnapshot(context.Context, node.SnapshotOffer) error { return nil }

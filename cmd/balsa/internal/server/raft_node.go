@@ -11,13 +11,14 @@ import (
 	"balsa/gossip/autopilot"
 	"balsa/kv"
 	"balsa/raft"
+	"balsa/raft/node"
 )
 
 // member is what a server runs once it belongs to a cluster.
 type member struct {
 	clusterID string
-	state     recordedState
-	node      *comparingNode
+	state     *kv.State
+	node      *node.Node
 	store     *kv.Store
 	autopilot *autopilot.Autopilot
 	tasks     *background // the goroutines that use the parts above
@@ -51,7 +52,8 @@ func (s *server) startMember() error {
 		return err
 	}
 	s.lastStatus.Store(log)
-	if s.hasDiverged() {
+	if conflict := s.cluster.Diverged(); conflict != nil {
+		s.diverged.Store(new(conflict.Error()))
 		return nil
 	}
 	identity := s.logStore.Identity()
@@ -59,25 +61,19 @@ func (s *server) startMember() error {
 	if err != nil {
 		return err
 	}
-	recorded, wasApplied, err := recordApplied(state, s.cfg.DataDir)
+	n, pilot, err := s.cluster.StartNode(state, raft.EntryID{})
 	if err != nil {
-		return err
-	}
-	n, pilot, err := s.cluster.StartNode(recorded, wasApplied)
-	if err != nil {
-		return errors.Join(s.explainLateDamage(err, s.logStore), recorded.Close())
+		return errors.Join(s.explainLateDamage(err, s.logStore), state.Close())
 	}
 	store := kv.NewStore(state, s.metrics.count(n), s.transport, kv.StoreOptions{
 		MaxValue:    s.cfg.MaxValue,
 		MaxRequests: s.cfg.MaxInFlight,
 		MaxBytes:    s.budget.pendingWrites,
 	})
-	m := &member{clusterID: gossip.UUID(identity.ClusterID).String(), state: recorded, node: &comparingNode{Node: n}, store: store, autopilot: pilot, tasks: newBackground(s.background.ctx)}
+	m := &member{clusterID: gossip.UUID(identity.ClusterID).String(), state: state, node: n, store: store, autopilot: pilot, tasks: newBackground(s.background.ctx)}
 	s.member.Store(m)
-	m.tasks.run(func(ctx context.Context) { s.watchRoom(ctx, n, state) })
 	m.tasks.run(func(ctx context.Context) { s.freeSpace(ctx, state) })
 	m.tasks.run(func(ctx context.Context) { s.watchKeys(ctx, store) })
-	m.tasks.run(s.findMissingMembers)
 	m.tasks.run(func(ctx context.Context) { s.raiseVersion(ctx, m) })
 	m.tasks.run(func(ctx context.Context) {
 		store.RunClock(ctx, func(ctx context.Context) raft.Term {
@@ -100,7 +96,7 @@ const statusInterval = time.Second
 const eventBuffer = 100
 
 // watch updates lastStatus and the history, and handles a failure of the Raft node.
-func (s *server) watch(ctx context.Context, n *comparingNode) {
+func (s *server) watch(ctx context.Context, n *node.Node) {
 	for {
 		changed := n.Changed() // before the status is read, so that no change is missed
 		s.heardFromLeader()
@@ -115,9 +111,7 @@ func (s *server) watch(ctx context.Context, n *comparingNode) {
 			s.history.event(time.Now(), e)
 		case <-changed:
 		case <-n.Done():
-			if err := n.Err(); err != nil {
-				s.nodeFailed(err)
-			}
+			s.nodeStopped(n)
 			return
 		case <-ctx.Done():
 			return

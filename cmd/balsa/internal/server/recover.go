@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"balsa/cmd/balsa/internal/disk"
 	"balsa/cmd/internal/shell"
 	"balsa/gossip"
+	"balsa/gossip/cluster"
 	"balsa/kv"
 	"balsa/raft"
 	"balsa/raft/logstore"
@@ -36,7 +36,7 @@ type OfflineConfig struct {
 func (cfg OfflineConfig) server() *server {
 	return &server{
 		cfg: Config{ID: cfg.ID, DataDir: cfg.DataDir, Logger: cfg.Logger, Fatal: cfg.Fatal},
-		log: cfg.Logger, disk: disk.New(cfg.DataDir, cfg.Logger),
+		log: cfg.Logger, disk: cluster.NewFS(cfg.DataDir, 0, nil, cfg.Logger),
 	}
 }
 

@@ -38,7 +38,7 @@ func guardedStore(t *testing.T) (d *Disk, dir string, wal vfs.File) {
 	t.Cleanup(func() { must(t, wal.Close(), marker.Close(), lock.Close()) })
 	past := time.Unix(1, 0) // so that a change is visible, however coarse the times of the file system are
 	must(t, os.Chtimes(dir, past, past), os.Chtimes(dir+"/log", past, past))
-	d.Guard()
+	d.Guard(func(string) {})
 	must(t, wal.Sync())
 	return d, dir, wal
 }
@@ -100,7 +100,7 @@ func TestFullSyncOfRangeWaitsForMissingFiles(t *testing.T) {
 
 func TestFilesThatStoresRemoveOrDoNotNeedAreNotMissing(t *testing.T) {
 	d, dir, wal := guardedStore(t)
-	d.OnMissing(func(path string) { t.Fatalf("%s is missing", path) })
+	d.Guard(func(path string) { t.Fatalf("%s is missing", path) })
 	must(t, os.Remove(dir+"/log/OPTIONS-1"), d.Link(dir+"/log/1.sst", dir+"/log/3.sst"), d.Remove(dir+"/log/1.sst"),
 		d.Rename(dir+"/log/3.sst", dir+"/log/4.sst"), wal.Sync())
 	if name := d.Missing(); name != "" {

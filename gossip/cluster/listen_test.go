@@ -1,10 +1,11 @@
-package server
+package cluster
 
 import (
 	"context"
 	"errors"
 	"log/slog"
 	"net"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,7 +36,7 @@ func TestPortOpensOnceTheNameResolves(t *testing.T) {
 			}
 			return port, nil
 		}
-		l, err := listen(t.Context(), "node1.example:21001", open, slog.New(slog.DiscardHandler))
+		l, err := Listen(t.Context(), "node1.example:21001", open, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -47,7 +48,7 @@ func TestPortOpensOnceTheNameResolves(t *testing.T) {
 		}
 
 		started = time.Now()
-		never, err := listen(t.Context(), "node1.example:21001", open, slog.New(slog.DiscardHandler))
+		never, err := Listen(t.Context(), "node1.example:21001", open, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -61,7 +62,25 @@ func TestPortOpensOnceTheNameResolves(t *testing.T) {
 func TestOtherErrorsOfPortsAreReported(t *testing.T) {
 	inUse := errors.New("in use")
 	open := func(context.Context, string) (net.Listener, error) { return nil, inUse }
-	if _, err := listen(t.Context(), "127.0.0.1:1", open, slog.New(slog.DiscardHandler)); !errors.Is(err, inUse) {
+	if _, err := Listen(t.Context(), "127.0.0.1:1", open, slog.New(slog.DiscardHandler)); !errors.Is(err, inUse) {
 		t.Errorf("listen: %v", err)
+	}
+}
+
+// Pitfall 114.
+func TestNodeWaitsForAddressOfItsMachine(t *testing.T) {
+	for appears, want := range map[time.Duration]error{0: nil, 20 * time.Second: nil, time.Hour: syscall.EADDRNOTAVAIL} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			open := func(context.Context, string) (net.Listener, error) {
+				if time.Since(began) < appears {
+					return nil, &net.OpError{Err: syscall.EADDRNOTAVAIL}
+				}
+				return &fakePort{}, nil
+			}
+			if _, err := Listen(t.Context(), "192.0.2.1:21001", open, slog.New(slog.DiscardHandler)); !errors.Is(err, want) {
+				t.Errorf("the address appears after %v: %v, want %v", appears, err, want)
+			}
+		})
 	}
 }

@@ -14,6 +14,7 @@ package disk
 
 import (
 	"fmt"
+	"io"
 	"log/slog"
 	"path/filepath"
 	"sync"
@@ -43,6 +44,8 @@ type Disk struct {
 	dir   string
 	log   *slog.Logger
 	guard guard
+	// healthChecks ends the goroutine that looks for slow operations.
+	healthChecks io.Closer
 
 	mu sync.Mutex
 	// held is the number of files in the reserve.
@@ -53,11 +56,16 @@ type Disk struct {
 
 // New returns the disk of a data directory, which need not exist yet.
 func New(dataDir string, log *slog.Logger) *Disk {
-	files, _ := vfs.WithDiskHealthChecks(vfs.Default, slow, nil, func(info vfs.DiskSlowInfo) {
+	files, healthChecks := vfs.WithDiskHealthChecks(vfs.Default, slow, nil, func(info vfs.DiskSlowInfo) {
 		log.Warn("the disk is slow", "operation", info.String())
 	})
-	return newDisk(files, dataDir, log)
+	d := newDisk(files, dataDir, log)
+	d.healthChecks = healthChecks
+	return d
 }
+
+// Close ends the goroutine of the disk. Call it after the stores are closed.
+func (d *Disk) Close() error { return d.healthChecks.Close() }
 
 func newDisk(files vfs.FS, dataDir string, log *slog.Logger) *Disk {
 	d := &Disk{FS: files, dir: dataDir, log: log}

@@ -47,6 +47,7 @@ type guardedDir struct {
 }
 
 type guardedFile struct {
+	// info is nil if any file with this name will do.
 	info fs.FileInfo
 	// kept is set for tables. A store opens them only when it needs them, which would be too
 	// late after their deletion.
@@ -61,12 +62,9 @@ func (d *Disk) KeepOpen(tables int) {
 	}
 }
 
-// Guard makes all further changes and syncs wait while a file of the stores is missing.
-func (d *Disk) Guard() { d.OnMissing(func(string) {}) }
-
-// OnMissing is like Guard, and makes waiting operations call f repeatedly. The node uses it to exit
-// when it is told to stop, because it cannot close its stores.
-func (d *Disk) OnMissing(f func(path string)) {
+// Guard makes all further changes and syncs wait while a file of the stores is missing. Waiting
+// operations call f repeatedly. A node that is told to stop then gives up closing its stores.
+func (d *Disk) Guard(f func(path string)) {
 	d.guard.mu.Lock()
 	defer d.guard.mu.Unlock()
 	d.guard.onMissing = f
@@ -117,7 +115,7 @@ func (g *guard) missingIn(path string, dir *guardedDir, thorough bool) (first st
 // isMissing ignores other errors, such as those of a failing disk. The stores report these.
 func (f *guardedFile) isMissing(name string) bool {
 	now, err := os.Stat(name)
-	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || err == nil && !os.SameFile(f.info, now)
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || err == nil && f.info != nil && !os.SameFile(f.info, now)
 }
 
 // wait returns when no file is missing, and reports whether one was.
@@ -179,6 +177,17 @@ func (d *Disk) add(name string) {
 	g.mu.Unlock()
 	if surplus != nil {
 		_ = surplus.Close()
+	}
+}
+
+// Require lists a file of the data directory that is written without this Disk, if it exists. It may
+// be replaced, but not deleted.
+func (d *Disk) Require(name string) {
+	name = filepath.Clean(name)
+	if _, err := os.Stat(name); err == nil {
+		d.guard.mu.Lock()
+		defer d.guard.mu.Unlock()
+		d.guard.dirs[filepath.Dir(name)].files[name] = new(guardedFile)
 	}
 }
 

@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"context"
@@ -6,7 +6,10 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"syscall"
 	"time"
+
+	"balsa/raft/platform"
 )
 
 const (
@@ -14,6 +17,8 @@ const (
 	lookupTimeout = time.Second
 	// lookupInterval is the pause between two attempts to open a port.
 	lookupInterval = time.Second
+	// missingAddressTimeout is how long a node waits for an address of its machine.
+	missingAddressTimeout = time.Minute
 )
 
 // isUnresolved reports whether the host name of an address could not be resolved.
@@ -23,12 +28,32 @@ func isUnresolved(err error) bool {
 }
 
 // opener opens a TCP port.
-type opener func(ctx context.Context, addr string) (net.Listener, error)
+type opener = func(ctx context.Context, addr string) (net.Listener, error)
 
-// listen opens a port. If the host name does not resolve yet, it returns a listener that opens
-// the port as soon as the name does: a container often starts before its own name is known, and
-// can use its other ports and its data meanwhile.
-func listen(ctx context.Context, addr string, open opener, log *slog.Logger) (net.Listener, error) {
+// Listen opens a port with a function such as [rpc.Listen], on a machine whose network may not be
+// ready. ctx applies only to this call.
+//
+// If the machine does not have the address, Listen waits up to a minute. A machine that boots gets its
+// addresses late, and a service manager gives up a service that fails several times within seconds.
+//
+// If the host name does not resolve yet, Listen returns a listener that opens the port as soon as the
+// name does. A container often starts before its own name is known, and can use its other ports and
+// its data meanwhile.
+func Listen(ctx context.Context, addr string, open func(ctx context.Context, addr string) (net.Listener, error), log *slog.Logger) (net.Listener, error) {
+	deadline := time.Now().Add(missingAddressTimeout)
+	port, err := listenOnceResolved(ctx, addr, open, log)
+	if isMissingAddress(err) {
+		log.Warn("waiting for an address of this machine: it does not have "+addr, "timeout", missingAddressTimeout)
+	}
+	for isMissingAddress(err) && time.Now().Before(deadline) && sleepAbout(ctx, lookupInterval) {
+		port, err = listenOnceResolved(ctx, addr, open, log)
+	}
+	return port, err
+}
+
+func isMissingAddress(err error) bool { return platform.IsErrno(err, syscall.EADDRNOTAVAIL) }
+
+func listenOnceResolved(ctx context.Context, addr string, open opener, log *slog.Logger) (net.Listener, error) {
 	first, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	port, err := open(first, addr)

@@ -1,22 +1,24 @@
-package server
+package cluster
 
 import (
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 
 	"balsa/raft/platform"
 )
 
 // removeAccess removes the access of other users to the data of this node, which contains all
-// values. Earlier versions created it with the usual permissions. The files inside the
-// directories need no change, because the directories protect them.
-func (s *server) removeAccess() {
+// values. Earlier versions created it with the usual permissions, and so does a copy. The files inside
+// the directories need no change, because the directories protect them.
+func (s *Server) removeAccess() {
 	if !platform.HasFileModes {
 		return
 	}
-	for _, path := range s.nodeFiles() {
+	for _, name := range []string{"state", "snapshot", "log", "log.marker"} {
+		path := filepath.Join(s.cfg.DataDir, name)
 		info, err := os.Stat(path)
 		if err == nil && info.Mode().Perm()&0o077 == 0 || errors.Is(err, fs.ErrNotExist) {
 			continue
@@ -28,6 +30,8 @@ func (s *server) removeAccess() {
 			s.log.Warn(fmt.Sprintf("other users may be able to read the data of this node: run chmod -R go= %s", s.cfg.DataDir), "error", err)
 			return
 		}
-		s.log.Warn("other users could read the data of this node: removed their permissions", "path", path)
+		if name != "log.marker" { // it has no values, and the umask decides its permissions
+			s.log.Warn("other users could read the data of this node: removed their permissions", "path", path)
+		}
 	}
 }

@@ -1,0 +1,152 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net"
+	"os"
+	"path/filepath"
+	"runtime"
+	"testing"
+	"time"
+
+	"balsa/gossip/internal/disk"
+	"balsa/raft"
+	"balsa/raft/logstore"
+	"balsa/raft/node"
+	"balsa/rpc"
+)
+
+// The faults that the store and a replica share are in linearizability_test/safeguards.
+
+func skipIfOpenFilesStay(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows does not move or delete open files")
+	}
+}
+
+func (r testReplica) awaitMissingFile() {
+	r.t.Helper()
+	for ctx := testContext(r.t); r.disk.checkWritable() == nil; <-time.After(10 * time.Millisecond) {
+		check(r.t, ctx.Err())
+	}
+}
+
+func TestReplicaWithReplacedDirectoryIsReadAndClosed(t *testing.T) {
+	t.Parallel()
+	skipIfOpenFilesStay(t)
+	cfg := filled(t)
+	r := start(t, cfg, new(text))
+	r.append("c", "abc")
+	check(t, errors.Join(os.Rename(cfg.DataDir, cfg.DataDir+"-moved"), os.Mkdir(cfg.DataDir, 0o700)))
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	if _, err := r.Propose(ctx, []byte("d")); err == nil {
+		t.Fatal("a command was acknowledged")
+	}
+	r.awaitMissingFile()
+	_, err := r.Propose(t.Context(), []byte("e"))
+	wantError(t, err, "nothing was written", "deleted, moved or replaced", "docs/embedding.md")
+	wantError(t, r.Close(), "stopped without closing the data directory")
+	if files, err := os.ReadDir(cfg.DataDir); err != nil || len(files) > 0 {
+		t.Errorf("the other directory has %v, %v", files, err)
+	}
+	if conn, err := net.Dial("tcp", r.server.cfg.Gossip.RPCAddr); err == nil {
+		t.Errorf("the port is still open: %v", conn.Close())
+	}
+	check(t, errors.Join(os.Remove(cfg.DataDir), os.Rename(cfg.DataDir+"-moved", cfg.DataDir)))
+	for ctx := testContext(t); ; <-time.After(10 * time.Millisecond) { // the log is closed once it is back
+		again, err := Replicate(ctx, cfg, new(text))
+		if !errors.Is(err, logstore.ErrInUse) {
+			check(t, err)
+			check(t, again.Close())
+			return
+		}
+	}
+}
+
+func TestCloseReplacesDeletedSnapshot(t *testing.T) {
+	t.Parallel()
+	cfg := filled(t)
+	r := start(t, cfg, new(text))
+	r.append("c", "abc")
+	file := filepath.Join(cfg.DataDir, "snapshot")
+	check(t, os.Remove(file))
+	r.awaitMissingFile()
+	r.expect("abc")
+	_, err := r.Propose(t.Context(), []byte("d"))
+	wantError(t, err, file)
+	check(t, r.Close())
+	start(t, cfg, new(text)).expect("abc")
+}
+
+func TestReplicaServesBeforeItsNameResolves(t *testing.T) {
+	t.Parallel()
+	cfg := filled(t)
+	cfg.RPCAddr, cfg.GossipAddr = "node1..invalid:21001", "node1..invalid:20001" // no name server is asked for these
+	_, err := Replicate(t.Context(), cfg, new(text))
+	wantError(t, err, "Config.RPCAddr") // other machines may reach it
+	cfg.Insecure = true
+	start(t, cfg, new(text)).expect("ab")
+}
+
+// plainService is a Service without the methods of a GuardedService.
+type plainService struct{ Service }
+
+func (plainService) Report(context.Context) []byte { return []byte(`{"own": 1}`) }
+
+// A program that was written against a release owns its report and its data directory.
+func TestPlainServiceGetsNoSafeguards(t *testing.T) {
+	t.Parallel()
+	cfg := testConfig(t, 1)
+	log, err := logstore.Open(filepath.Join(cfg.DataDir, "log"), logstore.Options{NodeID: cfg.ID})
+	check(t, err)
+	defer log.Close()
+	state, err := node.OpenInMemory(filepath.Join(cfg.DataDir, "snapshot"), new(text))
+	check(t, err)
+	cfg.RPC.Listener, err = rpc.Listen(t.Context(), cfg.RPCAddr)
+	check(t, err)
+	cfg.Gossip.RPCAddr = cfg.RPC.Listener.Addr().String()
+	s, err := Open(t.Context(), cfg, log)
+	check(t, err)
+	defer s.Close()
+	check(t, s.Start(plainService{}))
+	_, _, err = s.StartNode(state, raft.EntryID{})
+	check(t, err)
+	if got := string(inbound{s}.Report(t.Context())); got != `{"own": 1}` {
+		t.Errorf("the report is %s", got)
+	}
+	if _, err := os.Stat(filepath.Join(cfg.DataDir, "applied")); err == nil {
+		t.Error("the server has created the file applied")
+	}
+}
+
+func TestFactsDoNotDependOnReportOfService(t *testing.T) {
+	t.Parallel()
+	r := start(t, filled(t), new(text))
+	tooLarge, err := json.Marshal(map[string][]byte{"view": make([]byte, rpc.MaxReport)})
+	check(t, err)
+	for _, ofService := range []string{"", "null", "no JSON", `{"terms": "wrong", "gossip_addr": 1}`, string(tooLarge)} {
+		var got struct {
+			GossipAddr string `json:"gossip_addr"`
+			Terms      []struct{ Last int }
+		}
+		encoded := r.server.completeReport(t.Context(), []byte(ofService))
+		if err := json.Unmarshal(encoded, &got); err != nil || len(encoded) > rpc.MaxReport || got.GossipAddr == "" || len(got.Terms) == 0 {
+			t.Errorf("with %.20q, the report is %.200s: %v", ofService, encoded, err)
+		}
+	}
+}
+
+func TestQuotaDoesNotAlternate(t *testing.T) {
+	room := raft.RoomForAll
+	for _, step := range []struct {
+		size uint64
+		want raft.Room
+	}{{100, raft.RoomForAll}, {101, raft.OverQuota}, {96, raft.OverQuota}, {95, raft.RoomForAll}, {100, raft.RoomForAll}} {
+		if room, _ = roomFor(disk.Space{}, room, step.size, 100); room != step.want {
+			t.Errorf("with %d of 100 bytes: %v, want %v", step.size, room, step.want)
+		}
+	}
+}

@@ -1,0 +1,133 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"sync/atomic"
+
+	"balsa/raft"
+	"balsa/raft/node"
+)
+
+// replicaDisk is the part of a replica that reacts to missing files: see deleted_dir.go.
+type replicaDisk struct {
+	// files is nil if the program has its own Config.Log.FS.
+	files    *guardedFS
+	snapshot string
+	// problem describes a missing file, or is "".
+	problem atomic.Value
+	// waiting receives the missing file from an operation that waits for it, if the replica is stopping.
+	waiting chan string
+}
+
+// open sets the file system of the log. The data directory must exist.
+func (d *replicaDisk) open(cfg *Config) {
+	if cfg.Log.FS != nil {
+		return
+	}
+	d.snapshot, d.waiting = filepath.Join(cfg.DataDir, "snapshot"), make(chan string)
+	cfg.Log.FS = NewFS(cfg.DataDir, 0, func(missing string) { // the state is in memory, so no table is needed
+		select {
+		case d.waiting <- missing:
+		default:
+		}
+	}, cfg.Logger)
+	d.files = cfg.Log.FS.(*guardedFS)
+	d.files.Require(filepath.Join(cfg.DataDir, "state"))
+	d.files.Require(d.snapshot)
+}
+
+func (d *replicaDisk) close() error {
+	if d.files == nil {
+		return nil
+	}
+	return d.files.Close()
+}
+
+// checkWritable returns an error if a command would only wait for missing files.
+func (d *replicaDisk) checkWritable() error {
+	if problem, _ := d.problem.Load().(string); problem != "" {
+		return errors.New("nothing was written: " + problem)
+	}
+	return nil
+}
+
+// changeSnapshot calls a function that writes files of the state, which do not pass through the guard.
+// They must not end up in another directory that has taken the place of this one. If only the snapshot
+// itself is missing, a new one repairs that.
+func (d *replicaDisk) changeSnapshot(change func() error) error {
+	if d.files == nil {
+		return change()
+	}
+	if missing := d.files.Missing(); missing != "" && missing != d.snapshot {
+		return fmt.Errorf("the state was not saved, because %s was deleted, moved or replaced", missing)
+	}
+	defer d.files.Require(d.snapshot)
+	return change()
+}
+
+// guardedState is the state of a replica, which saves no snapshot while other files are missing.
+type guardedState struct {
+	node.StateMachine
+	disk *replicaDisk
+}
+
+func (s guardedState) Flush() error { return s.disk.changeSnapshot(s.StateMachine.Flush) }
+
+func (s guardedState) Receive(offer node.SnapshotOffer) (sink node.SnapshotSink, err error) {
+	err = s.disk.changeSnapshot(func() (err error) {
+		sink, err = s.StateMachine.Receive(offer)
+		return err
+	})
+	return sink, err
+}
+
+func (s guardedState) Install(sink node.SnapshotSink) error {
+	return s.disk.changeSnapshot(func() error { return s.StateMachine.Install(sink) })
+}
+
+// closePorts ends a shutdown that waits for a missing file. The log stays open until the file is back,
+// or the process ends.
+func (r *Replica) closePorts(missing string) error {
+	if r.hasStarted() {
+		<-r.node.Done()
+	}
+	return errors.Join(fmt.Errorf("stopped without closing the data directory, because %s was deleted, moved or replaced", missing),
+		r.server.Gossip.Close(), r.server.Transport.Close())
+}
+
+// checkRoom returns an error if this node, which may be the leader, must not propose a command. Unlike
+// the store, a replica does not know which commands add data, so it assumes that all do.
+func (r *Replica) checkRoom() error {
+	if err := r.disk.checkWritable(); err != nil {
+		return fmt.Errorf("%w: node %d: %v", raft.ErrNoLeader, r.server.cfg.ID, err) // it lets another node lead
+	}
+	if err := r.node.CheckRoom(); err != nil {
+		return rewordedError{err}
+	}
+	return nil
+}
+
+var _ GuardedService = replicaService{}
+
+func (replicaService) Quota() (size, limit uint64) { return 0, 0 }
+func (replicaService) SetRoom(raft.Room, string)   {}
+
+func (s replicaService) SetMissingFile(path, problem string) string {
+	if path != "" {
+		problem += `. Otherwise see "Failures" in docs/embedding.md`
+	}
+	s.disk.problem.Store(problem)
+	return problem
+}
+
+// explainDiverged adds the remedy to an error that reports a diverged log.
+func explainDiverged(err error) error {
+	if _, diverged := errors.AsType[*raft.DivergedError](err); !diverged {
+		return err
+	}
+	return fmt.Errorf("%w. The usual cause is an old copy of a data directory on another node. Keep the directory of this node, "+
+		"which may have the only copy of acknowledged commands. To continue without them, call Replica.Remove for this node "+
+		"on another one, and start this node with an empty Config.DataDir and Config.Seeds", err)
+}

@@ -1,0 +1,75 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"balsa/raft"
+	"balsa/rpc"
+)
+
+// The safeguards need a few facts about other nodes. The server adds them to the report of its service,
+// and does not take them from there: safety must not depend on a view for operators. The names of the
+// fields are those that older stores send and expect. Older replicas send an empty report.
+
+// report is what the safeguards of this package read. Package divergence has further fields.
+type report struct {
+	GossipAddr  string `json:"gossip_addr,omitempty"`
+	MissingFile string `json:"missing_file,omitempty"`
+
+	// An older store has its gossip address only in the list of all members.
+	InstanceID string `json:"instance_id,omitempty"`
+	Members    []struct {
+		InstanceID string `json:"instance_id"`
+		GossipAddr string `json:"gossip_addr"`
+	} `json:"members,omitempty"`
+}
+
+// reportTimeout is how long a node may take to answer.
+const reportTimeout = time.Second
+
+// completeReport adds the facts about this node to the report of the service.
+func (s *Server) completeReport(ctx context.Context, ofService []byte) []byte {
+	if s.running.Err() != nil {
+		return nil // the server is stopping
+	}
+	own := report{GossipAddr: s.Gossip.Self().GossipAddr}
+	own.MissingFile, _ = s.missingFile.Load().(string)
+	encoded, _ := json.Marshal(own) // it has only strings
+	facts := mergeObjects(encoded, s.divergence.Report(ctx))
+	if all := mergeObjects(ofService, facts); len(all) <= rpc.MaxReport {
+		return all
+	}
+	return facts
+}
+
+// mergeObjects returns a JSON object with the fields of both. Those of b have priority. If a is no
+// object, it is left out.
+func mergeObjects(a, b []byte) []byte {
+	var fields map[string]json.RawMessage
+	if json.Unmarshal(a, &fields) != nil || json.Unmarshal(b, &fields) != nil {
+		return b
+	}
+	merged, _ := json.Marshal(fields) // all values are valid
+	return merged
+}
+
+// askReport asks another member for its report.
+func (s *Server) askReport(ctx context.Context, id raft.NodeID) (r report, err error) {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	encoded, err := s.Transport.AskReport(ctx, id)
+	if err != nil || len(encoded) == 0 {
+		return r, err
+	}
+	if err := json.Unmarshal(encoded, &r); err != nil {
+		return r, err
+	}
+	for _, m := range r.Members {
+		if r.GossipAddr == "" && m.InstanceID == r.InstanceID {
+			r.GossipAddr = m.GossipAddr
+		}
+	}
+	return r, nil
+}

@@ -1,0 +1,66 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"balsa/gossip/internal/disk"
+	"balsa/raft"
+	"balsa/raft/node"
+)
+
+const (
+	// roomInterval is short, because another program can fill a disk quickly. If a disk has
+	// plentyOfSpace, it cannot do so within plentyInterval.
+	roomInterval   = 200 * time.Millisecond
+	plentyInterval = time.Second
+	plentyOfSpace  = 20 << 30
+)
+
+// watchRoom measures how much more this node can store, and tells the Raft node, whose leader
+// decides what follows from it: see raft/room.go.
+func (s *Server) watchRoom(ctx context.Context, n *node.Node) {
+	for before := raft.RoomForAll; ; {
+		space, _ := s.disk.Check() // after an error, as if there was room
+		size, quota := s.guarded().Quota()
+		room, reason := roomFor(space, before, size, quota)
+		if room != before {
+			s.logRoom(room, reason)
+			n.SetRoom(room)
+			before = room
+		}
+		s.guarded().SetRoom(room, reason)
+		pause := roomInterval
+		if space.Free >= plentyOfSpace && quota == 0 {
+			pause = plentyInterval
+		}
+		if !sleepAbout(ctx, pause) {
+			return
+		}
+	}
+}
+
+// roomFor returns how much more a node can store and, if that is limited, why.
+func roomFor(space disk.Space, before raft.Room, size, quota uint64) (room raft.Room, reason string) {
+	if space.Room != raft.RoomForAll {
+		return space.Room, fmt.Sprintf("only %d MiB are free on its disk", space.Free>>20)
+	}
+	limit := quota
+	if before != raft.RoomForAll {
+		limit -= quota / 20 // so that it does not alternate
+	}
+	if quota != 0 && size > limit {
+		return raft.OverQuota, fmt.Sprintf("its store has %d MiB, and --storage-quota is %d MiB", size>>20, quota>>20)
+	}
+	return raft.RoomForAll, ""
+}
+
+func (s *Server) logRoom(room raft.Room, reason string) {
+	if room == raft.RoomForAll {
+		s.log.Info("this node has room for more data again")
+		return
+	}
+	s.log.Warn("this node has no room for more data: "+reason+". Free space on its disk, or delete keys. "+
+		"If most voters have no room, the cluster accepts only deletions", "room", room)
+}
