@@ -2,35 +2,9 @@ package main
 
 import (
 	"context"
-	"path/filepath"
 	"syscall"
 	"testing"
 )
-
-// Two of three nodes return at new addresses, without seeds, and a node of another cluster uses the
-// old address of one of them. Only the configuration of the cluster still has a valid address, that
-// of the third node.
-func TestNodesFindEachOtherAfterMoving(t *testing.T) {
-	t.Parallel()
-	nodes := startCluster(t)
-	put(t, clientOf(t, nodes[0]), "hello", "world")
-	for _, n := range nodes[:2] {
-		n.kill()
-	}
-	foreign := *nodes[0]
-	foreign.dir, foreign.args = filepath.Join(t.TempDir(), "foreign"), nil
-	foreign.restart(t)
-	foreign.ready(t)
-
-	for _, n := range nodes[:2] {
-		n.api, n.rpc, n.gossip, n.args = anyPort, anyPort, anyPort, nil
-		n.restart(t)
-	}
-	for _, n := range nodes {
-		n.ready(t)
-		wantValue(t, clientOf(t, n), "hello", "world")
-	}
-}
 
 func TestNodeServesBeforeItsNameResolves(t *testing.T) {
 	t.Parallel()

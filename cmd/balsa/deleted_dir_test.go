@@ -108,6 +108,9 @@ func TestSingleNodeIsRescuedFromDeletedDirectory(t *testing.T) {
 			n.follow(t, command)
 			n.wantNoAcknowledgement(t)
 			n.waitForMessage(t, filesMissing)
+			if out, code := runUntilResponse(t, "put", "key", "value", "--timeout", "500ms", "--endpoints", n.api); code != exitUnavailable || !strings.Contains(out, filesMissing) {
+				t.Errorf("put: exit code %d: %s", code, out)
+			}
 			n.follow(t, commandIn(t, n.out.String(), "balsa backup"))
 			n.signal(syscall.SIGTERM)
 			if code := n.exitCode(); code != exitError {
@@ -120,23 +123,6 @@ func TestSingleNodeIsRescuedFromDeletedDirectory(t *testing.T) {
 			wantValue(t, clientOf(t, n), "large", large)
 		})
 	}
-}
-
-func TestNodeContinuesWhenItsDirectoryIsMovedBack(t *testing.T) {
-	t.Parallel()
-	n := aloneNode(t)
-	writeKeys(t, 0, 5, n)
-	n.follow(t, "mv n1 moved")
-	n.wantNoAcknowledgement(t)
-	n.waitForMessage(t, "move them back")
-	if out, code := runUntilResponse(t, "put", "key", "value", "--timeout", "500ms", "--endpoints", n.api); code != exitUnavailable || !strings.Contains(out, filesMissing) {
-		t.Errorf("put: exit code %d: %s", code, out)
-	}
-	n.follow(t, "mv moved n1")
-	writeKeys(t, 5, 10, n)
-	n.kill()
-	n.restart(t)
-	wantKeys(t, 10, n)
 }
 
 func TestLimitedClientLearnsThatDirectoryIsMissing(t *testing.T) {

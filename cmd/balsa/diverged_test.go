@@ -87,38 +87,6 @@ func forkedCluster(t *testing.T) []*node {
 	return nodes
 }
 
-func TestSnapshotDoesNotReplaceDivergedHistory(t *testing.T) {
-	nodes := forkedCluster(t)
-	old, others := nodes[0], nodes[1:]
-	writeKeys(t, 100, 160, others...)
-	for _, n := range others { // a clean stop writes the state to disk, so that the log can be compacted
-		n.stopCleanly(t)
-		n.args = append(n.args, "--log-retention", "1")
-		n.restart(t)
-		n.ready(t)
-	}
-	for _, n := range others {
-		eventually(t, "the log is compacted", func(ctx context.Context) error {
-			s, err := n.status(ctx)
-			if err == nil && s.FirstIndex < 50 {
-				err = fmt.Errorf("it begins with entry %d", s.FirstIndex)
-			}
-			return err
-		})
-	}
-	noErrors(t, os.Mkdir(old.dir+".diverged", 0o700))
-	old.args = []string{"--seed-gossip-addrs", others[0].gossip}
-	old.restart(t)
-	if message := wantDiverged(t, old); strings.Count(message, ".diverged-2") != 2 {
-		t.Errorf("the remedy does not use a new directory: %s", message)
-	}
-	old.kill()
-	if out, code := runBalsa(t, "recover", "--id", "1", "--data-dir", old.dir, "--"+recoverFlag); code != exitOK {
-		t.Fatalf("balsa recover: %s", out)
-	}
-	wantValue(t, clientOf(t, startNode(t, old.id, old.dir)), "k", "old")
-}
-
 func TestDivergedNodeStopsAndItsRemedySavesBothHistories(t *testing.T) {
 	nodes := forkedCluster(t)
 	old, copied, down := nodes[0], nodes[1], nodes[2]

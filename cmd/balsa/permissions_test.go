@@ -4,10 +4,7 @@ package main
 
 import (
 	"io/fs"
-	"os"
 	"path/filepath"
-	"strings"
-	"syscall"
 	"testing"
 )
 
@@ -37,19 +34,4 @@ func TestOtherUsersCannotReadData(t *testing.T) {
 	if names := readable(t, n.dir); len(names) > 0 {
 		t.Errorf("other users can read %q", names)
 	}
-
-	// An earlier version created the directories with other permissions.
-	for _, name := range []string{"log", "state", "log.marker"} {
-		if err := os.Chmod(filepath.Join(n.dir, name), 0o755); err != nil {
-			t.Fatal(err)
-		}
-	}
-	n.restart(t)
-	if names := readable(t, n.dir); len(names) > 0 {
-		t.Errorf("after a restart, other users can read %q", names)
-	}
-	if !strings.Contains(n.out.String(), "other users could read the data of this node") {
-		t.Error("the node has not reported it")
-	}
-	n.signal(syscall.SIGTERM)
 }

@@ -23,11 +23,12 @@ import (
 // for other losses are carried out here:
 //
 //	deleted_dir_test.go  files are deleted while the node runs
-//	copied_test.go       two nodes use copies of one directory
 //	diverged_test.go     the log conflicts with the leader's
 //	recovering_test.go   the end of the log is lost
 //	overview_test.go     the majority is lost; a node has created a new cluster by mistake
 //	growth_test.go       a member returns with an empty directory; a removed one with its old one
+//
+// Package linearizability_test/safeguards has the remedy for two nodes with copies of one directory.
 
 // copied returns a node that is not running, with a copy of the data directory of a stopped one.
 func (n *node) copied(t *testing.T) *node {

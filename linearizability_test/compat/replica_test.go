@@ -182,3 +182,10 @@ func TestReplicasOfReleaseAreReplaced(t *testing.T) {
 	awaitCounter(t, web)
 	add(t, web, 5)
 }
+
+// The safeguards ask other nodes for facts. So their tests also run with nodes of the release.
+func TestSafeguardsInMixedClusters(t *testing.T) {
+	source, programs := newestRelease().source(t), t.TempDir()
+	mustRun(t, source, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", programs, "./cmd/balsa", "./docs/example/counter")
+	mustRun(t, repository, "go", "test", "./linearizability_test/safeguards", "-count=1", "-timeout=10m", "-older", programs)
+}

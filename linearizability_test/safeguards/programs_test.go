@@ -1,0 +1,87 @@
+//go:build unix
+
+package safeguards
+
+import (
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"testing"
+
+	"balsa/linearizability_test/testcluster"
+)
+
+var older = flag.String("older", "", "`directory` with the programs balsa and counter of a release")
+
+func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "8") // the tests mostly wait; the flag exists, and the value is valid
+	os.Exit(testcluster.Main(m))
+}
+
+// program describes how to run and to use one of the programs.
+type program struct {
+	name string
+	// build returns the path of the program of this checkout.
+	build func(*testing.T) string
+	args  func(*node) []string
+	// write returns the method and the path of a request that sets a key to 1, if it is sent once.
+	write func(key string) (method, path string)
+	// read returns the path of a linearizable read, and hasOne matches the response for such a key.
+	read   func(key string) string
+	hasOne string
+	// With the flags shortLog, a node keeps far fewer than logEntries entries, once its state is on disk.
+	shortLog   []string
+	logEntries int
+}
+
+var programs = []*program{
+	{
+		name:  "balsa",
+		build: func(t *testing.T) string { return testcluster.Program(t) },
+		args: func(n *node) []string {
+			// No timeout of the node ends a request before that of the test.
+			flags := []string{"--bootstrap-expect", strconv.Itoa(n.expect), "--request-timeout", "25s"}
+			settings := testcluster.Node{ID: n.id, Dir: n.dir, API: n.http, RPC: n.rpc, Gossip: n.gossip, Seeds: n.seeds, Flags: flags}
+			return settings.Args()
+		},
+		write:      func(key string) (string, string) { return "PUT", "/api/kv/" + key },
+		read:       func(key string) string { return "/api/consistent_read/" + key },
+		hasOne:     `"value":"1"`,
+		shortLog:   []string{"--log-retention", "1"},
+		logEntries: 60,
+	},
+	{
+		name:  "counter",
+		build: buildCounter,
+		args: func(n *node) []string {
+			args := []string{"-id", strconv.Itoa(n.id), "-dir", n.dir, "-http", n.http, "-rpc", n.rpc, "-gossip", n.gossip, "-expect", strconv.Itoa(n.expect)}
+			for _, seed := range n.seeds {
+				args = append(args, "-seed", seed)
+			}
+			return args
+		},
+		write:      func(key string) (string, string) { return "POST", "/" + key + "?add=1" },
+		read:       func(key string) string { return "/" + key },
+		hasOne:     `^[1-9]`, // a write whose outcome is unknown is repeated
+		logEntries: 700,
+	},
+}
+
+func buildCounter(t *testing.T) string {
+	const source = "../../docs/example/counter"
+	path := filepath.Join(t.TempDir(), "counter")
+	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", path, source).CombinedOutput(); err != nil {
+		t.Fatalf("cannot build the counter: %v\n%s", err, out)
+	}
+	// The cache of go test notices changes only in files that the test has looked at. Those of
+	// package cluster are among the sources of balsa.
+	files, _ := filepath.Glob(source + "/*.go")
+	for _, file := range files {
+		_, err := os.Stat(file)
+		check(t, err)
+	}
+	testcluster.Program(t)
+	return path
+}
