@@ -86,6 +86,9 @@ func (s *server) executeOnLeader(ctx context.Context, request memberRequest) (me
 	case s.cfg.ID:
 		return s.change(ctx, m, request)
 	}
+	if _, c := m.node.Configuration(); request.Remove != nil && raft.NodeID(*request.Remove) == leader && len(c.Voters()) > 1 {
+		return s.removeLeader(ctx, m, leader)
+	}
 	encoded, err := json.Marshal(request)
 	if err != nil {
 		return memberReply{}, err
@@ -105,6 +108,19 @@ func (s *server) executeOnLeader(ctx context.Context, request memberRequest) (me
 		return reply, reply.Problem
 	}
 	return reply, nil
+}
+
+// removeLeader has another node give up its leadership, and asks the next leader to remove it. The old
+// leader could pass on the request itself, but this node does not wait long for a former leader.
+func (s *server) removeLeader(ctx context.Context, m *member, leader raft.NodeID) (memberReply, error) {
+	if _, err := s.executeOnLeader(ctx, memberRequest{Transfer: new(uint64(raft.None))}); err != nil {
+		return memberReply{}, err
+	}
+	node.Retry(ctx, func() bool { return m.node.Leader() == leader || m.node.Leader() == raft.None })
+	if ctx.Err() != nil {
+		return memberReply{}, raft.ErrNoLeader
+	}
+	return s.executeOnLeader(ctx, memberRequest{Remove: new(uint64(leader))})
 }
 
 // ChangeMembers carries out a memberRequest forwarded by another node. As with Execute, the
