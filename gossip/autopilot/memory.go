@@ -27,6 +27,8 @@ type history struct {
 	healthySince, absentSince, leftSince, addressSince time.Time
 
 	address string
+	// awaited means that a removal has waited for this node to get a vote: see remove.go.
+	awaited bool
 	// logged lists the topics that were already logged for the node. topic is the current one.
 	logged     map[string]bool
 	topic      string
@@ -74,6 +76,7 @@ func (m *memory) observe(cfg Config, w clusterState, servers []*server) {
 }
 
 func (h *history) observe(now time.Time, s *server) {
+	h.awaited = h.awaited && !s.votes()
 	if s.alive() && s.seen.RPCAddr != h.address {
 		h.address, h.addressSince = s.seen.RPCAddr, time.Time{}
 	}

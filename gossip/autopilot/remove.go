@@ -16,7 +16,8 @@ import (
 
 // Remove removes a member, if this node leads. If the member is a voter that still answers, and a
 // learner is waiting for a vote, Remove promotes that learner in the same change. Until the learner
-// is ready, it changes nothing and returns [raft.ErrChangePending]: call it again.
+// is ready, it changes nothing and returns [raft.ErrChangePending]: call it again. If that learner
+// has failed by then, the error is [raft.ErrNoLiveMajority], until it returns or is removed.
 //
 // Its other errors are those of [Raft].ChangeMembers.
 func (a *Autopilot) Remove(ctx context.Context, id raft.NodeID) error {
@@ -27,7 +28,7 @@ func (a *Autopilot) Remove(ctx context.Context, id raft.NodeID) error {
 	err = a.config.Raft.ChangeMembers(ctx, removal.change)
 	switch {
 	case errors.Is(err, raft.ErrNotCaughtUp):
-		return postponedError(fmt.Sprintf("node %d was not removed yet, because its successor has fallen behind: try again", id))
+		return removalError{raft.ErrChangePending, fmt.Sprintf("node %d was not removed yet, because its successor has fallen behind: try again", id)}
 	case err == nil && len(removal.parts) > 0:
 		a.config.Logger.Info("autopilot: " + removal.String())
 	}
@@ -65,8 +66,14 @@ func (d *planner) remove(id raft.NodeID) (*action, error) {
 		if next.member == nil {
 			state = "not added yet"
 		}
-		return nil, postponedError(fmt.Sprintf("node %d was not removed yet, because node %d is not ready to take over its vote (%s): "+
-			"try again later or, to continue with fewer voters, stop node %[2]d", id, next.id, state))
+		d.memory.servers[next.identity].awaited = true
+		return nil, removalError{raft.ErrChangePending, fmt.Sprintf("node %d was not removed yet, because node %d is not ready to take over its vote (%s): "+
+			"try again later or, to continue with fewer voters, stop and remove node %[2]d", id, next.id, state)}
+	}
+	// A caller that has waited wants a replacement, and must not get a smaller cluster instead.
+	if failed := d.filter(d.wasAwaited); len(failed) > 0 {
+		return nil, removalError{raft.ErrNoLiveMajority, fmt.Sprintf("node %d was not removed, because node %d, which was to take over its vote, has failed: "+
+			"start node %[2]d again or, to continue with fewer voters, remove it first", id, failed[0].id)}
 	}
 	return removal, nil
 }
@@ -84,8 +91,17 @@ func (d *planner) waitsForVote(s *server) bool {
 	return !s.member.StayLearner && (s.silent <= d.cfg.Silence || s.alive() && s.silent < d.cfg.StabilizationTime)
 }
 
-// postponedError is a [raft.ErrChangePending], which the callers of all versions repeat.
-type postponedError string
+// wasAwaited reports whether a node is a learner that a removal has waited for.
+func (d *planner) wasAwaited(s *server) bool {
+	return s.member != nil && !s.member.StayLearner && d.memory.servers[s.identity].awaited
+}
 
-func (e postponedError) Error() string { return string(e) }
-func (postponedError) Unwrap() error   { return raft.ErrChangePending }
+// removalError explains why a member was not removed. Its kind is an error that the callers of all
+// versions know.
+type removalError struct {
+	kind    error
+	message string
+}
+
+func (e removalError) Error() string { return e.message }
+func (e removalError) Unwrap() error { return e.kind }

@@ -20,7 +20,8 @@ import (
 //
 // If the member is a running voter, and a new node is waiting for a vote, Remove waits until that node
 // has kept up for Config.Autopilot.StabilizationTime, by default 10 s. Then it replaces one voter with
-// the other in a single change. If ctx ends before that, the error is [raft.ErrChangePending].
+// the other in a single change. If ctx ends before that, the error is [raft.ErrChangePending]. If
+// the new node fails before that, it is [raft.ErrNoLiveMajority], and the member keeps its vote.
 //
 // For an ID that is no member, and for the last voter if no node can replace it, the error is
 // [raft.ErrInvalidChange]. Only after [node.ErrOutcomeUnknown] may a failed call have removed the member.
@@ -59,6 +60,8 @@ func (r *Replica) remove(ctx context.Context, request []byte) ([]byte, error) {
 	case id == self && len(configuration.Voters()) > 1:
 		_ = r.node.TransferLeadership(ctx, raft.None) // the next attempt shows who leads
 		return nil, raft.ErrTransferring
+	case id == self && len(configuration.Members) == 1:
+		return nil, fmt.Errorf("%w: node %d is the only member: start its successor first, and wait until Read succeeds there", raft.ErrInvalidChange, id)
 	}
 	return nil, m.autopilot.Remove(ctx, id)
 }
@@ -96,8 +99,14 @@ func (r *removal) forward(ctx context.Context, leader raft.NodeID, request []byt
 func (r *removal) holdBack(leader raft.NodeID, configuration raft.Configuration) error {
 	i := slices.IndexFunc(configuration.Members, func(m raft.Member) bool { return !m.Voter && !m.StayLearner && r.isAlive(m) })
 	voters, settings := len(configuration.Voters()), r.server.cfg.autopilot()
-	if i < 0 || !r.member.Voter || !r.isAlive(r.member) || r.id == leader ||
+	if !r.member.Voter || !r.isAlive(r.member) || r.id == leader ||
 		!settings.Enabled || voters > cmp.Or(settings.MaxVoters, autopilot.DefaultMaxVoters) {
+		return nil
+	}
+	if i < 0 {
+		if slices.Contains(configuration.Learners(), r.successor) {
+			return fmt.Errorf("%w: node %d, which was to take over the vote of node %d, has failed", raft.ErrNoLiveMajority, r.successor, r.id)
+		}
 		return nil
 	}
 	if successor := configuration.Members[i].ID; leader != r.leader || successor != r.successor {

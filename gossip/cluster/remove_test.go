@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -93,6 +94,36 @@ func TestRemoveWaitsOnlyToReplaceARunningVoter(t *testing.T) {
 	check(t, all[1].Remove(testContext(t), id))
 	if c := all[1].status().Configuration; len(c.Voters()) != 2 || !slices.Equal(c.Learners(), []raft.NodeID{4}) {
 		t.Errorf("the configuration is %v", c)
+	}
+}
+
+func TestRemoveFailsWithItsSuccessor(t *testing.T) {
+	t.Parallel()
+	// Only the leader remembers the wait, so a busy machine must not cause an election.
+	slow := func(c *Config) { c.Autopilot.StabilizationTime, c.Node.Election = time.Hour, 2*time.Second }
+	all := startCluster(t, 3, nil, slow)
+	successor := all[0].join(4, "", slow)
+	const id = 3
+	node.Retry(testContext(t), func() bool { // until a leader has postponed the removal
+		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+		defer cancel()
+		return !errors.Is(all[0].Remove(ctx, id), raft.ErrChangePending)
+	})
+	check(t, successor.Close())
+	for _, r := range all {
+		if err := r.Remove(testContext(t), id); !errors.Is(err, raft.ErrNoLiveMajority) {
+			t.Fatalf("the error is %v", err)
+		}
+	}
+	check(t, all[0].Remove(testContext(t), 4))
+	check(t, all[0].Remove(testContext(t), id))
+}
+
+func TestOnlyMemberIsNotRemoved(t *testing.T) {
+	t.Parallel()
+	err := startCluster(t, 1, nil)[0].Remove(testContext(t), 1)
+	if !errors.Is(err, raft.ErrInvalidChange) || !strings.Contains(err.Error(), "start its successor") {
+		t.Errorf("the error is %v", err)
 	}
 }
 

@@ -77,6 +77,9 @@ func (r *Replica) onLeader(ctx context.Context, request []byte, local operation,
 	if isTemporary(err) {
 		return nil, r.explainTimeout(ctx, err)
 	}
+	if errors.Is(err, node.ErrOutcomeUnknown) {
+		return nil, rewordedError{err}
+	}
 	return result, err
 }
 

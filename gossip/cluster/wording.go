@@ -15,6 +15,7 @@ var fieldNames = strings.NewReplacer(
 	"balsa status shows on each node what to do", "if both should exist, give each a different Config.Gossip.Cluster; "+
 		"if one was created by mistake, start its nodes with a new Config.DataDir, and with Config.Seeds of the other",
 	"on its disk, or delete keys", "on its disk",
+	"read the key or", "read the state or",
 	"delete keys, or free", "free",
 	"accepts only deletions", "accepts no commands",
 	"Config.Gossip.Bind", "Config.GossipAddr",
