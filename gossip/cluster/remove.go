@@ -28,7 +28,10 @@ import (
 func (r *Replica) Remove(ctx context.Context, id raft.NodeID) error {
 	removal := &removal{Replica: r, id: id}
 	remove := func() error {
-		_, err := r.onLeader(ctx, binary.LittleEndian.AppendUint64(nil, uint64(id)), r.remove, removal.forward)
+		_, err := r.onLeader(ctx, binary.LittleEndian.AppendUint64(nil, uint64(id)), removal.local, removal.forward)
+		if err != nil && ctx.Err() != nil && removal.postponed != nil && !errors.Is(err, node.ErrOutcomeUnknown) {
+			return fmt.Errorf("%w (%w)", removal.postponed, ctx.Err()) // the last attempt was only cut short
+		}
 		return err
 	}
 	if id == r.server.cfg.ID {
@@ -66,31 +69,53 @@ func (r *Replica) remove(ctx context.Context, request []byte) ([]byte, error) {
 	return nil, m.autopilot.Remove(ctx, id)
 }
 
-// removal is a call of Remove that another node carries out.
+// removal is the state of a call of Remove between its attempts.
 type removal struct {
 	*Replica
 	id raft.NodeID
 	// member is the one with that ID when the request was last sent.
 	member raft.Member
+	// postponed is the last [raft.ErrChangePending], and exchanges the last leader that is known to
+	// need no holdBack.
+	postponed error
+	exchanges raft.NodeID
 	// successor has been waiting under this leader since that time: see holdBack.
 	leader, successor raft.NodeID
 	since             time.Time
+}
+
+// local is the operation of the request.
+func (r *removal) local(ctx context.Context, request []byte) ([]byte, error) {
+	_, err := r.remove(ctx, request)
+	r.note(err)
+	return nil, err
+}
+
+func (r *removal) note(err error) {
+	if errors.Is(err, raft.ErrChangePending) {
+		r.postponed = err
+	}
 }
 
 // forward is the forwarder of the request.
 func (r *removal) forward(ctx context.Context, leader raft.NodeID, request []byte) (reply []byte, sent bool, err error) {
 	_, configuration := r.node.Configuration()
 	r.member, _ = configuration.Member(r.id)
-	if reason := r.holdBack(leader, configuration); reason != nil {
+	if reason := r.holdBack(leader, configuration); reason != nil && leader != r.exchanges {
 		report, err := r.server.Transport.AskReport(ctx, leader)
 		if err != nil {
 			return nil, false, err
 		}
 		if len(report) == 0 {
+			r.note(reason)
 			return encodeReply(nil, reason), false, nil
 		}
+		r.exchanges = leader
 	}
-	return r.server.Transport.ForwardChange(ctx, leader, request)
+	reply, sent, err = r.server.Transport.ForwardChange(ctx, leader, request)
+	_, answer := decodeReply(reply)
+	r.note(answer)
+	return reply, sent, err
 }
 
 // holdBack returns the reason why a leader of the release fe347baa, whose report is empty, must not get

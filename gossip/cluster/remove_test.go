@@ -80,12 +80,14 @@ func TestRemoveWaitsOnlyToReplaceARunningVoter(t *testing.T) {
 	all[0].join(4, "", slow)
 	id := all[2].server.cfg.ID
 	for _, r := range all {
-		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-		err := r.Remove(ctx, id)
-		cancel()
-		if !errors.Is(err, raft.ErrChangePending) && !errors.Is(err, node.ErrOutcomeUnknown) { // the time may end during a request
-			t.Errorf("the error is %v", err)
-		}
+		var err error
+		node.Retry(testContext(t), func() bool {
+			ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+			defer cancel()
+			err = r.Remove(ctx, id)
+			return err != nil && !errors.Is(err, raft.ErrChangePending) // the time may end before the leader answers
+		})
+		wantError(t, err, "node 4 is not ready", context.DeadlineExceeded.Error())
 	}
 	if voters := all[0].status().Configuration.Voters(); len(voters) != 3 {
 		t.Fatalf("the voters are %v", voters)
