@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -18,40 +17,40 @@ var diskNemeses = []combination{
 	{workload: "lists", nemesis: nemesis{
 		// Fault 27.
 		name:     "leader's disk fails",
-		needs:    lacksRoot,
-		prepare:  eachNode((*process).onItsOwnDisk),
+		needs:    lacksFUSE,
+		prepare:  onOwnDisks,
 		required: requirement{faults: 2, leaders: 2, elections: 2},
 		inject:   repeat(time.Second, diskFails),
 	}},
 	{workload: "followers", nemesis: nemesis{
 		// Fault 31.
 		name:     "leader's disk becomes read-only",
-		needs:    lacksRoot,
-		prepare:  eachNode((*process).onItsOwnDisk),
+		needs:    lacksFUSE,
+		prepare:  onOwnDisks,
 		required: requirement{faults: 2, leaders: 2, elections: 2},
 		inject:   repeat(time.Second, diskReadOnly),
 	}},
 	{workload: "registers", nemesis: nemesis{
 		// Fault 25.
 		name:     "leader's disk full",
-		needs:    lacksRoot,
-		prepare:  eachNode((*process).onSmallDisk),
+		needs:    lacksFUSE,
+		prepare:  onOwnDisks,
 		required: requirement{faults: 2, leaders: 2, elections: 2},
 		inject:   repeat(time.Second, diskFull(theLeader)),
 	}},
 	{workload: "followers", nemesis: nemesis{
 		// Fault 25.
 		name:     "follower's disk full",
-		needs:    lacksRoot,
-		prepare:  eachNode((*process).onSmallDisk),
+		needs:    lacksFUSE,
+		prepare:  onOwnDisks,
 		required: requirement{faults: 2},
 		inject:   repeat(time.Second, diskFull(oneFollower)),
 	}},
 	{workload: "mixed", nemesis: nemesis{
 		// Fault 25.
 		name:          "most disks full",
-		needs:         lacksRoot,
-		prepare:       eachNode((*process).onSmallDisk),
+		needs:         lacksFUSE,
+		prepare:       onOwnDisks,
 		required:      requirement{faults: 2},
 		inject:        repeat(time.Second, diskFull(func(s *testRun) []*process { return s.randomNodes(2) })),
 		stopsMajority: true,
@@ -59,18 +58,11 @@ var diskNemeses = []combination{
 	{workload: "counters", nemesis: nemesis{
 		// Fault 26.
 		name:     "a sync fails",
-		needs:    cannotTrace,
+		needs:    lacksFUSE,
+		prepare:  onOwnDisks,
 		required: requirement{faults: 2},
 		inject:   repeat(time.Second, failingSync),
 	}},
-}
-
-func eachNode(do func(*process)) func(*cluster) {
-	return func(c *cluster) {
-		for _, p := range c.nodes {
-			do(p)
-		}
-	}
 }
 
 // endsWith waits until the node exits. It must exit with an error, and the last line of its log
@@ -93,8 +85,8 @@ func (p *process) endsWith(words ...string) {
 var allLosePower = nemesis{
 	// Fault 12.
 	name:          "power failure of all nodes",
-	needs:         lacksRoot,
-	prepare:       eachNode((*process).onItsOwnDisk),
+	needs:         lacksFUSE,
+	prepare:       onOwnDisks,
 	required:      requirement{faults: 2, leaders: 2, elections: 2},
 	inject:        repeat(2*time.Second, powerFailure),
 	stopsMajority: true,
@@ -103,13 +95,14 @@ var allLosePower = nemesis{
 func powerFailure(_ context.Context, s *testRun) {
 	recovered := s.fault("power failure", s.nodes...)
 	for _, p := range s.nodes {
-		p.losesPower()
+		p.tellDisk(diskLosesPower)
 	}
 	for _, p := range s.nodes {
+		p.Signal(os.Kill)
+	}
+	for _, p := range s.nodes {
+		p.tellDisk(diskGetsPower) // a node that waits for a sync ends only now
 		p.kill()
-	}
-	for _, p := range s.nodes {
-		p.powerReturns()
 		p.start()
 	}
 	s.waitReady()
@@ -120,9 +113,9 @@ func powerFailure(_ context.Context, s *testRun) {
 func diskFails(_ context.Context, s *testRun) {
 	victim := s.waitForLeader()
 	recovered := s.fault("disk failed", victim)
-	victim.losesPower()
+	victim.tellDisk(diskIsBroken)
 	victim.endsWith("input/output error", "check the disk")
-	victim.powerReturns()
+	victim.remountDisk()
 	victim.start()
 	s.waitReady()
 	recovered()
@@ -134,20 +127,22 @@ func diskFails(_ context.Context, s *testRun) {
 func diskReadOnly(_ context.Context, s *testRun) {
 	victim := s.waitForLeader()
 	recovered := s.fault("disk read-only", victim)
-	victim.mount("-o", "remount,abort")
-	victim.endsWith("check the disk") // a write fails with "read-only file system", a sync with "input/output error"
+	victim.tellDisk(diskIsReadOnly)
+	victim.endsWith("check the disk")
 	victim.start()
 	victim.endsWith("read-only file system")
-	victim.powerReturns()
+	victim.remountDisk()
 	victim.start()
 	s.waitReady()
 	recovered()
 }
 
-func (p *process) onSmallDisk() { p.mounted("-t", "tmpfs", "-o", "size=1g", "balsa") }
-
-// filler returns the path of the file that fills the disk of a node.
-func filler(p *process) string { return filepath.Join(p.Dir, "filler") }
+// remountDisk ends a fault that has cost the unsynced data. The node must be stopped.
+func (p *process) remountDisk() {
+	p.t.Helper()
+	p.tellDisk(diskIsHealthy)
+	p.tellDisk(diskGetsPower)
+}
 
 // diskFull returns a function that takes away all free space of some nodes. They must keep
 // running, and start again. If too few nodes have room, only deletions succeed.
@@ -156,7 +151,7 @@ func diskFull(choose func(*testRun) []*process) func(context.Context, *testRun) 
 		victims := choose(s)
 		recovered := s.fault("disk full", victims...)
 		for _, p := range victims {
-			p.command("sh", "-c", `cat /dev/zero > "$0" 2>/dev/null || true`, filler(p))
+			p.tellDisk(diskIsFull)
 		}
 		for _, p := range victims {
 			s.waitForStatus(p, "no room for more data")
@@ -184,9 +179,7 @@ func diskFull(choose func(*testRun) []*process) func(context.Context, *testRun) 
 			if err := p.died(); err != nil {
 				s.t.Fatal(err)
 			}
-			if err := os.Remove(filler(p)); err != nil {
-				s.t.Fatal(err)
-			}
+			p.tellDisk(diskIsHealthy)
 		}
 		s.waitReady()
 		recovered()
@@ -215,9 +208,8 @@ func (s *testRun) waitForResult(want error, do func(context.Context, *client.Cli
 func failingSync(_ context.Context, s *testRun) {
 	victim := s.randomNodes(1)[0]
 	recovered := s.fault("a sync fails", victim)
-	untrace := victim.traceSyncs("error=EIO:when=1") // the next sync of each thread
+	victim.tellDisk(diskFailsOnce)
 	victim.endsWith("input/output error", "check the disk")
-	untrace()
 	victim.start()
 	s.waitReady()
 	recovered()

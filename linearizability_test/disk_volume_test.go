@@ -1,100 +1,144 @@
 package linearizability_test
 
 import (
-	"context"
+	"bufio"
+	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"runtime"
 	"strings"
-	"time"
+	"sync"
+	"testing"
 )
 
-// A node can have its own file system for its data. Its disk can then be full or lose power
-// without affecting other nodes.
+// A node can have its own disk: the file system of balsa torture --faults power, with some more
+// faults. A process of its own serves it, and unmounts it even if the test is killed.
+const diskPackage = "balsa/api/torture/internal/volatile/testdata/faulty"
 
-// lacksRoot returns what this process lacks to mount file systems, or "".
-func lacksRoot() string {
-	if os.Geteuid() != 0 {
-		return "root, to mount file systems"
+// The commands of that process. Each state lasts until the next one.
+const (
+	diskIsHealthy   = "healthy"
+	diskIsBroken    = "broken"
+	diskIsReadOnly  = "read-only"
+	diskIsFull      = "full"
+	diskHangs       = "hanging"
+	diskStallsSyncs = "stalled syncs"
+	diskSyncsSlowly = "slow syncs"
+	diskFailsOnce   = "failing sync"
+	diskLosesPower  = "power off"
+	diskGetsPower   = "power on"
+)
+
+var buildDisk = sync.OnceValues(func() (string, error) {
+	path := filepath.Join(scratchDir, "faulty")
+	if out, err := exec.Command("go", "build", "-o", path, diskPackage).CombinedOutput(); err != nil {
+		return "", fmt.Errorf("%w\n%s", err, out)
 	}
+	return path, nil
+})
+
+// lacksFUSE returns what this machine lacks to mount a disk, or "".
+var lacksFUSE = sync.OnceValue(func() string {
+	if runtime.GOOS != "linux" {
+		return "Linux, for FUSE"
+	}
+	program, err := buildDisk()
+	if err != nil {
+		return "" // the test fails instead
+	}
+	d, err := mountDisk(program, filepath.Join(scratchDir, "disk"))
+	if err != nil {
+		return fmt.Sprintf("FUSE (%v)", err)
+	}
+	_ = d.unmount() // the test would report the same failure
 	return ""
+})
+
+// disk is the process that serves a disk.
+type disk struct {
+	server   *exec.Cmd
+	commands io.WriteCloser
+	answers  *bufio.Reader
 }
 
-// mounted mounts a file system at the node's data directory until the test ends. The arguments
-// are those of mount(8), without the directory.
-//
-// A shell unmounts it, so that this also happens if the test is killed. It waits for a line
-// from this process or for its end. In the latter case it sleeps first, because a mount
-// command of this process may still be running.
-func (p *process) mounted(arguments ...string) {
-	p.t.Helper()
-	guard := exec.Command("sh", "-c", `trap "" HUP INT TERM; read -r _ || sleep 2; fsfreeze -u "$0" 2>/dev/null; umount -l "$0"`, p.Dir)
-	testIsOver, err := guard.StdinPipe()
+func mountDisk(program, dir string) (*disk, error) {
+	d := &disk{server: exec.Command(program, dir)}
+	answers, err := d.server.StdoutPipe()
 	if err != nil {
-		p.t.Fatal(err)
+		return nil, err
 	}
-	if err := os.MkdirAll(p.Dir, 0o755); err != nil {
-		p.t.Fatal(err)
+	d.answers, d.server.Stderr = bufio.NewReader(answers), d.server.Stdout
+	if d.commands, err = d.server.StdinPipe(); err != nil {
+		return nil, err
 	}
-	if err := guard.Start(); err != nil {
+	if err := errors.Join(os.MkdirAll(dir, 0o700), d.server.Start()); err != nil {
+		return nil, err
+	}
+	return d, d.awaitAnswer()
+}
+
+func (d *disk) awaitAnswer() error {
+	if line, _ := d.answers.ReadString('\n'); line != "ok\n" {
+		return fmt.Errorf("%s; %w", strings.TrimSpace(line), d.unmount())
+	}
+	return nil
+}
+
+func (d *disk) unmount() error {
+	d.commands.Close()
+	out, _ := io.ReadAll(d.answers)
+	if err := d.server.Wait(); err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	return nil
+}
+
+// startClusterOnDisks is like startCluster, but gives each node its own disk.
+func startClusterOnDisks(t *testing.T, n int) *cluster {
+	t.Helper()
+	c := prepareCluster(t, n)
+	if missing := lacksFUSE(); missing != "" {
+		t.Skip("this needs " + missing)
+	}
+	onOwnDisks(c)
+	c.bootstrap(n)
+	return c
+}
+
+func onOwnDisks(c *cluster) {
+	for _, p := range c.nodes {
+		p.onItsOwnDisk()
+	}
+}
+
+// onItsOwnDisk mounts a disk at the node's data directory until the test ends.
+func (p *process) onItsOwnDisk() {
+	p.t.Helper()
+	program, err := buildDisk()
+	if err == nil {
+		p.disk, err = mountDisk(program, p.Dir)
+	}
+	if err != nil {
 		p.t.Fatal(err)
 	}
 	p.t.Cleanup(func() {
+		fmt.Fprintln(p.disk.commands, diskIsHealthy) // not even SIGKILL ends a wait for the disk
 		p.kill()
-		_, _ = io.WriteString(testIsOver, "\n")
-		if err := guard.Wait(); err != nil {
+		if err := p.disk.unmount(); err != nil {
 			p.t.Errorf("unmounting %s: %v", p.Dir, err)
 		}
 	})
-	p.mount(arguments...)
 }
 
-func (p *process) mount(arguments ...string) {
+// tellDisk sends a command to the disk of the node, and returns a function that makes it healthy.
+func (p *process) tellDisk(command string) (repair func()) {
 	p.t.Helper()
-	p.command("mount", append(arguments, p.Dir)...)
-}
-
-// command runs a program that must succeed.
-func (p *process) command(name string, arguments ...string) {
-	p.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	if out, err := exec.CommandContext(ctx, name, arguments...).CombinedOutput(); err != nil {
-		p.t.Fatalf("%s %s: %v\n%s", name, strings.Join(arguments, " "), err, out)
+	fmt.Fprintln(p.disk.commands, command) // after a failure, there is no answer
+	if err := p.disk.awaitAnswer(); err != nil {
+		p.t.Fatalf("the disk of n%d, %s: %v", p.ID, command, err)
 	}
-}
-
-// image returns the path of the image file for onItsOwnDisk.
-func (p *process) image() string { return p.Dir + ".img" }
-
-// onItsOwnDisk gives the node its own file system, which can lose power.
-func (p *process) onItsOwnDisk() {
-	p.t.Helper()
-	image, err := os.Create(p.image())
-	if err == nil {
-		err = image.Truncate(1 << 30) // a sparse file
-	}
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	image.Close()
-	p.command("mkfs.ext4", "-q", "-F", p.image())
-	p.mounted("-o", "loop", p.image())
-}
-
-// losesPower simulates a power failure of the disk. Data that was synced is available after
-// powerReturns; all other data, which was only in the memory of the operating system, is lost.
-// In between, every read and write fails.
-func (p *process) losesPower() {
-	p.t.Helper()
-	if err := shutDown(p.Dir); err != nil {
-		p.t.Fatalf("cannot shut down the file system of n%d: %v", p.ID, err)
-	}
-}
-
-// powerReturns mounts the disk again. The node must be stopped.
-func (p *process) powerReturns() {
-	p.t.Helper()
-	p.command("umount", p.Dir)
-	p.mount("-o", "loop", p.image())
+	return func() { p.tellDisk(diskIsHealthy) }
 }

@@ -30,9 +30,8 @@
 // bandwidth of a node. Namespaces need root on Linux and the programs nft and ip. Each node then
 // has its own IP address, and single packets can be dropped.
 //
-// Disk faults are real, too. A node can have its own file system, which can be full or lose
-// all unsynced data, as in a power failure, and fsfreeze makes it hang. strace makes syncs slow
-// or makes them fail.
+// Disk faults need FUSE, but no privileges. A node can have its own file system, which can lose all
+// unsynced data, as in a power failure. It can also be full, slow or read-only, hang, or fail.
 //
 // Some tests build balsa with a changed line: either to make the wall clock jump, or to add a
 // bug that the suite must detect.
@@ -57,7 +56,7 @@
 //	                          or network namespaces (namespaces_linux_test.go)
 //	partition_test.go         nemeses: partitions and bad links
 //	packets_linux_test.go     nemeses: lost packets
-//	disk_volume_test.go       file systems that can lose unsynced data
+//	disk_volume_test.go       the file system of a node
 //	disk_test.go              nemeses: disk failures
 //	slow_disk_test.go         nemeses: disks that are slow or hang
 //	disk_damage_test.go       nemeses: lost and corrupt data

@@ -71,12 +71,9 @@ func TestWritesContinueWithoutFastFailover(t *testing.T) {
 //
 // Fault 30.
 func TestWritesContinueWhileLeaderDiskStalls(t *testing.T) {
-	if missing := cannotTrace(); missing != "" {
-		t.Skip("this needs " + missing)
-	}
 	parallel(t)
-	measureGaps(startCluster(t, 3), "stalled disk", func(leader *process) (repair func()) {
-		return leader.traceSyncs("delay_enter=30000000") // 30 s
+	measureGaps(startClusterOnDisks(t, 3), "stalled disk", func(leader *process) (repair func()) {
+		return leader.tellDisk(diskStallsSyncs)
 	})
 }
 

@@ -59,6 +59,9 @@ func TestMain(m *testing.M) {
 	os.Exit(runWithSecrets(m))
 }
 
+// scratchDir exists while the tests run.
+var scratchDir string
+
 func runWithSecrets(m *testing.M) int {
 	dir, err := os.MkdirTemp("", "balsa-linearizability-")
 	if err != nil {
@@ -66,6 +69,7 @@ func runWithSecrets(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(dir)
+	scratchDir = dir
 	if !*plain {
 		if err := createSecrets(dir); err != nil {
 			fmt.Fprintln(os.Stderr, "cannot create the certificates:", err)

@@ -28,16 +28,14 @@ var oneNodeFaults = []struct {
 	{name: "cut off", quick: "follower", prepare: behindProxies, inject: func(c *cluster, p *process) {
 		c.split([]*process{p}, c.others(p))
 	}},
-	{name: "disk full", needs: lacksRoot, prepare: eachNode((*process).onSmallDisk), inject: func(c *cluster, p *process) {
-		p.command("sh", "-c", `cat /dev/zero > "$0" 2>/dev/null || true`, filler(p))
+	{name: "disk full", needs: lacksFUSE, prepare: onOwnDisks, inject: func(c *cluster, p *process) {
+		p.tellDisk(diskIsFull)
 		awaitState(c.t, "the full disk", func() bool {
 			status, _ := p.status(c.t.Context())
 			return status.Full != ""
 		})
 	}},
-	{name: "disk stalled", needs: cannotTrace, inject: func(c *cluster, p *process) {
-		c.t.Cleanup(p.traceSyncs("delay_enter=120000000")) // 2 min
-	}},
+	{name: "disk stalled", needs: lacksFUSE, prepare: onOwnDisks, inject: func(_ *cluster, p *process) { p.tellDisk(diskStallsSyncs) }},
 }
 
 // These times follow from the default lifetime of a session.

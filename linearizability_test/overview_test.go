@@ -104,13 +104,9 @@ func TestOverviewWithBadLinks(t *testing.T) {
 // with the broken disk.
 func TestOverviewNamesStalledDisk(t *testing.T) {
 	parallel(t)
-	if missing := cannotTrace(); missing != "" {
-		t.Skip("this needs " + missing)
-	}
-	c := startCluster(t, 3)
+	c := startClusterOnDisks(t, 3)
 	leader := c.waitForLeader()
-	restore := leader.traceSyncs("delay_enter=30000000") // 30 s
-	defer restore()
+	leader.tellDisk(diskStallsSyncs)
 	others := c.others(leader)
 	if _, err := others[0].client.Put(t.Context(), []byte("key"), []byte("value")); err != nil {
 		t.Error(err)

@@ -23,6 +23,7 @@ type process struct {
 	health       string // address for health checks, or ""
 	// client sends requests only to this node.
 	client *client.Client
+	disk   *disk // nil if it does not have its own
 
 	started, paused bool
 }
