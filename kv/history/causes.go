@@ -96,17 +96,66 @@ func (s *contradictionSearch) wrongElement(c Contradiction) string {
 			}
 		}
 	}
-	for _, op := range c.Operations {
-		if op.Output.Outcome != OK || op.Return >= c.Last.Call {
-			continue
-		}
-		for _, v := range slices.Concat(op.writtenValues(), op.shownValues()) {
-			if times[v] == 0 && c.Last.readsOnlyList(v.key) && len(c.Last.Output.Values) > 2*maxShownText {
-				return fmt.Sprintf("it lacks the element %s of %s", v.value.quoted(), v.key.quoted())
+	if len(c.Last.Output.Values) > 2*maxShownText {
+		lost := c.lostElement()
+		for i := range c.Operations {
+			if reason := lost(&c.Operations[i]); reason != "" {
+				return reason
 			}
 		}
 	}
 	return ""
+}
+
+// lostElement returns a function that names an element that an earlier operation has written or
+// shown, and that the last response lacks. Without one, the function returns "".
+func (c Contradiction) lostElement() func(earlier *Operation) string {
+	isShown, isList := map[keyValue]bool{}, map[Text]bool{}
+	for _, v := range c.Last.shownValues() {
+		isShown[v] = true
+	}
+	c.Last.eachRead(func(key Text, result any) {
+		_, isRegister := result.(Text)
+		isList[key] = !isRegister
+	})
+	return func(op *Operation) string {
+		if op.Output.Outcome != OK || op.Return >= c.Last.Call {
+			return ""
+		}
+		for _, v := range slices.Concat(op.writtenValues(), op.shownValues()) {
+			if isList[v.key] && !isShown[v] {
+				return fmt.Sprintf("it lacks %s, which was written to %s before", v.value.quoted(), v.key.quoted())
+			}
+		}
+		return ""
+	}
+}
+
+// addEarlierCause completes a contradiction that depends on the state at the start of a segment, which
+// no single operation has determined. Operations are all those of the object.
+func (c *Contradiction) addEarlierCause(segment store, operations []*Operation) {
+	if c.Minimal || segment.start == nil {
+		return
+	}
+	switch segment.model {
+	case Counters:
+		c.Reason = fmt.Sprintf("earlier additions that are not shown have left the sum %d", segment.start[""].number)
+	case Bank:
+		c.Reason = "the balances also depend on earlier transfers that are not shown"
+	case Sets, Lists, Transactions:
+		lost := c.lostElement()
+		for i := range c.Operations {
+			if lost(&c.Operations[i]) != "" {
+				return
+			}
+		}
+		for _, op := range operations {
+			if reason := lost(op); reason != "" {
+				c.Operations, c.Core, c.Reason = byCall(append(c.Operations, *op)), byCall(append(c.Core, *op)), reason
+				return
+			}
+		}
+	}
 }
 
 // writtenValues returns the elements and values that an operation on a set, a list or several keys writes.

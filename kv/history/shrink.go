@@ -93,7 +93,11 @@ func (v Verdict) ContradictionContext(ctx context.Context) (Contradiction, bool)
 			return c, true
 		}
 	}
-	return newContradictionSearch(r.store, r.operations).contradiction(ctx)
+	c, found := newContradictionSearch(r.store, r.operations).contradiction(ctx)
+	if found {
+		c.addEarlierCause(r.store, v.operations)
+	}
+	return c, found
 }
 
 // byCall returns the operations in the order of their calls.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -169,9 +170,21 @@ func TestExplanationShowsWhatMakesTheContradiction(t *testing.T) {
 		jepsen(`append "a"`, `append "b"`, `get nil -> "ba"`):                                                       `"a"\) -> done.*"b"\) -> done`,
 		jepsen("txn [[:append 1 5]]", "txn [[:r 1 [5 5]]]"):                                                         `"5" 2 times, but 1 request`,
 		jepsen("add 1", "read nil -> #{1 7}"):                                                                       `no request had written "7"`,
-		jepsen(append(adds, "read nil -> ["+strings.Join(elements, " ")+"]")...):                                    `lacks the element "50"`,
+		jepsen(append(adds, "read nil -> ["+strings.Join(elements, " ")+"]")...):                                    `lacks "50"`,
 		jepsen("txn [[:w 1 1] [:w 2 1] [:w 3 1] [:w 4 1] [:w 5 1] [:w 6 1] [:w 7 1] [:w 8 1]]", "txn [[:r 4 nil]]"): `"write","4","1"`,
 	} {
 		wantResult(t, file, 1, "contradict each other.*"+text)
 	}
+}
+
+// A long history is checked in segments, and the cause is in an earlier one.
+func TestExplanationReachesBackInLongHistory(t *testing.T) {
+	var adds, elements []string
+	for i := range 1100 {
+		if adds = append(adds, fmt.Sprint("add ", i)); i != 50 {
+			elements = append(elements, fmt.Sprint(i))
+		}
+	}
+	wantResult(t, jepsen(append(adds, "read nil -> #{"+strings.Join(elements, " ")+"}")...), 1, `"50"\) -> done.*lacks "50"`)
+	wantResult(t, jepsen(append(slices.Repeat([]string{"add 1"}, 1100), "read nil -> -1")...), 1, `earlier additions that are not shown have left the sum \d`)
 }
