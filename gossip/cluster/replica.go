@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"sync"
 
 	"balsa/gossip"
 	"balsa/raft"
@@ -29,6 +30,7 @@ type Replica struct {
 	// running ends when the replica begins to stop. Its cause is the reason, or errClosed.
 	running context.Context
 	stop    context.CancelCauseFunc
+	serving sync.WaitGroup
 	// stopped is closed once closeErr is set.
 	stopped  chan struct{}
 	closeErr error
@@ -111,7 +113,8 @@ func (r *Replica) startNode() (err error) {
 // run stops all parts at Close or after a failure. It does not rely on a reader of Failed: a copy of
 // another node, for example, must not vote.
 func (r *Replica) run() {
-	r.stop(r.serve())
+	r.serving.Go(func() { r.stop(r.serve()) }) // the start of the Raft node can wait for a callback of ReadLocal
+	<-r.running.Done()
 	reason := context.Cause(r.running)
 	r.closeErr = r.shutDownWithin(closeLimit, reason)
 	if reason != errClosed {

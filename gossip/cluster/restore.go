@@ -31,7 +31,8 @@ import (
 // reached after the backup.
 //
 // If Config.DataDir is not empty, the error is [fs.ErrExist]. For a damaged source, and for a file that
-// is no backup, it is [raft.ErrCorrupt]. A failed call leaves no data behind.
+// is no backup, it is [raft.ErrCorrupt]. A failed call leaves no data behind. If ctx ends during a method of m,
+// that method continues, and a source directory stays locked until it returns.
 func Restore(ctx context.Context, cfg Config, m node.Machine, source string) error {
 	if m == nil {
 		return errors.New("the state machine is nil")
@@ -45,11 +46,20 @@ func Restore(ctx context.Context, cfg Config, m node.Machine, source string) err
 	if info, err := os.Stat(source); err == nil && info.IsDir() {
 		load = loadSurvivor
 	}
-	from, err := load(ctx, cfg, m, source)
-	if err = cmp.Or(err, ctx.Err()); err != nil {
+	from, err := within(ctx, "the source to be read, and for UnmarshalBinary or Apply of the state machine", func() (origin, error) {
+		return load(ctx, cfg, m, source)
+	})
+	if err != nil {
 		return fmt.Errorf("cannot restore from %q: %w", source, err)
 	}
-	if err := createRestored(cfg, m, from); err != nil {
+	state, err := within(ctx, "MarshalBinary of the state machine", func() (state []byte, err error) {
+		err = callMachine("MarshalBinary", func() (err error) { state, err = m.MarshalBinary(); return err })
+		return state, err
+	})
+	if err == nil {
+		err = createRestored(cfg, marshaled{m, state}, from)
+	}
+	if err != nil {
 		return fmt.Errorf("cannot restore into Config.DataDir %q: %w", cfg.DataDir, rewordedError{err})
 	}
 	cfg.Logger.Info("restored the state into a new single-node cluster",
@@ -89,20 +99,30 @@ func loadBackup(_ context.Context, cfg Config, m node.Machine, file string) (ori
 		return origin{}, fmt.Errorf("it is a backup of the cluster %q, but Config.Gossip.Cluster is %q. "+
 			"If it is the right file, restore it under its own name: Replicate may use another one", b.name, name)
 	}
-	return origin{b.Cluster, b.Last.Term, b.Last.Index}, unmarshal(m, b.state)
+	return origin{b.Cluster, b.Last.Term, b.Last.Index}, callMachine("UnmarshalBinary", func() error { return m.UnmarshalBinary(b.state) })
 }
 
-func unmarshal(m node.Machine, state []byte) (err error) {
+// callMachine names the method in the error of a call, and turns a panic into an error.
+func callMachine(method string, call func() error) (err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
-			err = fmt.Errorf("UnmarshalBinary of the state machine panicked: %v", reason)
+			err = fmt.Errorf("%s of the state machine panicked: %v", method, reason)
 		}
 	}()
-	if err := m.UnmarshalBinary(state); err != nil {
-		return fmt.Errorf("UnmarshalBinary of the state machine failed: %w", err)
+	if err := call(); err != nil {
+		return fmt.Errorf("%s of the state machine failed: %w", method, err)
 	}
 	return nil
 }
+
+// marshaled is a machine whose MarshalBinary has already run, so that no code of the user runs while
+// the data directory is incomplete.
+type marshaled struct {
+	node.Machine
+	state []byte
+}
+
+func (m marshaled) MarshalBinary() ([]byte, error) { return m.state, nil }
 
 // createRestored writes the data directory. The file that marks a replica comes last, so that
 // Replicate rejects what a crash leaves behind.

@@ -14,6 +14,7 @@ import (
 
 	"balsa/raft"
 	"balsa/raft/logstore"
+	"balsa/raft/node"
 )
 
 func (r testReplica) backup() (file string) {
@@ -195,6 +196,35 @@ func TestFailedRestoreCanBeRepeated(t *testing.T) {
 }
 
 // The file was written when the format was introduced, and must stay readable.
+// gatedMarshal is a text of which only MarshalBinary passes the gate.
+type gatedMarshal struct{ gatedText }
+
+func (m *gatedMarshal) UnmarshalBinary(b []byte) error { return m.text.UnmarshalBinary(b) }
+
+func TestRestoreHonorsItsContext(t *testing.T) {
+	t.Parallel()
+	source, g := filled(t), newGate()
+	defer g.open()
+	g.shut.Store(true)
+	r := start(t, source, new(text))
+	file := r.backup()
+	check(t, r.Close())
+	for _, c := range []struct {
+		source, method string
+		m              node.Machine
+	}{
+		{file, "UnmarshalBinary", &gatedText{gate: g}},
+		{file, "for MarshalBinary", &gatedMarshal{gatedText{gate: g}}},
+		{source.DataDir, "UnmarshalBinary", &gatedText{gate: g}},
+	} {
+		cfg := testConfig(t, 1)
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() { <-g.entered; cancel() }()
+		wantError(t, Restore(ctx, cfg, c.m, c.source), c.method, "context canceled")
+		restored(t, cfg, file).expect("ab")
+	}
+}
+
 func TestBackupOfVersion1IsRestored(t *testing.T) {
 	t.Parallel()
 	restored(t, testConfig(t, 1), "testdata/backup-1").expect("ab")

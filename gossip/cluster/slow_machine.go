@@ -12,25 +12,32 @@ import (
 	"balsa/raft/node"
 )
 
-// Starting and stopping a replica runs the user's code, which may be slow or never return. Nothing can end
+// Starting, stopping and restoring a replica runs the user's code, which may be slow or never return. Nothing can end
 // that code, so it runs on a goroutine that the replica can stop waiting for.
+
+// within calls f, but stops waiting for it when ctx ends. work names what f does.
+func within[T any](ctx context.Context, work string, f func() (T, error)) (T, error) {
+	var result, none T
+	done := make(chan error, 1)
+	go func() {
+		err := errors.New("the state machine has called runtime.Goexit")
+		defer func() { done <- err }()
+		result, err = f()
+	}()
+	select {
+	case err := <-done:
+		return result, err
+	case <-ctx.Done():
+		return none, fmt.Errorf("the call has waited for %s (%w)", work, ctx.Err())
+	}
+}
 
 // openStateWithin is openState, but returns when ctx ends. openState writes nothing, so it may outlast the
 // lock of the directory.
 func openStateWithin(ctx context.Context, dir string, log *logstore.Store, m node.Machine) (*node.InMemory, error) {
-	var state *node.InMemory
-	done := make(chan error, 1)
-	go func() {
-		err := errors.New("UnmarshalBinary of the state machine has called runtime.Goexit")
-		defer func() { done <- err }()
-		state, err = openState(dir, log, m)
-	}()
-	select {
-	case err := <-done:
-		return state, err
-	case <-ctx.Done():
-		return nil, fmt.Errorf("the start has waited for the snapshot to be read, and for UnmarshalBinary of the state machine (%w)", ctx.Err())
-	}
+	return within(ctx, "the snapshot to be read, and for UnmarshalBinary of the state machine", func() (*node.InMemory, error) {
+		return openState(dir, log, m)
+	})
 }
 
 const (
@@ -64,6 +71,7 @@ func (r *Replica) shutDownWithin(limit time.Duration, reason error) error {
 // shutDown stops all parts. The last snapshot comes after the node has stopped, so that it does not have to
 // wait for a batch of slow commands, and the node cannot become the leader meanwhile.
 func (r *Replica) shutDown(reason error) error {
+	r.serving.Wait()
 	if reason == errClosed {
 		r.server.StepDown()
 	}

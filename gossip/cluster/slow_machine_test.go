@@ -220,6 +220,24 @@ func TestShutdownGivesUpAndContinues(t *testing.T) {
 	}
 }
 
+func TestCloseWarnsIfCallbackDelaysBootstrap(t *testing.T) {
+	t.Parallel()
+	var warnings warningLog
+	g, first, second := newGate(), testConfig(t, 1), testConfig(t, 2)
+	defer g.open()
+	warnings.attach(&first)
+	first.BootstrapExpect, second.BootstrapExpect = 2, 2
+	r := start(t, first, new(text))
+	g.shut.Store(true)
+	go r.ReadLocal(context.Background(), g.pass)
+	<-g.entered
+	second.Seeds = []string{r.server.Gossip.Self().GossipAddr}
+	start(t, second, new(text))
+	<-r.server.Joined()
+	go r.Close()
+	warnings.await(t, "the replica is stopping, and waits for")
+}
+
 func TestReplicateHonoursContextDuringUnmarshalBinary(t *testing.T) {
 	t.Parallel()
 	g, cfg := newGate(), filled(t)
