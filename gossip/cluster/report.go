@@ -31,8 +31,8 @@ const reportTimeout = time.Second
 
 // completeReport adds the facts about this node to the report of the service.
 func (s *Server) completeReport(ctx context.Context, ofService []byte) []byte {
-	if s.running.Err() != nil {
-		return nil // the server is stopping
+	if m := s.member.Load(); s.running.Err() != nil || len(ofService) == 0 && (m == nil || m.node.Err() != nil) {
+		return nil // the server is stopping or has failed, and must not look like a healthy one
 	}
 	own := report{GossipAddr: s.Gossip.Self().GossipAddr}
 	own.MissingFile, _ = s.missingFile.Load().(string)

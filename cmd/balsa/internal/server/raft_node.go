@@ -61,6 +61,7 @@ func (s *server) startMember() error {
 	if err != nil {
 		return err
 	}
+	s.state.Store(state)
 	n, pilot, err := s.cluster.StartNode(state, raft.EntryID{})
 	if err != nil {
 		return errors.Join(s.explainLateDamage(err, s.logStore), state.Close())

@@ -14,8 +14,8 @@ const freeSpaceInterval = 2 * time.Second
 
 // Quota implements [cluster.GuardedService].
 func (s inbound) Quota() (size, limit uint64) {
-	if m := s.member.Load(); m != nil && s.cfg.StorageQuota != 0 {
-		size = m.state.Size()
+	if state := s.state.Load(); state != nil && s.cfg.StorageQuota != 0 {
+		size = state.Size()
 	}
 	return size, s.cfg.StorageQuota
 }
