@@ -67,6 +67,8 @@ const (
 	// same follower waits. The core requests one after the other while the follower installs the first,
 	// and an [InMemory] applies nothing while it takes them.
 	pausePerSnapshot = 4
+	// maxSnapshotPause limits that pause, because the time may have been spent waiting for other code.
+	maxSnapshotPause = time.Minute
 	// keepLogAfterInstall is the minimum time for which the log keeps the entries after
 	// a snapshot that a follower has just received: the follower must install it before
 	// it asks for them.
@@ -91,7 +93,7 @@ func (s *senders) start(to raft.NodeID, term raft.Term) {
 		defer cancel()
 		s.send(ctx, x)
 		select {
-		case <-time.After(pausePerSnapshot * x.took):
+		case <-time.After(min(pausePerSnapshot*x.took, maxSnapshotPause)):
 		case <-ctx.Done():
 		}
 		s.node.inbox.snapshotEnded(x)
