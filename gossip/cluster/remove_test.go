@@ -45,12 +45,14 @@ func (r testReplica) awaitStatus(holds func(raft.Status) bool) {
 
 func TestReplacingAllNodesKeepsThreeVoters(t *testing.T) {
 	t.Parallel()
-	old, ctx := startCluster(t, 3, nil, quickPromotion), testContext(t)
+	// A voter that is silent for two election timeouts is removed at once, so a busy machine needs long ones.
+	patient := func(c *Config) { c.Node.Election, c.Autopilot.StabilizationTime = time.Second, 2*time.Second }
+	old, ctx := startCluster(t, 3, nil, patient), testContext(t)
 	old[0].append("x", "x")
 	// The leader removes itself, a follower does, and a learner removes the last node.
 	var added []testReplica
 	for i, r := range old {
-		added = append(added, r.join(raft.NodeID(4+i), "x", quickPromotion))
+		added = append(added, r.join(raft.NodeID(4+i), "x", patient))
 		by := r
 		if i == 2 {
 			by = added[i]
