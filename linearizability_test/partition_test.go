@@ -3,9 +3,14 @@ package linearizability_test
 import (
 	"context"
 	"fmt"
+	"runtime"
+	"slices"
+	"testing"
 	"time"
 
 	"balsa/api/load"
+	"balsa/api/torture"
+	"balsa/linearizability_test/testcluster"
 )
 
 // Partitions, for proxies and for network namespaces.
@@ -91,6 +96,15 @@ var (
 	})
 )
 
+// onlyRPCCut is for proxies, which block the leader's Raft messages but not gossip. So gossip still
+// reports it as alive, and its connections stay open without an error.
+//
+// Fault 49.
+var onlyRPCCut = partitionNemesis("only rpc blocked", 1, func(s *testRun) {
+	leader := s.waitForLeader()
+	s.split([]*process{leader}, s.others(leader))
+})
+
 // Durations of a partition and of the recovery after it.
 const (
 	partitionedFor = 2500 * time.Millisecond
@@ -153,6 +167,7 @@ var proxyNemeses = []combination{
 	{workload: "registers", nemesis: throughProxies(leaderIsolated.with(5))},
 	{workload: "registers", quick: true, nemesis: throughProxies(leaderReceivesNothing)},
 	{workload: "counters", nemesis: throughProxies(leaderSendsNothing)},
+	{workload: "followers", nemesis: throughProxies(onlyRPCCut)},
 	{workload: "stale", nemesis: throughProxies(followerReceivesNothing)},
 	{workload: "followers", nemesis: throughProxies(onlyOneReachesAll.with(5))},
 	{workload: "mixed", nemesis: throughProxies(halvesWithBridge.with(5))},
@@ -252,4 +267,32 @@ var connectionsReset = nemesis{
 			s.pauseBetween(ctx, 100*time.Millisecond, time.Second)
 		}
 	},
+}
+
+// The partial partitions of balsa torture need no privileges, and know nothing of balsa's protocol.
+func TestPartialPartitionsOfTorture(t *testing.T) {
+	if !*full || runtime.GOOS == "windows" {
+		t.Skip("this needs -full and a Unix system")
+	}
+	node := fmt.Sprintf("exec %q serve --id {id} --data-dir {dir} --api-addr {api} --rpc-addr {rpc} --advertise-rpc-addr {proxy}"+
+		" --gossip-addr {gossip} --seed-gossip-addrs {gossip1},{gossip2},{gossip3} --bootstrap-expect 3", testcluster.Program(t))
+	run, err := torture.Start(t.Context(), torture.Config{
+		Nodes: slices.Repeat([]string{node}, 3), Faults: []string{"cut-link", "one-way", "slow-link"},
+		Workload: "mixed", Seed: seed(), Timeout: time.Second, FaultInterval: 3 * time.Second,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for ended := false; !ended && run.FaultsLeft() > 0; {
+		select {
+		case <-run.Done():
+			ended = true
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+	report := run.Stop(t.Context())
+	t.Log(report)
+	if err := report.Err(); err != nil || report.LongestGap > maxWriteGap {
+		t.Errorf("%v; no write for %v, want at most %v", err, report.LongestGap, maxWriteGap)
+	}
 }
