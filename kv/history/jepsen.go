@@ -49,10 +49,10 @@ const MaxJepsen = 1 << 30
 //
 // As in Jepsen's own checkers, the order of the lines counts, and the times may be missing. If
 // they show that the lines are not in order, as in logs that were joined, the file is rejected.
-func ReadJepsen(r io.Reader) (History, error) { return readJepsen(r, 0) }
+func ReadJepsen(r io.Reader) (History, error) { return readJepsen(r, 0, nil) }
 
 // readJepsen reads a file of about this size.
-func readJepsen(r io.Reader, size int64) (History, error) {
+func readJepsen(r io.Reader, size int64, initial *Text) (History, error) {
 	var text strings.Builder
 	text.Grow(int(size))
 	if _, err := io.Copy(&text, io.LimitReader(r, MaxJepsen+1)); err != nil {
@@ -80,7 +80,7 @@ func readJepsen(r io.Reader, size int64) (History, error) {
 		readAllAccounts(j.history.Operations)
 	}
 	j.names.number(j.history.Operations)
-	j.history.resolveNothings(j.unclear)
+	j.history.resolveNothings(j.unclear, initial)
 	return j.history, nil
 }
 

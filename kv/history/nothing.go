@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -18,9 +19,12 @@ type keyValue struct{ key, value Text }
 // firstWrites has the time of the first call that writes each value.
 type firstWrites map[keyValue]int64
 
-func (w firstWrites) add(key, value Text, call int64) {
-	if first, ok := w[keyValue{key, value}]; !ok || call < first {
-		w[keyValue{key, value}] = call
+func (w firstWrites) add(op *Operation, key, value Text) {
+	if op.Output.Outcome != OK && op.Output.Outcome != Unknown {
+		return // it has written nothing
+	}
+	if first, ok := w[keyValue{key, value}]; !ok || op.Call < first {
+		w[keyValue{key, value}] = op.Call
 	}
 }
 
@@ -33,7 +37,8 @@ func (w firstWrites) precede(op *Operation, key, value Text) bool {
 // resolveNothings decides whether the nothings in a file are values, or stand for a missing key.
 // They are values only if they were written, or are the initial value. Unclear are the indexes of
 // the reads that have returned a nothing, without saying whether they have found the key.
-func (h *History) resolveNothings(unclear []int) {
+func (h *History) resolveNothings(unclear []int, initial *Text) {
+	h.Initial = cmp.Or(initial, h.Initial)
 	switch h.Model {
 	case Values:
 		h.resolveInRegisters(unclear)
@@ -48,7 +53,7 @@ func (h *History) resolveInRegisters(unclear []int) {
 	written := firstWrites{}
 	for i := range h.Operations {
 		if op := &h.Operations[i]; (op.Input.Kind.sets() || op.Input.Kind == AppendValue) && slices.Contains(nothings, op.Input.Value) {
-			written.add(op.Input.Key, op.Input.Value, op.Call)
+			written.add(op, op.Input.Key, op.Input.Value)
 		}
 	}
 	isValue := func(op *Operation, t Text) bool { return h.isInitial(t) || written.precede(op, op.Input.Key, t) }
@@ -100,7 +105,7 @@ func (h *History) resolveInTransactions() {
 		for _, step := range op.Input.Steps.elements() {
 			function, key := partsOf(step)
 			if value := argumentOf(step); function == "write" && (slices.Contains(nothings, value) || strings.HasPrefix(string(value), "[")) {
-				written.add(key, value, op.Call)
+				written.add(op, key, value)
 			}
 		}
 	}

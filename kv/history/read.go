@@ -10,10 +10,10 @@ import (
 
 // Read reads a history. It rejects everything that the format does not allow, and names
 // the line. Its memory use is a small multiple of the size of the file.
-func Read(r io.Reader) (History, error) { return read(r, 0) }
+func Read(r io.Reader) (History, error) { return read(r, 0, nil) }
 
 // read reads a history with about this number of operations.
-func read(r io.Reader, operations int) (History, error) {
+func read(r io.Reader, operations int, initial *Text) (History, error) {
 	f := fileReader{expected: operations}
 	if err := eachObject(r, f.add); err != nil {
 		return History{}, err
@@ -23,7 +23,7 @@ func read(r io.Reader, operations int) (History, error) {
 	}
 	f.convertTimes()
 	f.names.number(f.history.Operations)
-	f.history.resolveNothings(f.unclear)
+	f.history.resolveNothings(f.unclear, initial)
 	return f.history, nil
 }
 
@@ -109,7 +109,8 @@ func (f *fileReader) addOperation(l *parsedLine) error {
 	if !l.hasNumber {
 		op.Client = f.names.placeholder(op.ClientName)
 	}
-	if l.hasValue && !l.hasFound && op.Input.Kind.reads() && op.Output.Outcome == OK && slices.Contains(nothings, op.Output.Value) {
+	// Without "found", the empty string is never unclear: this format has always defined it as a missing key.
+	if l.hasValue && !l.hasFound && op.Output.Found && op.Input.Kind.reads() && op.Output.Outcome == OK && slices.Contains(nothings, op.Output.Value) {
 		f.unclear = append(f.unclear, len(f.history.Operations))
 	}
 	if f.history.Operations == nil {

@@ -21,7 +21,11 @@ var (
 //
 // If r can seek, as a regular file can, a history above the limits is rejected before any of it
 // is kept in memory.
-func ReadAny(r io.Reader) (History, error) {
+func ReadAny(r io.Reader) (History, error) { return ReadAnyWithInitial(r, nil) }
+
+// ReadAnyWithInitial is like [ReadAny], but initial, unless it is nil, replaces the initial value of the file.
+// The reader needs it to decide whether a value such as [] stands for a missing key.
+func ReadAnyWithInitial(r io.Reader, initial *Text) (History, error) {
 	var size fileSize
 	if file, ok := r.(io.ReadSeeker); ok {
 		var err error
@@ -34,9 +38,9 @@ func ReadAny(r io.Reader) (History, error) {
 	case err != nil:
 		return History{}, err
 	case f.isJepsen:
-		return readJepsen(f, size.bytes)
+		return readJepsen(f, size.bytes, initial)
 	}
-	return read(f, int(min(size.lines+1, size.bytes/shortestOperation)))
+	return read(f, int(min(size.lines+1, size.bytes/shortestOperation)), initial)
 }
 
 // shortestOperation is less than the length of any line with an operation.

@@ -119,9 +119,6 @@ func (s *checkSettings) run() error {
 	if len(h.Operations) < largeHistory {
 		collectAsUsual()
 	}
-	if s.initial != nil {
-		h.Initial = s.initial
-	}
 	return s.check(ctx, h)
 }
 

@@ -41,7 +41,7 @@ func (s *checkSettings) read(ctx context.Context) (history.History, error) {
 	}
 	done := make(chan result, 1)
 	go func(stdin io.Reader) {
-		h, err := readHistory(s.path, stdin)
+		h, err := readHistory(s.path, stdin, s.initial)
 		done <- result{h, err}
 	}(s.cmd.InOrStdin())
 	select {
@@ -52,16 +52,16 @@ func (s *checkSettings) read(ctx context.Context) (history.History, error) {
 	}
 }
 
-func readHistory(path string, stdin io.Reader) (history.History, error) {
+func readHistory(path string, stdin io.Reader, initial *history.Text) (history.History, error) {
 	if path == "-" {
-		return history.ReadAny(stdin)
+		return history.ReadAnyWithInitial(stdin, initial)
 	}
 	f, err := os.Open(path)
 	if err != nil {
 		return history.History{}, err
 	}
 	defer f.Close()
-	h, err := history.ReadAny(f)
+	h, err := history.ReadAnyWithInitial(f, initial)
 	if err != nil {
 		return history.History{}, fmt.Errorf("%s: %w", path, err)
 	}

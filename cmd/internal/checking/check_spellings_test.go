@@ -96,7 +96,13 @@ func TestEmptyValueIsNotNothing(t *testing.T) {
 		wantResult(t, jepsen("txn [[:w 1 "+value+"]]", "txn [[:r 1 nil]]"), 1, "")
 		wantResult(t, jepsen("read nil -> "+value, "write 5", "read nil -> 5"), 0, "", "--initial", value)
 	}
-	wantResult(t, own("values", `put "value":""`, `get -> "value":""`), 0, "")
+	wantResult(t, jepsen(`txn [[:r 1 ""]]`, "txn [[:w 1 5]]", "txn [[:r 1 5]]"), 0, "", "--initial", `""`)
+	wantResult(t, jepsen("read nil -> []", "write 5", "delete nil", "read nil -> nil"), 0, "", "--initial", "[]")
+	wantResult(t, own("values", `put "value":[] -> "outcome":"failed"`, `get -> "value":[]`, `put "value":1`, `get -> "value":1`), 0, "")
+	// In balsa's format, the empty string needs "found".
+	wantResult(t, own("values", `put "value":""`, `get -> "found":true,"value":""`), 0, "")
+	wantResult(t, own("values", `put "value":""`, `get -> "value":""`), 1, "")
+	wantResult(t, own("values", `put "value":""`, "delete", `get -> "value":""`), 0, "")
 	wantResult(t, own("values", `get -> "found":true,"value":""`, `put "value":1`, `get -> "value":1`), 1, "No operation had written")
 	wantResult(t, own("values", `compare-and-set "from":"","value":1 -> "outcome":"conflict"`, `put "value":1`, `get -> "value":1`), 0, "")
 }
