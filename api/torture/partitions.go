@@ -90,7 +90,7 @@ func (r *Run) isolateLeader(first int) error {
 			if s.soleWriter != "" && r.waitUntil(p.hasWrite, p, longStall) && p.writes().firstNode == s.soleWriter {
 				return false // the same node as before, which was only slow
 			}
-			r.awaitFailover(m, p)
+			r.awaitFailover(s, m, p)
 			return true
 		})
 		if kept || err != nil {
@@ -128,17 +128,20 @@ func (r *Run) isolateFollower() error {
 		}
 	}
 	_, err = r.isolate(s.nodes[0], func(p *period) bool { // the store needs all its nodes
-		r.awaitFailover(s.nodes[0], p)
+		r.awaitFailover(s, s.nodes[0], p)
 		return true
 	})
 	return err
 }
 
 // awaitFailover keeps a node isolated, without which the writes stall, until one succeeds.
-func (r *Run) awaitFailover(m *member, p *period) {
-	if ok, timedOut := r.holdUntil(p.hasWrite, p, isolation); ok {
+func (r *Run) awaitFailover(s survey, m *member, p *period) {
+	switch ok, timedOut := r.holdUntil(p.hasWrite, p, isolation); {
+	case ok && s.soleWriter != "" && p.writes().firstNode == s.soleWriter:
+		r.awaitSecondPrimary(s, p) // the old primary has stopped waiting for its replicas
+	case ok:
 		r.fault.failover = p.writes().first
-	} else if timedOut {
+	case timedOut:
 		r.reportNoFailover(m, p)
 	}
 }
