@@ -22,6 +22,8 @@ type Disk struct {
 	dir  string
 	wrap func(fuse.RawFileSystem) fuse.RawFileSystem
 	log  *undoLog // of the current mount; nil if there is none
+	// isMounted stays true if the directory cannot be unmounted, so that Close tries again.
+	isMounted bool
 }
 
 // Available returns what this machine lacks to mount a disk, or nil.
@@ -83,7 +85,7 @@ func (d *Disk) mount() error {
 	}
 	// The mount works now. WaitMount would open a file in it, which new processes could inherit.
 	go server.Serve() // ends when the directory is unmounted, and its last file is closed
-	d.log = changes
+	d.log, d.isMounted = changes, true
 	return nil
 }
 
@@ -93,6 +95,7 @@ func (d *Disk) unmount() error {
 	if out, err := exec.Command("fusermount3", "-uz", d.dir).CombinedOutput(); err != nil {
 		return fmt.Errorf("cannot unmount %s: %w: %s", d.dir, err, bytes.TrimSpace(out))
 	}
+	d.isMounted = false
 	return nil
 }
 
@@ -117,6 +120,8 @@ func (d *Disk) PowerOn() (Loss, error) {
 func (d *Disk) Close() error {
 	if d.log != nil {
 		_, _ = d.log.rollBack() // only to close its files
+	}
+	if d.isMounted {
 		if err := d.unmount(); err != nil {
 			return err
 		}
