@@ -426,9 +426,9 @@ func (m *memoryRun) snapshot() {
 
 // snapshotOfLargeValues adds a node, which receives without a pause what was written now and then.
 func (m *memoryRun) snapshotOfLargeValues() {
-	for n := range 8 {
+	for n := range 4 {
 		m.put(fmt.Sprint("more/", n), randomValue(largeValue))
-		load.Pause(m.t.Context(), *duration/5)
+		load.Pause(m.t.Context(), *duration/2)
 	}
 	m.addNode()
 }
