@@ -4,7 +4,13 @@ Run it with: --setup "python3 nats_driver.py create ADDRESS..." --driver "python
 With the variable NO_CAS, it has only get, put and delete.
 """
 from __future__ import annotations
-import base64, json, os, socket, sys, uuid
+
+import base64
+import json
+import os
+import socket
+import sys
+import uuid
 from typing import Any
 
 NO_MESSAGE, WRONG_SEQUENCE = 10037, (10071, 10164)  # error codes of JetStream

@@ -4,8 +4,13 @@ Each argument has three ports of a node: {gossip1.port},{proxy1.port},{api1.port
 A client asks the Sentinel of its node for the primary, and asks again after an error.
 """
 from __future__ import annotations
-import json, os, socket, sys
+
+import json
+import os
+import socket
+import sys
 from typing import Any
+
 
 class Server:
     def __init__(self, port: str) -> None:
