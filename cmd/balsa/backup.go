@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"text/tabwriter"
 	"time"
@@ -26,6 +27,7 @@ import (
 func newBackup() *cobra.Command {
 	var k keyCommand
 	var stale bool
+	var maxAge time.Duration
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Save all keys in a file",
@@ -39,14 +41,28 @@ If FILE is -, the backup goes to stdout, and the result to stderr. Check the exi
 failure, the output is incomplete, and balsa restore refuses it.
 
 With --stale, the command saves the local state of one node, which may lack the latest writes.
-Use it if the cluster has no leader.`,
+Use it if the cluster has no leader.
+
+With --rotate, the command then deletes the files *.backup in the directory of FILE that are
+older than that. If the disk is full, it deletes the oldest ones until the new backup fits,
+whatever their age. After any other failure, it deletes nothing. It always keeps the newest
+intact backup, and all files that are no backups of this cluster. After balsa restore or
+balsa recover, the cluster is a new one: delete the earlier backups yourself.`,
 		Example: `  balsa backup monday.backup
+  balsa backup "backups/$(date +%F).backup" --rotate 30d
   balsa backup - | gzip > monday.backup.gz
   balsa restore monday.backup --id 1 --data-dir restored`,
 		Args: exactly("a file"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[0] == standardStream && isTerminal(cmd.OutOrStdout()) {
 				return usageErrorf(cmd, "a backup is not text, and stdout is a terminal: redirect it, or name a file")
+			}
+			rotates := cmd.Flags().Changed("rotate")
+			if rotates && maxAge <= 0 {
+				return usageErrorf(cmd, "invalid --rotate %v: want an age such as 30d", maxAge)
+			}
+			if rotates && !strings.HasSuffix(args[0], backupSuffix) {
+				return usageErrorf(cmd, "--rotate finds backups by their names: choose a FILE that ends with %s", backupSuffix)
 			}
 			c, err := k.open(cmd)
 			if err != nil {
@@ -59,11 +75,20 @@ Use it if the cluster has no leader.`,
 			}
 			result := cmd.OutOrStdout()
 			stop := startProgress(cmd, func() string { return "received: " + roundedSize(s.received.Load()) })
-			if args[0] == standardStream {
+			save := func() error {
+				return createFile(args[0], func(file *os.File) error { return s.toFile(cmd.Context(), file) })
+			}
+			switch {
+			case args[0] == standardStream:
 				result = cmd.ErrOrStderr()
 				err = s.toStream(cmd.Context(), cmd.OutOrStdout())
-			} else {
-				err = createFile(args[0], func(file *os.File) error { return s.toFile(cmd.Context(), file) })
+			case rotates:
+				// The client must learn the ID of the cluster, even if the disk has no room for an empty file.
+				if _, err = c.Status(cmd.Context()); err == nil {
+					err = rotation{file: args[0], cluster: c.ClusterID, maxAge: maxAge, log: cmd.ErrOrStderr()}.around(save)
+				}
+			default:
+				err = save()
 			}
 			stop()
 			if e, ok := errors.AsType[*client.Error](err); ok && (errors.Is(e.Cause, io.EOF) || errors.Is(e.Cause, io.ErrUnexpectedEOF)) {
@@ -81,8 +106,12 @@ Use it if the cluster has no leader.`,
 	}
 	addStaleFlag(cmd.Flags(), &stale)
 	k.addFlags(cmd)
+	// The flag has no environment variable, which would make every backup in that shell delete files.
+	cmd.Flags().DurationVar(&maxAge, "rotate", 0, "delete the backups beside FILE that have this `age`, such as 30d, and younger ones if the disk is full")
 	return cmd
 }
+
+const partSuffix = ".part"
 
 // createFile creates a file atomically: it gets its name when write has succeeded and the
 // data is on disk. An existing file is never replaced, because it may be the only good backup.
@@ -90,7 +119,7 @@ func createFile(name string, write func(*os.File) error) error {
 	if _, err := os.Lstat(name); err == nil {
 		return fmt.Errorf("%s exists already: choose another name", name)
 	}
-	part := name + ".part"
+	part := name + partSuffix
 	file, err := os.OpenFile(part, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("%s exists already: another command is writing it, or was interrupted; in that case, delete it", part)

@@ -23,7 +23,7 @@
 //	lasting.go                 the client of a command that runs for months
 //	program.go                 a program of the user; internal/supervise runs it
 //	members.go                 membership commands; members_view.go prints their tables, members_wait.go is --wait
-//	backup.go                  balsa backup, inspect and restore
+//	backup.go                  balsa backup, inspect and restore; rotate.go deletes old backups
 //	recover.go                 balsa recover
 //	bench.go                   balsa bench; see also internal/bench
 //	torture.go                 balsa torture and balsa check; see also package checking
