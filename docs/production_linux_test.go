@@ -72,6 +72,7 @@ func productionCommands(t *testing.T) string {
 	var script strings.Builder
 	for _, block := range regexp.MustCompile("(?s)\n```sh\n(.*?)```").FindAllSubmatch(page, -1) {
 		script.Write(block[1])
+		script.WriteString("[ $? = 0 ]\n") // bash -e ignores a failure before &&
 	}
 	commands := script.String()
 	for command, machine := range map[string]string{"balsa remove 3\n": "machine 3 db3\n", "install_node 5\n": "machine 5 db5\n"} {
@@ -117,6 +118,10 @@ func systemctl(args []string) error {
 		return errors.Join(u.signal(syscall.SIGTERM), u.waitForEnd(), u.start())
 	case "reload":
 		return u.signal(syscall.SIGHUP)
+	case "show": // only the property MainPID
+		pid, err := u.process()
+		fmt.Println(pid)
+		return err
 	}
 	return fmt.Errorf("this test does not support systemctl %s", verb)
 }
@@ -194,13 +199,16 @@ func (u unit) startDaemon(cmd *exec.Cmd) error {
 		_ = cmd.Wait()
 		_ = listener.Close()
 	}()
-	message := make([]byte, 100)
-	n, err := listener.Read(message)
-	if err != nil || !bytes.Equal(message[:n], []byte("READY=1")) {
-		text, _ := os.ReadFile(log.Name())
-		return fmt.Errorf("%s has not started: %s", u.name, text)
+	for message := make([]byte, 4096); ; {
+		n, err := listener.Read(message)
+		if err != nil {
+			text, _ := os.ReadFile(log.Name())
+			return fmt.Errorf("%s has not started: %s", u.name, text)
+		}
+		if bytes.HasPrefix(message[:n], []byte("READY=1\n")) {
+			return nil
+		}
 	}
-	return nil
 }
 
 func (u unit) pidFile() string { return filepath.Join("/etc", u.name+".pid") }

@@ -42,7 +42,7 @@ Other variables:
 |---|---|
 | ~BALSA_LOCK~ | ~KEY@TOKEN~ of a lock; set by ~balsa lock~ and ~balsa elect~, read by ~--if-held~ |
 | ~NO_COLOR~ | no colours |
-| ~NOTIFY_SOCKET~ | a node reports its start to systemd |
+| ~NOTIFY_SOCKET~ | a node reports its start and its state to systemd |
 | ~GITHUB_ACTIONS~ | if it is ~true~, ~balsa check~ and ~balsa torture~ also print an error as an annotation |
 `
 

@@ -1,21 +1,27 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"balsa/linearizability_test/testcluster"
 )
 
 // expectNotifications opens a socket like that of systemd, for the nodes that the test starts. The
-// returned function receives the next message.
-func expectNotifications(t *testing.T, name string) (receive func() string) {
+// returned function waits for a message that matches a pattern. Only changes of STATUS may precede it.
+func expectNotifications(t *testing.T, name string) (receive func(pattern string)) {
 	t.Helper()
 	socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: name, Net: "unixgram"})
 	if err != nil {
@@ -23,17 +29,23 @@ func expectNotifications(t *testing.T, name string) (receive func() string) {
 	}
 	t.Cleanup(func() { _ = socket.Close() })
 	t.Setenv("NOTIFY_SOCKET", name)
-	return func() string {
+	return func(pattern string) {
 		t.Helper()
 		if err := socket.SetReadDeadline(time.Now().Add(testTimeout)); err != nil {
 			t.Fatal(err)
 		}
-		message := make([]byte, 100)
-		n, err := socket.Read(message)
-		if err != nil {
-			t.Fatalf("no message for systemd: %v", err)
+		for message := make([]byte, 4096); ; {
+			n, err := socket.Read(message)
+			if err != nil {
+				t.Fatalf("systemd has not received %q: %v", pattern, err)
+			}
+			if regexp.MustCompile("^" + pattern + "$").Match(message[:n]) {
+				return
+			}
+			if !regexp.MustCompile("^STATUS=.*$").Match(message[:n]) {
+				t.Fatalf("systemd has received %q, want %q", message[:n], pattern)
+			}
 		}
-		return string(message[:n])
 	}
 }
 
@@ -46,14 +58,11 @@ func TestNodeReportsStartAndStopToSystemd(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			receive := expectNotifications(t, name)
 			n := startNode(t, 1, t.TempDir())
-			if got := receive(); got != "READY=1" {
-				t.Fatalf("the first message is %q", got)
-			}
+			receive("READY=1\nSTATUS=ready: leading 1 voter")
 			put(t, clientOf(t, n), "a", "1")
 			n.signal(syscall.SIGTERM)
-			if got := receive(); got != "STOPPING=1" {
-				t.Errorf("the second message is %q", got)
-			}
+			receive("STOPPING=1")
+			receive("STATUS=")
 			if code := n.exitCode(); code != exitOK {
 				t.Errorf("exit code %d", code)
 			}
@@ -65,9 +74,38 @@ func TestNodeReportsStartAndStopToSystemd(t *testing.T) {
 // starts after it.
 func TestNodeThatWaitsForOthersReportsItsStart(t *testing.T) {
 	receive := expectNotifications(t, filepath.Join(t.TempDir(), "notify"))
-	startNode(t, 1, t.TempDir(), "--bootstrap-expect", "3")
-	if got := receive(); got != "READY=1" {
-		t.Errorf("the first message is %q", got)
+	n := startNode(t, 1, t.TempDir(), "--bootstrap-expect", "2")
+	receive("READY=1\nSTATUS=waiting: .+")
+	t.Setenv("NOTIFY_SOCKET", "")
+	startNode(t, 2, t.TempDir(), "--bootstrap-expect", "2", "--seed-gossip-addrs", n.gossip)
+	receive("STATUS=ready: (leading 2 voters.*|following node 2)")
+}
+
+// Go ends a program that crashes with exit code 2, after which the unit does not restart it.
+func TestSystemdRestartsNodeThatCrashes(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("systemd runs only on Linux")
+	}
+	t.Parallel()
+	unit, err := os.ReadFile("../../docs/deploy/balsa.service")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command("sh", "-c", `ulimit -c 0; exec balsa serve --id 1 --rpc-addr 127.0.0.1:0 --api-addr 127.0.0.1:0 --gossip-addr 127.0.0.1:0`)
+	cmd.Dir = t.TempDir()
+	for _, variable := range regexp.MustCompile(`(?m)^Environment=(.*)$`).FindAllStringSubmatch(string(unit), -1) {
+		cmd.Env = append(cmd.Environ(), variable[1])
+	}
+	p := testcluster.Start(t, cmd)
+	eventually(t, "the node runs", func(context.Context) error {
+		if !strings.Contains(p.Output().String(), "listening") {
+			return errors.New(p.Output().String())
+		}
+		return nil
+	})
+	p.Signal(syscall.SIGSEGV)
+	if code := p.Wait(); code != -1 {
+		t.Errorf("exit code %d, want the end by a signal", code)
 	}
 }
 
