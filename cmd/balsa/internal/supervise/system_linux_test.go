@@ -127,24 +127,33 @@ func (s *shell) expect(texts ...string) {
 	}
 }
 
-// write creates the script "job", which notes its process ID.
+// write creates the script "job", which notes its process ID and that of the supervisor.
 func (s *shell) write(script string) {
 	s.t.Helper()
-	if err := os.WriteFile(filepath.Join(s.dir, "job"), []byte("echo $$ > pid\n"+script), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(s.dir, "job"), []byte("echo $$ > job.pid; echo $PPID > supervisor.pid\n"+script), 0o600); err != nil {
 		s.t.Fatal(err)
 	}
 }
 
-// jobIs waits until the job has one of the given states in /proc.
-func (s *shell) jobIs(states string) {
+// awaitState waits until the job or the supervisor has one of the given states in /proc.
+func (s *shell) awaitState(process, states string) {
 	s.t.Helper()
-	text, _ := os.ReadFile(filepath.Join(s.dir, "pid"))
+	text, _ := os.ReadFile(filepath.Join(s.dir, process+".pid"))
 	pid, _ := strconv.Atoi(strings.TrimSpace(string(text)))
-	eventually(s.t, func() string { return "the job has a state of " + states }, func() bool {
+	eventually(s.t, func() string { return "the " + process + " has a state of " + states }, func() bool {
 		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 		_, state, _ := strings.Cut(string(stat), ") ")
 		return state != "" && strings.Contains(states, state[:1])
 	})
+}
+
+// suspendWith types a text, and waits until the job and the supervisor have stopped. The shell says
+// so earlier if a script is between them, and a SIGCONT before the stop would have no effect.
+func (s *shell) suspendWith(text string, want ...string) {
+	s.t.Helper()
+	s.enter(text, append([]string{"Stopped"}, want...)...)
+	s.awaitState("job", "T")
+	s.awaitState("supervisor", "T")
 }
 
 const ctrlC, ctrlZ = "\x03", "\x1a"
@@ -166,15 +175,13 @@ func TestPromptSuspendAndContinue(t *testing.T) {
 			s.write(`mkfifo begin; exec > /dev/tty < /dev/tty; echo ready; read _ < begin
 				read a; echo "got $a"; read b; echo "got $b"; exit 7`)
 			s.enter("set -o pipefail; "+line+"\n", "ready")
-			s.enter(ctrlZ, "Stopped", "prompt> ") // before the job has asked for the terminal
-			s.jobIs("T")
+			s.suspendWith(ctrlZ, "prompt> ") // before the job has asked for the terminal
 			s.enter("bg\n", "prompt> ")
-			s.jobIs("S")
-			s.enter("echo > begin\n", "Stopped") // it reads in the background
+			s.awaitState("job", "S")
+			s.suspendWith("echo > begin\n") // it reads in the background
 			s.enter("fg\n", "sh job")
 			s.enter("one\n", "got one")
-			s.enter(ctrlZ, "Stopped", "prompt> ")
-			s.jobIs("T")
+			s.suspendWith(ctrlZ, "prompt> ")
 			s.enter("fg\n", "sh job")
 			s.enter("two\n", "got two", "prompt> ")
 			s.enter("echo code $?\n", "code 7")
@@ -218,7 +225,7 @@ func TestJobDoesNotContinueAfterItsLease(t *testing.T) {
 	s.write("trap 'echo continued >&2' CONT; echo ready >&2; sleep 1000 & wait")
 	s.enter("set -o pipefail; supervise -ttl 3s sh job | cat\n", "ready")
 	s.enter(ctrlZ, "Stopped", "prompt> ")
-	s.jobIs("Z")
+	s.awaitState("job", "Z")
 	s.enter("fg; echo code $?\n", "code 4")
 	if strings.Contains(s.Output().String(), "continued") {
 		t.Error("the job has continued")
