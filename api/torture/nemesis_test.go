@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,7 +17,8 @@ import (
 
 const faultInterval = 20 * time.Millisecond
 
-// runNemesis runs a workload until the recording has that many events, or the run has ended.
+// runNemesis runs a workload until the recording has that many events and enough operations for a
+// verdict, or the run has ended.
 func runNemesis(t *testing.T, events int, nemesis ...string) (Report, []history.Event) {
 	t.Helper()
 	r, err := Start(t.Context(), Config{
@@ -26,7 +28,7 @@ func runNemesis(t *testing.T, events int, nemesis ...string) (Report, []history.
 	if err != nil {
 		t.Fatal(err)
 	}
-	for len(r.Recorder().History().Events) < events && r.working.Err() == nil {
+	for (len(r.Recorder().History().Events) < events || r.Load().OK < 100) && r.working.Err() == nil {
 		load.Pause(t.Context(), 5*time.Millisecond)
 	}
 	report := r.Stop(t.Context())
@@ -88,6 +90,18 @@ func TestFailureOfNemesisEndsRun(t *testing.T) {
 	}
 	if len(report.Inconclusive) > 1 || report.LastError != nil {
 		t.Errorf("the store was healthy, but the report blames it: %v", report)
+	}
+}
+
+func TestAbortedRunIsNotBlamedForFewOperations(t *testing.T) {
+	t.Parallel()
+	r := startSlowly(t, Config{Workload: "registers", Driver: driverFor(t, &valueStore{refuses: func(in history.Input) bool {
+		return in.Kind != history.Get && strings.Contains(string(in.Key), "registers")
+	}})})
+	until(t, r, func() bool { return r.Load().Failed > 0 })
+	r.abort(errors.New("the reason"))
+	if report := r.Stop(t.Context()); !slices.Equal(report.Inconclusive, []string{"the reason"}) {
+		t.Error(report)
 	}
 }
 

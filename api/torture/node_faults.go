@@ -185,16 +185,19 @@ func (r *Run) restartAfterWrites(restart func()) {
 }
 
 // afterWrite lets a client write a new key, and call do directly after the response. It returns
-// false if that does not happen within the time of a fault.
+// false if that does not happen within the time of a fault. A deletion comes before, because a store
+// may also lose only those of its recent changes.
 func (r *Run) afterWrite(do func()) (done bool) {
 	ctx, cancel := context.WithTimeout(r.working, r.cfg.FaultInterval/2)
 	defer cancel()
 	var first sync.Once
-	r.writeNewKey(func() {
-		first.Do(func() {
-			do()
-			done = true
-			cancel()
+	r.deleteNewKey(func() {
+		r.writeNewKey(func(*worker, *key) {
+			first.Do(func() {
+				do()
+				done = true
+				cancel()
+			})
 		})
 	})
 	<-ctx.Done()

@@ -126,12 +126,12 @@ var once = workload{name: "once"}
 func (r *Run) writeNewKeys() {
 	// Those that still wait count, or they would pile up while the store is down.
 	for range newKeys - r.unwritten.Load() {
-		r.writeNewKey(func() {})
+		r.writeNewKey(func(*worker, *key) {})
 	}
 }
 
 // writeNewKey calls written directly after the response to the write.
-func (r *Run) writeNewKey(written func()) {
+func (r *Run) writeNewKey(written func(*worker, *key)) {
 	r.unwritten.Add(1)
 	k := r.newKey(history.Text(fmt.Sprintf("%s%s-%s", r.prefix, once.name, r.uniqueValue())), once)
 	r.tasks.add(task{
@@ -139,7 +139,7 @@ func (r *Run) writeNewKey(written func()) {
 			if w.do(k, w.failoverNode, request{Input: w.plainWrite()}).Outcome != history.OK {
 				return false
 			}
-			written()
+			written(w, k)
 			r.unwritten.Add(-1)
 			w.finish(k)
 			return true
@@ -150,6 +150,16 @@ func (r *Run) writeNewKey(written func()) {
 				r.addLeftovers(k.name)
 			}
 		},
+	})
+}
+
+// deleteNewKey writes a new key, deletes it, and then calls next.
+func (r *Run) deleteNewKey(next func()) {
+	r.writeNewKey(func(w *worker, k *key) {
+		if !w.unsupported[history.Delete] {
+			w.do(k, w.failoverNode, request{Input: history.Input{Kind: history.Delete}})
+		}
+		next()
 	})
 }
 

@@ -89,6 +89,27 @@ func TestChangeOfOldKeyIsDetected(t *testing.T) {
 	}
 }
 
+// Otherwise it would be chance whether a deletion lies between a store's last snapshot and its crash.
+func TestDeletionComesShortlyBeforeKill(t *testing.T) {
+	t.Parallel()
+	var deleted atomic.Value
+	s := &valueStore{refuses: func(in history.Input) bool {
+		if in.Kind == history.Delete && strings.Contains(string(in.Key), once.name) {
+			deleted.Store(in.Key)
+		}
+		return false
+	}}
+	r := startSlowly(t, Config{Workload: "registers", Driver: driverFor(t, s), FaultInterval: time.Hour})
+	hasNoTasks := func() bool { open, _ := r.tasks.counts(); return open == 0 }
+	until(t, r, hasNoTasks)
+	deleted.Store(history.Text("none"))
+	r.afterWrite(func() { s.apply(history.Input{Kind: history.Put, Key: deleted.Load().(history.Text), Value: "back"}) })
+	until(t, r, hasNoTasks)
+	if err := r.Stop(t.Context()).Err(); !errors.Is(err, ErrViolated) {
+		t.Errorf("%v, want that the key is found again", err)
+	}
+}
+
 func TestBalsaThatLosesOldKeyIsDetected(t *testing.T) {
 	t.Parallel()
 	r, written, _ := startWithOldKeys(t, Config{Addresses: []string{serve(t, correctNode(t))}})

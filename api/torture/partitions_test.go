@@ -96,6 +96,21 @@ func TestPartitionOfAsynchronousPrimaryLastsUntilFailover(t *testing.T) {
 	wantLines(t, r.Stop(t.Context()), "  partition of node 1.*: another node took over")
 }
 
+func TestPrimaryThatOnlyStallsIsNoFailover(t *testing.T) {
+	t.Parallel()
+	for writer, isFailover := range map[string]bool{"old": false, "new": true} {
+		r := &Run{cfg: Config{FaultInterval: faultInterval}, working: t.Context(), waitedInVain: map[string]bool{}, workers: []*worker{{}}}
+		p := r.writes.begin()
+		r.fault = &attempt{writes: p}
+		r.writes.succeeded(p.began.Add(time.Nanosecond), writer)
+		p.seen.first = time.Second
+		r.awaitFailover(survey{soleWriter: "old", nodes: []*member{{}}}, &member{}, p)
+		if r.fault.failover > 0 != isFailover {
+			t.Errorf("a write of the %s primary gives a failover after %v", writer, r.fault.failover)
+		}
+	}
+}
+
 func TestPauseThatDoesNotReachStoreIsNamed(t *testing.T) {
 	t.Parallel()
 	r := startSlowly(t, Config{

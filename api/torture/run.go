@@ -347,7 +347,7 @@ func (r *Run) Stop(ctx context.Context) Report {
 		}
 	}
 	r.readOldKeys()
-	r.writeNewKey(func() {})
+	r.writeNewKey(func(*worker, *key) {})
 	r.finishTasks()
 	r.removeLeftovers()
 	r.collecting.Wait()
@@ -362,7 +362,7 @@ func (r *Run) Stop(ctx context.Context) Report {
 	if len(r.streams) > 0 && r.load.Stats().Writes > 0 && r.watched.Load() == 0 {
 		report.Inconclusive = append(report.Inconclusive, "no watch has reported the changes of a key completely")
 	}
-	if err := report.Covered.Err(); err != nil {
+	if err := report.Covered.Err(); err != nil && !r.aborted.Load() { // then the store had no chance
 		report.Inconclusive = append(report.Inconclusive, err.Error())
 	}
 	r.close()

@@ -229,3 +229,18 @@ func TestOldAndLargeChangesAreWrittenBack(t *testing.T) {
 		file.Close()
 	}
 }
+
+func TestCloseRepeatsUnmountThatFailed(t *testing.T) {
+	programs := t.TempDir()
+	const failsOnce = "#!/bin/sh\nif [ -e \"$0.failed\" ]; then : > \"$0.worked\"; else : > \"$0.failed\"; exit 1; fi\n"
+	check(os.WriteFile(filepath.Join(programs, "fusermount3"), []byte(failsOnce), 0o700))
+	t.Setenv("PATH", programs)
+	d := &Disk{dir: filepath.Join(t.TempDir(), "disk"), log: newUndoLog(), isMounted: true}
+	if _, err := d.PowerOn(); err == nil {
+		t.Fatal("no error")
+	}
+	check(d.Close())
+	if _, err := os.Stat(filepath.Join(programs, "fusermount3.worked")); err != nil {
+		t.Error("the directory stays mounted: ", err)
+	}
+}
