@@ -139,6 +139,15 @@ func TestFactsDoNotDependOnReportOfService(t *testing.T) {
 	}
 }
 
+func TestFailedNodeSendsNoReport(t *testing.T) {
+	t.Parallel()
+	r := start(t, filled(t), new(text))
+	check(t, r.server.member.Load().node.Stop())
+	if encoded := r.server.completeReport(t.Context(), nil); encoded != nil {
+		t.Errorf("the report is %s", encoded)
+	}
+}
+
 func TestQuotaDoesNotAlternate(t *testing.T) {
 	room := raft.RoomForAll
 	for _, step := range []struct {

@@ -234,6 +234,26 @@ func TestSlowSnapshotReachesNewMember(t *testing.T) {
 	})
 }
 
+func TestPauseAfterVerySlowSnapshotIsLimited(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newSlowCluster(t, func(_ raft.NodeID, cfg *Config) { cfg.Preloaded = true })
+		m := &c.machines[1]
+		m.perSnapshot.Store(int64(maxSnapshotPause))
+		m.set(func() { m.snapshotErr = errDisk })
+		c.join(4)
+		index, _ := c.nodes[1].Configuration()
+		check(t, c.nodes[1].ChangeMembers(t.Context(), raft.Change{BaseIndex: index, Set: []raft.Member{{ID: 4}}}))
+		eventually(t, "it takes a snapshot", func() bool { return m.busyUntil.Swap(0) > 0 }) // and applies, so it keeps leading
+		time.Sleep(maxSnapshotPause + 10*time.Second)
+		m.perSnapshot.Store(0)
+		m.set(func() { m.snapshotErr = nil })
+		time.Sleep(maxSnapshotPause)
+		if installed := c.kvs[4].count(&c.kvs[4].installs); installed != 1 || c.elections() > 0 {
+			t.Errorf("%d snapshots were installed, with %d elections", installed, c.elections())
+		}
+	})
+}
+
 func TestStopWarnsWhileItWaitsForMachine(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newSlowCluster(t)
