@@ -117,8 +117,9 @@ func (v *view) recordIDConflict(older, newer *record) {
 	if older.instance == newer.instance {
 		c.Kind = ConflictInstance
 		c.Message = fmt.Sprintf("node %d runs twice from copies of one data directory (%s), at %s and at %s; "+
-			"the second one joined later and must stay stopped: to add its machine to the cluster, "+
-			"start it with an empty data directory and an ID that no node has used",
+			"the second one joined or returned later and must stay stopped: to add its machine to the cluster, "+
+			"start it with an empty data directory and an ID that no node has used, "+
+			"or with the same ID after you have stopped the first one and removed the member",
 			older.id, older.instance, older.addr, newer.addr)
 		delete(v.conflicts, conflictKey{ConflictInstance, older.addr}) // from before the order was known
 	}

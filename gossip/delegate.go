@@ -1,6 +1,8 @@
 package gossip
 
 import (
+	"time"
+
 	"github.com/hashicorp/memberlist"
 )
 
@@ -15,6 +17,7 @@ var (
 	_ memberlist.Delegate      = delegate{}
 	_ memberlist.EventDelegate = delegate{}
 	_ memberlist.AliveDelegate = delegate{}
+	_ memberlist.PingDelegate  = delegate{}
 )
 
 // NodeMeta returns the data that this node announces. It always fits into memberlist's
@@ -37,6 +40,15 @@ func (d delegate) NotifyUpdate(n *memberlist.Node) { d.view.recordAlive(n.Name, 
 // NotifyLeave reports a node that died or left. The node's State field does not tell
 // which, because memberlist never sets it.
 func (d delegate) NotifyLeave(n *memberlist.Node) { d.view.recordGone(n.Name) }
+
+// AckPayload reports a probe from another node. It adds nothing to the answer.
+func (d delegate) AckPayload() []byte {
+	d.view.recordProbe()
+	return nil
+}
+
+// NotifyPingComplete reports that another node has answered a probe.
+func (d delegate) NotifyPingComplete(*memberlist.Node, time.Duration, []byte) { d.view.recordProbe() }
 
 // LocalState returns the data that is added to a push/pull exchange.
 func (d delegate) LocalState(bool) []byte {

@@ -85,7 +85,7 @@ func (g *Gossip) open(ctx context.Context) error {
 	mc.Label = g.config.Cluster
 	mc.Logger = log.New(newLogWriter(g.log), "", 0)
 	d := delegate{view: g.view}
-	mc.Delegate, mc.Events, mc.Alive = d, d, d
+	mc.Delegate, mc.Events, mc.Alive, mc.Ping = d, d, d, d
 	mc.Keyring = g.listKeys
 	network := g.config.Transport
 	if network == nil {

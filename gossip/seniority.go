@@ -11,7 +11,11 @@ import (
 // because each copy counts its own restarts. Clocks cannot either: that of a cloned machine is
 // often wrong. So the two runs tell each other for how long they have taken part.
 //
-// Older versions of balsa do not send that. They take the run with the lower generation for the
+// There is one exception. If a run returns after it was frozen or cut off, a copy may have taken its
+// place, and acknowledged writes. That happens when a pod moves to another machine, and the old machine
+// wakes up again. The copy then counts as the one that joined first.
+//
+// Older versions of balsa send no seniority. They take the run with the lower generation for the
 // original. So a run announces a generation above all of theirs, which never makes one of them
 // stop, until it knows that it is the senior one. Then it announces generationSenior.
 
@@ -42,10 +46,35 @@ type seniority struct {
 	// isolation for a long time must not win.
 	contact time.Duration
 	uptime  time.Duration
+	// unbroken is the time since its last silence ended. It is 0 during a silence.
+	unbroken time.Duration
 }
 
+const (
+	// maxSilence is the time without a probe that counts as a silence. A run usually sends one and
+	// receives one every second.
+	maxSilence = 5 * time.Second
+	// minLead keeps a copy from winning if the silence of both has ended for the same reason, for
+	// example because the other nodes have restarted.
+	minLead = 2 * time.Second
+	// recentReturn is ample for a run that has returned to meet its successor. An older silence must not
+	// count: it would make the run lose against a clone from another network.
+	recentReturn = time.Minute
+)
+
 func (s seniority) compare(other seniority) int {
+	switch {
+	case s.hasReplaced(other):
+		return +1
+	case other.hasReplaced(s):
+		return -1
+	}
 	return cmp.Or(cmp.Compare(s.contact, other.contact), cmp.Compare(s.uptime, other.uptime))
+}
+
+// hasReplaced reports whether a run was in contact with other nodes while the other run was recently not.
+func (s seniority) hasReplaced(other seniority) bool {
+	return other.unbroken < recentReturn && s.unbroken > other.unbroken+minLead
 }
 
 func (v *view) seniority() seniority {
@@ -53,23 +82,41 @@ func (v *view) seniority() seniority {
 	if !v.firstContact.IsZero() {
 		s.contact = time.Since(v.firstContact)
 	}
+	if !v.isSilent() {
+		s.unbroken = time.Since(v.probedSince)
+	}
 	return s
+}
+
+// isSilent also reads the wall clock, because the monotonic one stops while a machine is suspended.
+func (v *view) isSilent() bool {
+	return max(time.Since(v.lastProbe), time.Since(v.lastProbe.Round(0))) > maxSilence
+}
+
+// recordProbe records that this run has received a probe, or the answer to one.
+func (v *view) recordProbe() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.isSilent() {
+		v.probedSince = time.Now()
+	}
+	v.lastProbe = time.Now()
 }
 
 // seniorityFormat has the name of a run and its seniority. The text is sent in the list of leaving
 // runs. It is not a valid name, so older versions ignore it.
-const seniorityFormat = "%s %d %d"
+const seniorityFormat = "%s %d %d %d"
 
 func (v *view) encodeSeniority() string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	s := v.seniority()
-	return fmt.Sprintf(seniorityFormat, v.run, s.contact, s.uptime)
+	return fmt.Sprintf(seniorityFormat, v.run, s.contact, s.uptime, s.unbroken)
 }
 
 // applySeniority is called after each exchange of tables, with the texts that the other node has
-// added. Its seniority has grown since it was sent, so two runs never both take themselves for
-// the later one.
+// added. Its seniority has grown since it was sent, so two runs both take themselves for the
+// later one only if the exception begins or ends at that moment. Then both stop, which is safe.
 func (v *view) applySeniority(texts []string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -80,12 +127,17 @@ func (v *view) applySeniority(texts []string) {
 	for _, text := range texts {
 		var run string
 		var s seniority
-		if _, err := fmt.Sscanf(text, seniorityFormat, &run, &s.contact, &s.uptime); err != nil || !v.isCopy(v.runs[run]) {
+		fields, _ := fmt.Sscanf(text, seniorityFormat, &run, &s.contact, &s.uptime, &s.unbroken)
+		if fields < 3 || !v.isCopy(v.runs[run]) {
 			continue
+		}
+		own := v.seniority()
+		if fields == 3 {
+			own.unbroken = 0 // its version does not know the exception, and both must decide alike
 		}
 		r := v.runs[run]
 		r.order = joinedLater
-		if cmp.Or(s.compare(v.seniority()), cmp.Compare(v.own.generation, r.generation), cmp.Compare(run, v.run)) > 0 {
+		if cmp.Or(s.compare(own), cmp.Compare(v.own.generation, r.generation), cmp.Compare(run, v.run)) > 0 {
 			r.order = joinedEarlier
 		}
 	}

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -66,6 +67,96 @@ func TestCopyThatRanInIsolationStops(t *testing.T) {
 		pass(time.Second)
 		copied.Join(t.Context(), "10.0.0.1:7000")
 		wantCopyStops(t, nodes[1], copied)
+	})
+}
+
+// A machine freezes, its pod starts elsewhere with the same volume, and the machine wakes up.
+func TestSuccessorContinuesWhenOriginalReturns(t *testing.T) {
+	for _, away := range []time.Duration{7 * time.Second, 2 * time.Minute} {
+		inBubble(t, func(t *testing.T, n *memoryNetwork) {
+			original := n.cluster(t, 3)[2]
+			pass(time.Minute)
+			n.split(original.Self().GossipAddr)
+			successor := n.start(t, copyOf(testConfig(t, 3), 1))
+			pass(away)
+			n.heal()
+			wantCopyStops(t, successor, original)
+		})
+	}
+}
+
+func TestCopyStopsWhileAnotherNodeFails(t *testing.T) {
+	for failed := time.Second; failed < 15*time.Second; failed += 3 * time.Second {
+		inBubble(t, func(t *testing.T, n *memoryNetwork) {
+			nodes := n.cluster(t, 3)
+			n.split(nodes[1].Self().GossipAddr)
+			pass(failed)
+			wantCopyStops(t, nodes[2], n.start(t, copyOf(testConfig(t, 3), 1)))
+		})
+	}
+}
+
+// The original hears nothing, but no copy has taken its place. The copy gets its first probe a little
+// earlier or later than the original.
+func TestCopyStopsIfBothWereSilent(t *testing.T) {
+	for _, meetFirst := range []bool{false, true} {
+		for _, silence := range []time.Duration{4 * time.Second, 6 * time.Second, 9 * time.Second, 20 * time.Second} {
+			inBubble(t, func(t *testing.T, n *memoryNetwork) {
+				nodes := n.cluster(t, 3)
+				original, c := nodes[2], copyOf(testConfig(t, 3), 1)
+				pass(10 * time.Second)
+				n.split(original.Self().GossipAddr, c.Bind)
+				pass(silence)
+				if meetFirst {
+					c.Seeds = []string{original.Self().GossipAddr}
+				} else {
+					n.heal()
+				}
+				wantCopyStops(t, original, n.start(t, c))
+			})
+		}
+	}
+}
+
+// Two machines were cloned into another network, where they never lost contact with each other.
+func TestCloneStopsAfterAnEarlierSilenceOfTheOriginal(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *memoryNetwork) {
+		original := n.cluster(t, 3)[2]
+		pass(time.Second)
+		c, neighbor := copyOf(testConfig(t, 3), 1), testConfig(t, 4)
+		c.Seeds, neighbor.Seeds = nil, []string{c.Bind}
+		clone := n.start(t, c)
+		n.start(t, neighbor)
+		n.split(original.Self().GossipAddr)
+		pass(20 * time.Second)
+		n.heal()
+		pass(2 * time.Minute)
+		clone.Join(t.Context(), "10.0.0.1:7000")
+		wantCopyStops(t, original, clone)
+	})
+}
+
+// Release fe347baa sends and reads only contact and uptime. If just one of two runs made the exception
+// for a successor, both could continue.
+func TestNoExceptionWithoutUnbrokenContactOfBoth(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *memoryNetwork) {
+		v := n.cluster(t, 2)[1].view
+		pass(10 * time.Second)
+		var run string
+		var contact, uptime time.Duration
+		if _, err := fmt.Sscanf(v.encodeSeniority(), "%s %d %d", &run, &contact, &uptime); err != nil || uptime < 10*time.Second {
+			t.Fatalf("fe347baa reads the uptime %v: %v", uptime, err)
+		}
+		original := newRun("n2")
+		v.recordAlive(original, "10.0.0.99:7000", v.encodeOwn())
+		for unbroken, want := range map[string]order{"": joinedEarlier, " 0": joinedLater} {
+			v.applySeniority([]string{fmt.Sprintf("%s %d %d%s", original, time.Hour, time.Hour, unbroken)})
+			v.mu.Lock()
+			if got := v.runs[original].order; got != want {
+				t.Errorf("with %q, the order is %d, want %d", unbroken, got, want)
+			}
+			v.mu.Unlock()
+		}
 	})
 }
 

@@ -33,6 +33,9 @@ type view struct {
 	// whether it has exchanged tables with any node; see seniority.go.
 	firstContact time.Time
 	hasTable     bool
+	// lastProbe is when it last received a probe or the answer to one, and probedSince when it first
+	// did after a silence.
+	probedSince, lastProbe time.Time
 	// calls counts the exchanges in progress that this node has begun.
 	calls atomic.Int32
 }
