@@ -6,7 +6,8 @@ WORKDIR /balsa
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-RUN CGO_ENABLED=0 go build -trimpath -ldflags=-s -o /image/balsa ./cmd/balsa && mkdir /image/data
+# balsa restore and import keep a long input from a pipe in /tmp.
+RUN CGO_ENABLED=0 go build -trimpath -ldflags=-s -o /image/balsa ./cmd/balsa && mkdir /image/data /image/tmp
 
 FROM scratch
 COPY --from=build --chown=65532:65532 /image /

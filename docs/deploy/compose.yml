@@ -8,7 +8,9 @@ x-node: &node
   build:
     context: ../..
     dockerfile: docs/deploy/Dockerfile
-  restart: on-failure
+  # Unlike on-failure, this also starts the nodes after Docker or the machine has restarted. A node that
+  # was removed from the cluster ends again and again: stop it with "docker compose stop".
+  restart: unless-stopped
   stop_grace_period: 30s
 
 services:
