@@ -48,12 +48,14 @@ const (
 )
 
 // With the default lifetime and timeouts, the failure of one node of three costs no lock, election,
-// registration or watch. The node is the first endpoint of all commands.
+// registration or watch. The node is the first endpoint of all commands, and of the programs in
+// docs/languages.
 func TestCommandsOutliveOneNode(t *testing.T) {
 	parallel(t)
 	if _, err := exec.LookPath("sleep"); err != nil {
 		t.Skip("this needs sleep")
 	}
+	languages := otherLanguages(t)
 	for _, fault := range oneNodeFaults {
 		for _, role := range []string{"leader", "follower"} {
 			t.Run(role+" "+fault.name, func(t *testing.T) {
@@ -73,7 +75,7 @@ func TestCommandsOutliveOneNode(t *testing.T) {
 				if role == "follower" {
 					victim = c.others(victim)[0]
 				}
-				outlive(c, victim, func() {
+				outlive(c, victim, languages, func() {
 					if leads := c.waitForLeader() == victim; leads != (role == "leader") {
 						t.Log("an election has changed the role of the node")
 					}
@@ -85,7 +87,7 @@ func TestCommandsOutliveOneNode(t *testing.T) {
 }
 
 // outlive runs all commands, and checks that they do not notice the fault.
-func outlive(c *cluster, victim *process, inject func()) {
+func outlive(c *cluster, victim *process, languages []language, inject func()) {
 	t := c.t
 	endpoints := []string{victim.address()}
 	for _, p := range c.others(victim) {
@@ -103,6 +105,10 @@ func outlive(c *cluster, victim *process, inject func()) {
 	}
 	c.awaitLifetimes()
 
+	var programs []func()
+	for _, l := range languages { // one by one, because their start takes much CPU time
+		programs = append(programs, l.start(t, endpoints, c.others(victim)[0]))
+	}
 	holders := map[string]*testcluster.Process{
 		"lock":               balsa("lock", "lock", "--", "sleep", "300"),
 		"leader":             balsa("elect", "leader", "me", "--", "sleep", "300"),
@@ -131,6 +137,9 @@ func outlive(c *cluster, victim *process, inject func()) {
 	<-over
 	put("watched/after")
 	prints(watch, "watched/after")
+	for _, continues := range programs {
+		continues()
+	}
 	t.Logf("the longest write took %v", longestWrite().Round(time.Millisecond))
 
 	for key, p := range holders {

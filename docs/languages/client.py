@@ -33,24 +33,26 @@ def send(request: Request) -> Any:
         raise Problem(response) from None
 
 
-def call(method: str, path: str, body: object = None, idempotency_key: str = "") -> Any:
-    """Sends a request. If that is safe, repeats it on other nodes for a minute."""
+def call(method: str, path: str, body: object = None, idempotency_key: str = "", skip: int = 0) -> Any:
+    """Sends a request. If that is safe, repeats it on other nodes for a minute. Begins skip nodes further on."""
     global current
     safe = method == "GET" or idempotency_key or path.startswith("/api/sessions")
     data = None if body is None else json.dumps(body).encode()
     extra = {"Idempotency-Key": idempotency_key} if idempotency_key else {}
     deadline, compacted = time.monotonic() + 60, 0
+    node = (current + skip) % len(NODES)
     while True:
-        node = current
         try:
-            return send(Request(NODES[node] + path, data, headers | extra, method=method))
+            result = send(Request(NODES[node] + path, data, headers | extra, method=method))
+            current = node
+            return result
         except (Problem, OSError, HTTPException) as error:
             if isinstance(error, Problem):
                 if error.type == "/problems/compacted" and compacted < len(NODES):
                     compacted += 1  # another node may still have the changes
                 elif error.status not in (408, 429, 500, 502, 503, 504):
                     raise
-            current = (node + 1) % len(NODES)
+            current = node = (node + 1) % len(NODES)
             if not safe or time.monotonic() > deadline:
                 raise
         time.sleep(0.1)

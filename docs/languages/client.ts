@@ -6,7 +6,7 @@ export type Schemas = components["schemas"];
 
 export const api = createClient<paths>({
   baseUrl: "http://localhost", // send chooses the node
-  fetch: send,
+  fetch: (request) => send(request),
   // The body of PUT /api/kv/{key} is the value itself. All others are objects.
   bodySerializer: (body: unknown) => (typeof body === "string" ? body : JSON.stringify(body)),
 });
@@ -25,7 +25,7 @@ export function fail(problem: Schemas["Problem"]): never {
 }
 
 /** Returns the value and the revision, which is 0 if the key does not exist. */
-export async function read(key: string): Promise<{ value?: string; revision: number }> {
-  const { data, error } = await api.GET("/api/consistent_read/{key}", { params: { path: { key } } });
+export async function read(key: string, signal?: AbortSignal): Promise<{ value?: string; revision: number }> {
+  const { data, error } = await api.GET("/api/consistent_read/{key}", { params: { path: { key } }, signal });
   return data ?? (error.type === "/problems/key-not-found" ? { revision: 0 } : fail(error));
 }

@@ -2,6 +2,8 @@ package languages_test
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -100,6 +102,37 @@ func (c *cluster) lossyURLs() (urls []string) {
 		urls = append(urls, server.URL)
 	}
 	return urls
+}
+
+// silenceableURL returns a proxy for a node, and a function after which it no longer responds.
+func (c *cluster) silenceableURL() (address string, silence func()) {
+	var silent atomic.Bool
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: c.nodes[0].API})
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if silent.Load() {
+			<-c.t.Context().Done()
+			return
+		}
+		proxy.ServeHTTP(w, r)
+	}))
+	c.t.Cleanup(server.Close)
+	return server.URL, func() { silent.Store(true) }
+}
+
+// closeSessionOf closes the session that owns a key.
+func (c *cluster) closeSessionOf(key string) {
+	c.t.Helper()
+	waitFor(c.t, "the session is closed", func() bool {
+		item, err := c.Get(c.t.Context(), []byte(key))
+		if err == nil {
+			request, _ := http.NewRequest(http.MethodDelete, fmt.Sprintf("%s/api/sessions/%d", c.urls[0], item.Session), nil)
+			request.Header.Set("Authorization", "Bearer "+c.token)
+			if response, err := http.DefaultClient.Do(request); err == nil {
+				response.Body.Close()
+			}
+		}
+		return errors.Is(err, client.ErrNotFound)
+	})
 }
 
 func waitFor(t *testing.T, what string, holds func() bool) {

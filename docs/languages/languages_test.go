@@ -115,6 +115,7 @@ func checkPrograms(t *testing.T, c *cluster, run language) {
 		t.Errorf("the example prints\n%swant\n%s", got, want)
 	}
 
+	wantLossesReported := loseLocks(t, c, run)
 	urls := c.lossyURLs()
 	watcher := testcluster.Start(t, c.with(urls, run("testdata/work", fmt.Sprint(c.put("start", "")))))
 	workers := []*testcluster.Process{testcluster.Start(t, c.with(urls, run("testdata/work"))), testcluster.Start(t, c.with(urls, run("testdata/work")))}
@@ -148,6 +149,36 @@ func checkPrograms(t *testing.T, c *cluster, run language) {
 	wantSequence(t, "the increments", slices.Sorted(slices.Values(counted)), count)
 	wantSequence(t, "the changes", numbers(t, watcher, "saw"), count)
 	wantSequence(t, "the writes under the lock", slices.Sorted(slices.Values(guarded)), c.number("guarded"))
+	wantLossesReported()
+}
+
+// loseLocks takes the locks of three programs away. It returns a function that waits until each has
+// reported its loss, which takes up to the ttl. For the faults that a lock must outlive, see
+// linearizability_test/one_node_test.go.
+func loseLocks(t *testing.T, c *cluster, run language) (wantReports func()) {
+	var holders []*testcluster.Process
+	hold := func(key string, urls ...string) {
+		p := testcluster.Start(t, c.with(urls, run("testdata/outlive", key)))
+		waitFor(t, "the program has the lock", func() bool { return p.Output().String() != "" }) // it prints only then
+		holders = append(holders, p)
+	}
+	address, silence := c.silenceableURL()
+	hold("no response", address)
+	silence()
+
+	hold("key replaced", c.urls...)
+	c.put("key replaced", "another holder")
+
+	hold("session closed", c.urls...)
+	c.closeSessionOf("session closed")
+
+	return func() {
+		for _, p := range holders {
+			if code, out := p.Wait(), p.Output().String(); code == 0 || !strings.Contains(out, " is lost: ") || !strings.Contains(out, "LockLost") {
+				t.Errorf("exit code %d and the output %q, want a warning and the error LockLost", code, out)
+			}
+		}
+	}
 }
 
 // addOneUnderLock does what the workers do, with the Go client. It keeps the lock for longer than they

@@ -1,6 +1,7 @@
+import logging
 import time
 from collections.abc import Iterator
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, contextmanager
 from http.client import HTTPException
 from threading import Event, Thread
 
@@ -8,24 +9,73 @@ from client import Problem, call, read
 from session import Session
 
 
+class LockLost(Exception):
+    pass
+
+
 @contextmanager
-def lock(name: str, holder: str, seconds: int = 10) -> Iterator[int]:
-    """Waits for a lock, and yields its token."""
+def lock(name: str, holder: str, seconds: int = 10, lost: Event | None = None) -> Iterator[int]:
+    """Waits for a lock, and yields its token. If the lock is lost, sets lost, and raises LockLost after the block."""
     while True:
         while read(name)[1] != 0:
             time.sleep(0.1)
-        with closing(Session(f"{seconds}s")) as session:  # closing deletes the key
-            if token := session.put_if(name, 0, name, holder, owned=True):
-                done = Event()
-                Thread(target=renew, args=(session, seconds / 3, done), daemon=True).start()
-                try:
-                    yield token
-                finally:
-                    done.set()
+        with closing(Lease(name, seconds, lost or Event())) as lease:
+            if token := lease.take(holder):
+                yield token
+                if lease.lost.is_set() or read(name)[1] != token:
+                    raise LockLost(name)
                 return
 
 
-def renew(session: Session, interval: float, done: Event) -> None:
-    while not done.wait(interval):
-        with suppress(Problem, OSError, HTTPException):  # if the lock is lost, fenced writes fail
-            call("PUT", f"/api/sessions/{session.id}")
+class Lease:
+    """A session that renews itself, for one attempt to take a lock."""
+
+    def __init__(self, name: str, seconds: int, lost: Event) -> None:
+        self.name, self.seconds, self.lost = name, seconds, lost
+        self.renewed = time.monotonic()  # when the last successful request was sent
+        self.session = Session(f"{seconds}s")
+        self.token: int | None = None
+        self.closed = Event()
+        Thread(target=self.keep, daemon=True).start()
+
+    def age(self) -> float:
+        return (time.monotonic() - self.renewed) / self.seconds
+
+    def take(self, holder: str) -> int | None:
+        token = self.session.put_if(self.name, 0, self.name, holder, owned=True)
+        self.token = token if self.age() < 0.8 else None
+        return self.token
+
+    def keep(self) -> None:
+        # Renewals overlap, each on another node. With a timeout instead, a silent node
+        # would use up the ttl, or a slow cluster would never respond in time.
+        waiting = 0
+        while not self.closed.wait(self.seconds / 10) and not self.lost.is_set():
+            if self.age() < 0.25:
+                waiting = 0
+            elif self.age() < 0.85 or not self.token:
+                Thread(target=self.renew, args=(waiting,), daemon=True).start()
+                waiting += 1
+            else:
+                self.lose("no node has renewed its session in time")
+
+    def renew(self, skip: int) -> None:
+        sent = time.monotonic()
+        try:
+            call("PUT", f"/api/sessions/{self.session.id}", skip=skip)
+            self.renewed = max(self.renewed, sent)
+            if self.token and read(self.name)[1] != self.token:
+                self.lose("its key was changed or deleted")
+        except (Problem, OSError, HTTPException) as error:
+            if isinstance(error, Problem) and error.type == "/problems/session-not-found":
+                self.lose("its session has ended")
+
+    def lose(self, reason: str) -> None:
+        if self.token and not self.closed.is_set() and not self.lost.is_set():
+            logging.getLogger(__name__).warning("the lock %r is lost: %s", self.name, reason)
+            self.lost.set()
+
+    def close(self) -> None:
+        self.closed.set()
+        if not self.lost.is_set():
+            self.session.close()  # deletes the key

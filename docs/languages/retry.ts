@@ -5,34 +5,41 @@ export const headers: Record<string, string> = {};
 if (process.env.BALSA_TOKEN) headers.Authorization = `Bearer ${process.env.BALSA_TOKEN}`;
 let current = 0;
 
-/** Sends a request. If that is safe, repeats it on other nodes for a minute. */
-export async function send(request: Request): Promise<Response> {
+/** Sends a request. If that is safe, repeats it on other nodes for a minute. Begins skip nodes further on. */
+export async function send(request: Request, skip = 0): Promise<Response> {
   const { pathname, search } = new URL(request.url);
   const safe = request.method === "GET" || request.headers.has("Idempotency-Key") || pathname.startsWith("/api/sessions");
   const body = request.body && (await request.arrayBuffer());
   const deadline = performance.now() + 60_000;
-  for (let compacted = 0; ; await sleep(100)) {
-    const node = current;
+  for (let node = (current + skip) % nodes.length, compacted = 0; ; await sleep(100)) {
     const last = !safe || performance.now() > deadline;
+    // Within AbortSignal.any, Node.js 20 can collect an AbortSignal.timeout before it fires.
+    const attempt = new AbortController();
+    const timer = setTimeout(() => attempt.abort(new DOMException("the node does not respond", "TimeoutError")), 10_000);
     try {
       const response = await fetch(nodes[node] + pathname + search, {
         method: request.method,
         headers: { ...headers, ...Object.fromEntries(request.headers) },
         body,
-        signal: AbortSignal.any([request.signal, AbortSignal.timeout(10_000)]),
+        signal: AbortSignal.any([request.signal, attempt.signal]),
       });
       await response.clone().arrayBuffer(); // the connection can also break in the body
       const cluster = response.headers.get("Balsa-Cluster");
       if (cluster) headers["Balsa-Cluster"] ??= cluster;
       // After 410, another node may still have the changes.
       const elsewhere = pathname === "/api/watch" && response.status === 410 && compacted++ < nodes.length;
-      if (!elsewhere && ![408, 429, 500, 502, 503, 504].includes(response.status)) return response;
-      current = (node + 1) % nodes.length;
+      if (!elsewhere && ![408, 429, 500, 502, 503, 504].includes(response.status)) {
+        current = node;
+        return response;
+      }
+      current = node = (node + 1) % nodes.length;
       if (last) return response;
     } catch (error) {
       if (request.signal.aborted) throw error;
-      current = (node + 1) % nodes.length;
+      current = node = (node + 1) % nodes.length;
       if (last) throw error;
+    } finally {
+      clearTimeout(timer);
     }
   }
 }
