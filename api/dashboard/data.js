@@ -4,7 +4,7 @@
 import {beginning, percentDecode, percentEncode, quote, runs, unquote} from './bytes.js'
 import {Follower, previewBytes} from './follower.js'
 import {maxValue, Problem} from './reader.js'
-import {sizeText, tables} from './tables.js'
+import {internal, sizeText, tables} from './tables.js'
 
 /** @import {Bytes} from './bytes.js' */
 /** @import {Cell, Row} from './tables.js' */
@@ -54,7 +54,7 @@ function navigate() {
     input.value = quote(follower.prefix)
     $('data-title').textContent = follower.table.title
     $('data-about').textContent = follower.table.about
-    $('columns').replaceChildren(...follower.table.columns.map(column => element('th', '', column)))
+    $('columns').replaceChildren(...follower.table.columns.map(column => element('th', column.toLowerCase(), column)))
     $('rows').replaceChildren()
   }
   restart()
@@ -101,6 +101,7 @@ function extent({page, prefix, after, live}) {
   if (page.next) parts.push(after ? 'It ends at ' : 'This page ends at ', preview(page.next), `; there may be more ${view} on the next one. `)
   if (page.skipped.length > 0) parts.push(`There may be ${view} among the many keys with these prefixes. Choose one to search it: `, ...prefixLinks(page.skipped))
   if (parts.length === 0 && page.rows.length === 0 && live) parts.push(...prefix ? [`There are no ${view} with the prefix `, preview(prefix), '.'] : [`There are no ${view}.`])
+  if (page.hides) parts.push(' The keys that balsa uses itself are left out: ', ...prefixLinks([internal]))
   return parts
 }
 
@@ -114,7 +115,7 @@ function showRows(rows, columns) {
   rows.forEach((row, i) => {
     let line = body.children[i]
     if (line?.getAttribute('data-key') !== percentEncode(row.key)) {
-      line = body.insertBefore(element('tr', '', ...columns.map(() => element('td', ''))), line ?? null)
+      line = body.insertBefore(element('tr', '', ...columns.map(column => element('td', column.toLowerCase()))), line ?? null)
       line.setAttribute('data-key', percentEncode(row.key))
     }
     row.cells.forEach((cell, j) => {
@@ -127,21 +128,24 @@ function showRows(rows, columns) {
 /** @param {Follower} follower */
 function showChanges({changes, dropped, live, since}) {
   fill($('changes'), changes.map(change => 'key' in change
-    ? element('li', '', element('span', 'soft', `${change.revision} ${change.kind} `), preview(change.key), ...change.kind === 'put' ? [element('span', 'soft', ' = ', preview(change.value))] : [])
+    ? element('li', '', element('span', 'soft', `${change.revision} ${change.kind} `), preview(change.key), ' ', ...change.kind === 'put' ? [element('span', 'soft value', '= ', preview(change.value))] : [])
     : element('li', '', element('mark', '', `Changes in revisions ${change.from} to ${change.to} were skipped.`))))
   fill($('changes-extent'), [!live ? 'Changes are not being followed.' : dropped ? 'Earlier ones are not shown.' : changes.length > 0 ? '' : `None since ${since.toLocaleTimeString('en-GB')}.`])
 }
 
 /** @param {Row} row */
-function showValue({key, item}) {
+async function showValue({key, item}) {
+  const expiry = element('span', '')
   $('value-key').replaceChildren(stored(key))
-  $('value-facts').textContent = !item ? 'This key did not exist when the table was read.'
+  $('value-facts').replaceChildren(!item ? 'This key did not exist when the table was read.'
     : `Revision ${item.revision}, ${sizeText(item.size)}${item.session ? `, expires with session ${item.session}` : ''}.` +
-      (item.size > maxValue ? ` These are the first ${maxValue >> 10} KiB; the command "balsa get" prints all.` : '')
+      (item.size > maxValue ? ` These are the first ${maxValue >> 10} KiB; the command "balsa get" prints all.` : ''), expiry)
   $('value-text').replaceChildren(stored(beginning(item?.value ?? '', maxValue), '\n\t'))
   const dialog = /** @type {HTMLDialogElement} */ ($('value'))
   dialog.showModal()
   $('value-text').scrollTop = 0
+  const remaining = item?.session && await follower?.remaining(item.session)
+  if (remaining) expiry.textContent = ` At ${new Date().toLocaleTimeString('en-GB')}, it had ${remaining.replace(/\.\d+s$/, 's')} left.`
 }
 
 /** @type {(tag: string, className: string, ...children: (Node | string)[]) => HTMLElement} */
@@ -164,10 +168,15 @@ function fill(parent, children) {
 /** @type {(bytes: Bytes, allowed?: string) => HTMLElement} */
 const stored = (bytes, allowed) => element('code', 'stored', ...runs(bytes, allowed).map(run => run.escaped ? element('span', 'escaped', run.text) : run.text))
 
-/** @param {Bytes} bytes */
+/**
+ * preview shows fewer bytes if they need escape sequences, which are up to four times as long.
+ * @param {Bytes} bytes
+ */
 function preview(bytes) {
-  const shown = stored(beginning(bytes, previewBytes))
-  if (bytes.length > previewBytes) shown.append(element('span', 'escaped', '…'))
+  let length = previewBytes
+  while (runs(beginning(bytes, length)).reduce((sum, run) => sum + run.text.length, 0) > previewBytes) length -= 10
+  const shown = stored(beginning(bytes, length))
+  if (bytes.length > length) shown.append(element('span', 'escaped', '…'))
   return shown
 }
 

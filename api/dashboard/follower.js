@@ -2,6 +2,7 @@
 // the change, so the page is right even if there are too many changes to read them all.
 
 import {Problem, Reader} from './reader.js'
+import {isHidden} from './tables.js'
 
 /** @import {Bytes} from './bytes.js' */
 /** @import {Change} from './reader.js' */
@@ -84,6 +85,14 @@ export class Follower {
   }
 
   /**
+   * remaining returns the time after which a session ends unless it is renewed, if it can be read.
+   * @param {number} session
+   */
+  async remaining(session) {
+    return (await this.#reader.session(session).catch(() => undefined))?.remaining
+  }
+
+  /**
    * catchUp reads the changes up to the revision of the page, or records a gap. It reports whether
    * there may be later ones.
    * @param {number} revision
@@ -105,7 +114,7 @@ export class Follower {
     try {
       const read = await this.#reader.changes(this.table.watched(this.prefix), this.#seen, seconds, previewBytes)
       this.#seen = read.changes.length > 0 ? read.revision : Math.max(read.revision, revision)
-      this.#record(read.changes)
+      this.#record(read.changes.filter(({key}) => !isHidden(key, this.prefix)))
       return read.changes.some(change => change.revision > revision)
     } catch (error) {
       if (!(error instanceof Problem && error.status === 410)) throw error

@@ -54,6 +54,8 @@ export class Reader {
   #cluster = ''
   /** @type {Map<Bytes, Item>} the values that were read last */
   #known = new Map()
+  /** @type {Map<number, string>} the ttls that were read last, by session */
+  #ttls = new Map()
 
   /** @param {string} path */
   async #get(path) {
@@ -96,14 +98,11 @@ export class Reader {
   async items(keys, revision) {
     /** @type {Map<Bytes, Item>} */
     const found = new Map()
-    const queue = keys.values()
-    await Promise.all(Array.from({length: parallelReads}, async () => {
-      for (const listed of queue) {
-        const known = this.#known.get(listed.key)
-        const item = known?.revision === listed.revision ? known : await this.#item(listed.key, revision)
-        if (item) found.set(listed.key, item)
-      }
-    }))
+    await inParallel(keys, async listed => {
+      const known = this.#known.get(listed.key)
+      const item = known?.revision === listed.revision ? known : await this.#item(listed.key, revision)
+      if (item) found.set(listed.key, item)
+    })
     return this.#known = found
   }
 
@@ -130,6 +129,33 @@ export class Reader {
   }
 
   /**
+   * session returns nothing if the session has ended, or belongs to another limited client.
+   * @param {number} id
+   * @returns {Promise<{ttl: string, remaining: string} | undefined>}
+   */
+  async session(id) {
+    try {
+      return await (await this.#get(`api/sessions/${id}`)).json()
+    } catch (error) {
+      if (error instanceof Problem && [403, 404, 410].includes(error.status)) return undefined
+      throw error
+    }
+  }
+
+  /**
+   * ttls returns the ttls of sessions. They never change, so it reads only those of new sessions.
+   * @param {number[]} sessions
+   */
+  async ttls(sessions) {
+    /** @type {Map<number, string>} */
+    const found = new Map()
+    await inParallel(new Set(sessions), async id => {
+      if (id) found.set(id, this.#ttls.get(id) ?? (await this.session(id))?.ttl ?? 'unknown')
+    })
+    return this.#ttls = found
+  }
+
+  /**
    * changes returns the next changes, with at least length bytes of each value. Unlike a stream, which
    * a node fills as fast as clients write, this leaves the pace to the page.
    * @param {Bytes[]} prefixes @param {number} after @param {number} seconds how long to wait for one @param {number} length
@@ -140,6 +166,17 @@ export class Reader {
     const {revision, changes = []} = await response.json()
     return {revision, changes: changes.map(c => ({key: keyOf(c), revision: c.revision, value: valueOf(c, length), kind: c.expired ? 'expired' : c.deleted ? 'deleted' : 'put'}))}
   }
+}
+
+/**
+ * @template T
+ * @param {T[] | Set<T>} all @param {(one: T) => Promise<void>} read
+ */
+async function inParallel(all, read) {
+  const queue = all.values()
+  await Promise.all(Array.from({length: parallelReads}, async () => {
+    for (const one of queue) await read(one)
+  }))
 }
 
 /**

@@ -13,6 +13,7 @@ import {maxValue} from './reader.js'
  * @property {number} revision no row is older
  * @property {Row[]} rows
  * @property {Bytes[]} skipped prefixes with keys that were not read
+ * @property {boolean} [hides] whether it leaves out internal keys
  * @property {Bytes} next the next page begins after this key; empty on the last page
  */
 /**
@@ -31,46 +32,73 @@ const maxWaiters = 2000
 // These are kv.MaxKey and wire.MaxPrefix.
 const maxKey = 4096, maxPrefix = 1024
 
-const waiters = '.balsa/waiters/', serviceKey = /^(.*?\/)??services\/([^/]+)\/(.+)$/s
+// internal is the prefix of the keys that balsa uses itself.
+export const internal = '.balsa/'
+const waiters = internal + 'waiters/', serviceKey = /^(.*?\/)??services\/([^/]+)\/(.+)$/s
 
 /** @type {Record<string, Table>} */
 export const tables = {
   keys: {
     title: 'Keys', about: 'Choose a key to see more of its value.',
-    columns: ['Key', 'Value', 'Size', 'Revision'], watched: prefix => [prefix], read: readKeys,
+    columns: ['Key', 'Value', 'Size', 'TTL', 'Revision'], watched: prefix => [prefix], read: readKeys,
   },
   locks: {
     title: 'Locks', about: 'Locks and elections are keys that belong to a session. Other such keys appear here, too, but not services or keys with a ttl.',
-    columns: ['Lock', 'Holder', 'Waiters', 'Token'], watched: prefix => [prefix, waitersPrefix(prefix)], read: readLocks,
+    columns: ['Lock', 'Holder', 'Waiters', 'TTL', 'Token'], watched: prefix => [prefix, waitersPrefix(prefix)], read: readLocks,
   },
   services: {
     title: 'Services', about: 'Each instance is a key services/NAME/INSTANCE, which may follow a prefix such as shop/. There are no health checks.',
-    columns: ['Service', 'Address', 'Instance'], watched: prefix => [prefix], read: readServices,
+    columns: ['Service', 'Address', 'Instance', 'TTL'], watched: prefix => [prefix], read: readServices,
   },
 }
 
 /** @type {(size: number) => string} */
 export const sizeText = size => size === Infinity ? `over ${maxValue >> 10} KiB` : `${size.toLocaleString('en-GB')} B`
 
+/**
+ * isHidden reports whether a key is internal, and the prefix does not ask for such keys. They would
+ * come first, because of their dot.
+ * @type {(key: Bytes, prefix: Bytes) => boolean}
+ */
+export const isHidden = (key, prefix) => key.startsWith(internal) && !prefix.startsWith(internal.slice(0, -1))
+
+/**
+ * readItems reads the values of keys. ttl returns the cell for the ttl of one of them.
+ * @param {Reader} reader @param {Listed[]} keys @param {number} revision
+ */
+async function readItems(reader, keys, revision) {
+  const items = await reader.items(keys, revision)
+  const ttls = await reader.ttls([...items.values()].map(item => item.session))
+  return {items, ttl: (/** @type {Item | undefined} */ item) => ttls.get(item?.session ?? 0) ?? ''}
+}
+
 /** @type {Table['read']} */
 async function readKeys(reader, prefix, after) {
-  const {revision, keys, more} = await reader.list(prefix, after, maxRows)
+  const first = await reader.list(prefix, after, maxRows), {revision} = first
+  let {keys, more} = first
+  const hidden = keys.findIndex(({key}) => isHidden(key, prefix))
+  if (hidden >= 0) {
+    const end = internal + '\xff'.repeat(8), rest = await reader.list(prefix, end, maxRows - hidden)
+    if (hidden === 0) after = end
+    keys = [...keys.slice(0, hidden), ...rest.keys]
+    more = rest.more
+  }
   await reader.preload(prefix, after, keys)
-  const items = await reader.items(keys, revision)
+  const {items, ttl} = await readItems(reader, keys, revision)
   const rows = keys.flatMap(({key}) => {
     const item = items.get(key)
-    return item ? {key, item, cells: [{bytes: key}, {bytes: item.value}, sizeText(item.size), String(item.revision)]} : []
+    return item ? {key, item, cells: [{bytes: key}, {bytes: item.value}, sizeText(item.size), ttl(item), String(item.revision)]} : []
   })
-  return {revision, rows, skipped: [], next: more ? keys[keys.length - 1].key : ''}
+  return {revision, rows, skipped: [], hides: hidden >= 0, next: more ? keys[keys.length - 1].key : ''}
 }
 
 /** @type {Table['read']} */
 async function readServices(reader, prefix, after) {
   const {keys, ...page} = firstRows(await search(reader, prefix, after, ({key}) => serviceKey.test(key)))
-  const items = await reader.items(keys, page.revision)
+  const {items, ttl} = await readItems(reader, keys, page.revision)
   const rows = keys.flatMap(({key}) => {
     const item = items.get(key), address = item && addressOf(item), [, directory = '', name, instance] = serviceKey.exec(key) ?? []
-    return address ? {key, item, cells: [{bytes: directory + name}, address, {bytes: instance}]} : []
+    return address ? {key, item, cells: [{bytes: directory + name}, address, {bytes: instance}, ttl(item)]} : []
   })
   return {...page, rows}
 }
@@ -93,17 +121,17 @@ function addressOf(item) {
 async function readLocks(reader, prefix, after) {
   // The session of a key with a ttl has the number of its revision.
   const found = await search(reader, prefix, after, ({key, session, revision}) =>
-    session !== 0 && session !== revision && !key.startsWith('.balsa/') && !serviceKey.test(key))
+    session !== 0 && session !== revision && !key.startsWith(internal) && !serviceKey.test(key))
   const queues = await readQueues(reader, prefix)
   // Waiters also reveal locks that the search has skipped, and those between two holders.
   const held = new Set(found.keys.map(({key}) => key))
   const awaited = queues.locks.filter(key => !held.has(key) && key > after && (!found.next || key <= found.next))
   const all = [...found.keys, ...awaited.map(key => ({key, revision: 0, session: 0}))].sort((a, b) => a.key < b.key ? -1 : 1)
   const {keys, ...page} = firstRows({...found, keys: all})
-  const items = await reader.items(keys, page.revision)
+  const {items, ttl} = await readItems(reader, keys, page.revision)
   const rows = keys.map(({key}) => {
     const item = items.get(key)
-    return {key, item, cells: [{bytes: key}, item ? {bytes: item.value} : 'nobody', queues.length(key), item ? String(item.revision) : '']}
+    return {key, item, cells: [{bytes: key}, item ? {bytes: item.value} : 'nobody', queues.length(key), ttl(item), item ? String(item.revision) : '']}
   })
   return {...page, rows}
 }

@@ -19,6 +19,8 @@ func TestDashboardShowsOutageInBrowser(t *testing.T) {
 		page.WaitFor(fmt.Sprintf("document.getElementById('heading').textContent === %q", want))
 	}
 	heading(allHealthy)
+	page.WaitFor("[...document.querySelectorAll('#diagram .disc')].map(disc => disc.textContent).join() === '1,2,3'")
+	page.Screenshot("healthy")
 	leader.kill()
 	heading(oneMoreIsFatal)
 	others[1].kill()

@@ -57,19 +57,27 @@ function lane(view, server, at, y) {
   const centre = y + at.lane / 2
   return `<g class="server${server.up ? '' : ' down'}" data-server="${server.id}">` +
     `<rect class="lane" x="0" y="${y}" width="${at.width}" height="${at.lane}" rx="8"/>` +
-    disc(server, 26, centre) +
-    text(52, centre - 2, (view.live && !at.narrow ? 'node ' : 'n') + server.id, 'name') + text(52, centre + 14, votes(view, server, at) || role(server, view.live, at.narrow), 'note') +
-    log(view, server, at, centre) + status(server, at, centre) + '</g>'
+    caption(view, server, at, centre) + log(view, server, at, centre) + status(server, at, centre) + '</g>'
+}
+
+// caption is the beginning of a lane. The lab explains in its legend that a disc shows the term. An
+// operator takes the number for that of the node, so in a live cluster it is, if it fits.
+function caption(view, server, at, y) {
+  const name = (view.live && !at.narrow ? 'node ' : 'n') + server.id
+  const note = votes(view, server, at) || role(server, view.live, at.narrow)
+  if (!view.live) return disc(server, 26, y) + text(52, y - 2, name, 'name') + text(52, y + 14, note, 'note')
+  return disc(server, 26, y, server.id < 100 ? server.id : '') + text(52, y - 9, name, 'name') + text(52, y + 7, note, 'note') +
+    (server.up && server.term ? text(52, y + 21, 'term ' + server.term, 'note') : '')
 }
 
 // disc shows the role and the term: the more solid, the more authority.
-export function disc(server, x, y) {
+export function disc(server, x, y, label = server.term) {
   if (!server.up) {
     return `<g class="disc t0"><circle class="learner" cx="${x}" cy="${y}" r="15"/><path d="M${x - 5} ${y - 5}l10 10m0 -10l-10 10"/></g>`
   }
   const kind = server.role === 'follower' && server.member !== 'voter' ? 'learner' : server.role
   return `<g class="disc ${termClass(server.term)}"><circle class="${kind}" cx="${x}" cy="${y}" r="15"/>` +
-    text(x, y + 5, server.term, 'term' + (server.role === 'leader' ? ' inverse' : ''), 'middle') + '</g>'
+    text(x, y + 5, label, 'term' + (server.role === 'leader' ? ' inverse' : ''), 'middle') + '</g>'
 }
 
 function role(server, live, narrow) {
