@@ -1,5 +1,6 @@
 # A cluster of three nodes on Kubernetes: see docs/kubernetes.md. It needs cert-manager with its
-# csi-driver, the Secret "balsa", and the address of your image in place of the placeholder.
+# csi-driver, the Secret "balsa", kubernetes-backups.yml, and the address of your image in place of
+# the placeholder.
 
 # The CA of this cluster. Any account that may request its certificates can run a node.
 apiVersion: cert-manager.io/v1
@@ -86,6 +87,10 @@ spec:
   replicas: 3
   podManagementPolicy: Parallel # one pod alone never becomes ready
   minReadySeconds: 10
+  # A RollingUpdate would delete a second pod while one is down. Run kubernetes-update.sh instead.
+  updateStrategy:
+    type: OnDelete
+    rollingUpdate: null # removes the default from an existing StatefulSet
   selector:
     matchLabels: {app.kubernetes.io/name: balsa}
   template:
@@ -94,6 +99,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
+      terminationGracePeriodSeconds: 40 # for preStop, a transfer of leadership, and --shutdown-timeout
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -139,6 +145,9 @@ spec:
           ports:
             - {name: api, containerPort: 8080}
             - {name: health, containerPort: 8081}
+          lifecycle:
+            preStop: # the port must stay open until no machine sends new connections to it
+              sleep: {seconds: 10}
           # /healthz needs no leader and no data. A restart would not help a node that lacks them.
           startupProbe:
             httpGet: {path: /healthz, port: health, scheme: HTTPS}
@@ -166,7 +175,10 @@ spec:
             - {name: data, mountPath: /data}
             - {name: tls, mountPath: /etc/balsa/tls, readOnly: true}
             - {name: secret, mountPath: /etc/balsa/secret, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
       volumes:
+        - name: tmp # for a long input of balsa import in kubectl exec
+          emptyDir: {}
         - name: secret
           secret: {secretName: balsa}
         - name: tls # each pod gets a key and a certificate of its own
@@ -177,7 +189,12 @@ spec:
               csi.cert-manager.io/issuer-name: balsa
               csi.cert-manager.io/common-name: ${POD_NAME}
               csi.cert-manager.io/uri-sans: balsa:node:${POD_NAME},balsa:client:operator
-              csi.cert-manager.io/dns-names: ${POD_NAME}.balsa.${POD_NAMESPACE}.svc,balsa-api.${POD_NAMESPACE}.svc,localhost
+              csi.cert-manager.io/dns-names: "localhost,\
+                ${POD_NAME}.balsa,${POD_NAME}.balsa.${POD_NAMESPACE},${POD_NAME}.balsa.${POD_NAMESPACE}.svc,\
+                ${POD_NAME}.balsa.${POD_NAMESPACE}.svc.cluster.local,\
+                balsa,balsa.${POD_NAMESPACE},balsa.${POD_NAMESPACE}.svc,balsa.${POD_NAMESPACE}.svc.cluster.local,\
+                balsa-api,balsa-api.${POD_NAMESPACE},balsa-api.${POD_NAMESPACE}.svc,balsa-api.${POD_NAMESPACE}.svc.cluster.local"
+              csi.cert-manager.io/ip-sans: 127.0.0.1,::1
               csi.cert-manager.io/key-usages: digital signature,server auth,client auth
               csi.cert-manager.io/renew-before: 1080h # 45 of 90 days: a node warns when 30 are left
               csi.cert-manager.io/fs-group: "65532"
@@ -189,16 +206,7 @@ spec:
         resources:
           requests: {storage: 10Gi}
 ---
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata:
-  name: balsa-backups
-spec:
-  accessModes: [ReadWriteOnce]
-  resources:
-    requests: {storage: 50Gi}
----
-# Makes a backup every day. Only if that has worked, it deletes those that are older than 30 days.
+# Makes a backup every day, and deletes those that are older than 30 days, or the oldest if the volume is full.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -222,12 +230,13 @@ spec:
             fsGroup: 65532
             fsGroupChangePolicy: OnRootMismatch
             seccompProfile: {type: RuntimeDefault}
-          initContainers:
+          containers:
             - name: backup
               image: BALSA_IMAGE
               args:
                 - backup
                 - /backups/$(POD_NAME).backup
+                - --rotate=30d
                 - --endpoints=balsa-api.$(POD_NAMESPACE).svc:8080
                 - --timeout=1m
                 - --ca-file=/etc/balsa/tls/ca.crt
@@ -238,24 +247,16 @@ spec:
                   valueFrom: {fieldRef: {fieldPath: metadata.name}}
                 - name: POD_NAMESPACE
                   valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
-              resources: &job-resources
+              resources:
                 requests: {cpu: 100m, memory: 128Mi}
                 limits: {memory: 256Mi}
-              securityContext: &job-security
+              securityContext:
                 allowPrivilegeEscalation: false
                 readOnlyRootFilesystem: true
                 capabilities: {drop: [ALL]}
               volumeMounts:
                 - {name: backups, mountPath: /backups}
                 - {name: tls, mountPath: /etc/balsa/tls, readOnly: true}
-          containers:
-            - name: delete-old
-              image: docker.io/library/busybox:1.37
-              command: [find, /backups, -maxdepth, "1", -name, "*.backup*", -mtime, "+30", -delete]
-              resources: *job-resources
-              securityContext: *job-security
-              volumeMounts:
-                - {name: backups, mountPath: /backups}
           volumes:
             - name: backups
               persistentVolumeClaim: {claimName: balsa-backups}

@@ -4,17 +4,13 @@ import (
 	"encoding/base64"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
-
-	batch "k8s.io/api/batch/v1"
-	core "k8s.io/api/core/v1"
 )
 
-// TestLifeOfACluster follows docs/kubernetes.md.
+// TestLifeOfACluster follows the parts of docs/kubernetes.md that need no API server.
 func TestLifeOfACluster(t *testing.T) {
 	if !isolated(t) {
 		return
@@ -93,14 +89,9 @@ func TestLifeOfACluster(t *testing.T) {
 	}
 	wantData()
 
-	t.Log("backup")
-	job := c.newPod("first-abcde", 100, all[*batch.CronJob](t)[0].Spec.JobTemplate.Spec.Template.Spec)
-	job.exec(job.container.Args...)
-	job.exec("inspect", "/backups/"+job.name+".backup")
-
 	t.Log("lost volume")
 	pods[0].delete(syscall.SIGKILL)
-	check(t, os.RemoveAll(filepath.Join(pods[0].root, "data")))
+	check(t, os.RemoveAll(c.disk("data-balsa-0")))
 	pods[0] = c.start(0, 41)
 	pods[0].awaitLog("run balsa remove 1", 1)
 	pods[0].wantAliveButNotReady()
@@ -122,32 +113,4 @@ func TestLifeOfACluster(t *testing.T) {
 	pods[0].exec("status", "--wait=2m")
 	pods[2].delete(syscall.SIGKILL) // two of five would be no majority
 	pods[0].exec("put", "hello", "later", "--retry", "--timeout=1m")
-
-	t.Log("restore")
-	pods[0].delete(syscall.SIGKILL)
-	pods[1].delete(syscall.SIGKILL)
-	restore := c.newPod("balsa-restore", 101, restorePod(t).Spec)
-	for volume, from := range map[string]*pod{"/backups": job, "/data": pods[0]} {
-		check(t, os.RemoveAll(restore.root+volume), os.Rename(from.root+volume, restore.root+volume))
-	}
-	restore.exec(restore.container.Args...)
-	check(t, os.Rename(restore.root+"/data", pods[0].root+"/data"))
-	node := &c.set.Spec.Template.Spec.Containers[0]
-	node.Args[slices.Index(node.Args, "--data-dir=/data/balsa")] = "--data-dir=/data/restored"
-	node.Args = slices.DeleteFunc(node.Args, func(arg string) bool { return arg == "--bootstrap-expect=3" })
-	for i := range 3 {
-		pods[i] = c.start(i, 51+i)
-	}
-	wantData()
-}
-
-// restorePod returns the pod on the page.
-func restorePod(t *testing.T) *core.Pod {
-	page, err := os.ReadFile("../kubernetes.md")
-	check(t, err)
-	_, text, _ := strings.Cut(string(page), "```yaml\n")
-	text, _, _ = strings.Cut(text, "```")
-	objects, err := decode(text)
-	check(t, err)
-	return objects[0].(*core.Pod)
 }

@@ -101,7 +101,8 @@ func TestSelectorsMatchOnlyNodes(t *testing.T) {
 }
 
 func TestDriverAcceptsVolumes(t *testing.T) {
-	known := []string{csi.IssuerNameKey, csi.CommonNameKey, csi.URISANsKey, csi.DNSNamesKey, csi.KeyUsagesKey, csi.RenewBeforeKey, csi.FSGroupKey}
+	known := []string{csi.IssuerNameKey, csi.CommonNameKey, csi.URISANsKey, csi.DNSNamesKey, csi.IPSANsKey, csi.KeyUsagesKey,
+		csi.RenewBeforeKey, csi.FSGroupKey}
 	job := all[*batch.CronJob](t)[0].Spec.JobTemplate.Spec.Template
 	for _, volume := range slices.Concat(all[*apps.StatefulSet](t)[0].Spec.Template.Spec.Volumes, job.Spec.Volumes) {
 		if volume.CSI == nil {

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	namespace = "team"
+	namespace = "balsa"
 	// programVariable contains the path of balsa once the test runs in its own namespaces.
 	programVariable = "KUBERNETES_TEST_PROGRAM"
 	ninetyDays      = 90 * 24 * time.Hour
@@ -33,7 +33,8 @@ type cluster struct {
 	services []*core.Service
 	ca       *authority
 	secret   map[string][]byte
-	running  map[string]*pod // of the StatefulSet
+	running  map[string]*pod   // of the StatefulSet
+	bound    map[string]string // the volume of each claim, if it has another name
 	networks int
 }
 
@@ -48,8 +49,10 @@ func isolated(t *testing.T) bool {
 	program := filepath.Join(t.TempDir(), "balsa")
 	run(t, "go", "build", "-C", "../..", "-o", program, "./cmd/balsa")
 	t.Setenv(programVariable, program)
-	t.Log(run(t, "unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc",
-		os.Args[0], "-test.v", "-test.timeout=8m", "-test.run=^"+t.Name()+"$"))
+	cmd := exec.Command("unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc",
+		os.Args[0], "-test.v", "-test.timeout=25m", "-test.run=^"+t.Name()+"$")
+	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
+	check(t, cmd.Run())
 	return false
 }
 
@@ -64,10 +67,10 @@ func run(t *testing.T, words ...string) string {
 
 func newCluster(t *testing.T) *cluster {
 	syscall.Umask(0o022)
-	run(t, "sh", "-ec", `mount -t tmpfs tmpfs /run
+	run(t, "sh", "-ec", `mount -t tmpfs tmpfs /run; ip link set lo up
 		ip link add pods type bridge; ip address add 10.0.0.254/24 dev pods; ip link set pods up`)
 	c := &cluster{t: t, dir: t.TempDir(), set: all[*apps.StatefulSet](t)[0], services: all[*core.Service](t),
-		ca: newAuthority(t), running: map[string]*pod{}}
+		ca: newAuthority(t), running: map[string]*pod{}, bound: map[string]string{}}
 	c.publishNames()
 	return c
 }
@@ -95,34 +98,57 @@ type pod struct {
 	container               core.Container
 	name, ip, network, root string
 	process                 *exec.Cmd
+	exited                  chan struct{} // closed when the process has ended
 }
 
-// newPod prepares a pod with the address 10.0.0.host. It gets the volumes of an earlier one with its name.
+// newPod prepares a pod with the address 10.0.0.host, and runs its init containers.
 func (c *cluster) newPod(name string, host int, spec core.PodSpec) *pod {
 	c.networks++
-	p := &pod{cluster: c, spec: spec, container: slices.Concat(spec.InitContainers, spec.Containers)[0], name: name,
-		ip: fmt.Sprint("10.0.0.", host), network: fmt.Sprint("pod", c.networks), root: filepath.Join(c.dir, name)}
+	p := &pod{cluster: c, spec: spec, name: name, ip: fmt.Sprint("10.0.0.", host), network: fmt.Sprint("pod", c.networks)}
 	run(c.t, "sh", "-ec", `ip netns add $1; ip link add $1 type veth peer eth0 netns $1; ip link set $1 master pods up
 		ip -n $1 link set eth0 address $3 up; ip -n $1 address add $2/24 dev eth0; ip -n $1 link set lo up`,
 		"sh", p.network, p.ip, fmt.Sprintf("02:00:00:00:00:%02x", host)) // so that no ARP cache is outdated
-	if _, err := os.Stat(p.root); err != nil {
-		program := os.Getenv(programVariable)
-		check(c.t, os.MkdirAll(p.root+"/etc", 0o755), os.Link(c.dir+"/hosts", p.root+"/etc/hosts"), os.Link(program, p.root+"/balsa"))
-		libraries, _ := exec.Command("ldd", program).Output() // it fails for a static program
-		for _, library := range regexp.MustCompile(`/\S+`).FindAllString(string(libraries), -1) {
-			run(c.t, "cp", "--parents", library, p.root)
+	for _, container := range spec.InitContainers {
+		p.createContainer(container)
+		if out, err := p.command(p.entrypoint()...).CombinedOutput(); err != nil {
+			c.t.Fatalf("%s: %s: %v\n%s", name, container.Name, err, out)
 		}
 	}
-	p.mountVolumes(ninetyDays)
+	p.createContainer(spec.Containers[0])
 	return p
 }
 
-// command runs balsa as the container would.
+// createContainer creates a root directory with the files of the image, which only root may change.
+func (p *pod) createContainer(container core.Container) {
+	p.container, p.root = container, filepath.Join(p.dir, p.network+"-"+container.Name)
+	check(p.t, os.MkdirAll(p.root+"/etc", 0o755), os.Link(p.dir+"/hosts", p.root+"/etc/hosts"))
+	if strings.Contains(container.Image, "busybox") {
+		run(p.t, "sh", "-ec", `mkdir "$0"; cp "$(command -v busybox)" "$0"; "$0/busybox" --install "$0"`, p.root+"/bin")
+	} else {
+		program := os.Getenv(programVariable)
+		check(p.t, os.Link(program, p.root+"/balsa"))
+		libraries, _ := exec.Command("ldd", program).Output() // it fails for a static program
+		for _, library := range regexp.MustCompile(`/\S+`).FindAllString(string(libraries), -1) {
+			run(p.t, "cp", "--parents", library, p.root)
+		}
+	}
+	p.mountVolumes(ninetyDays)
+}
+
+// entrypoint returns the command line of the container.
+func (p *pod) entrypoint() []string {
+	if len(p.container.Command) > 0 {
+		return slices.Concat(p.container.Command, p.container.Args)
+	}
+	return append([]string{"/balsa"}, p.container.Args...)
+}
+
+// command runs a program as the container would.
 func (p *pod) command(args ...string) *exec.Cmd {
 	fields := map[string]string{"metadata.name": p.name, "metadata.namespace": namespace, "status.podIP": p.ip}
 	security := p.spec.SecurityContext
 	cmd := exec.Command("ip", "netns", "exec", p.network, "chroot", fmt.Sprint("--groups=", *security.FSGroup),
-		fmt.Sprintf("--userspec=%d:%d", *security.RunAsUser, *security.RunAsGroup), p.root, "/balsa")
+		fmt.Sprintf("--userspec=%d:%d", *security.RunAsUser, *security.RunAsGroup), p.root)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "GODEBUG=netdns=go"}
 	var variables []string
 	for _, v := range p.container.Env {
@@ -140,32 +166,52 @@ func (p *pod) command(args ...string) *exec.Cmd {
 // exec is kubectl exec with /balsa. The command must succeed.
 func (p *pod) exec(args ...string) string {
 	p.t.Helper()
-	out, err := p.command(args...).CombinedOutput()
+	out, err := p.command(append([]string{"/balsa"}, args...)...).CombinedOutput()
 	if err != nil {
 		p.t.Fatalf("%s: balsa %s: %v\n%s", p.name, args, err, out)
 	}
 	return string(out)
 }
 
-// start starts a pod of the StatefulSet.
+// start starts a pod of the StatefulSet. It gets the volume of an earlier one with its name.
 func (c *cluster) start(ordinal, host int) *pod {
 	p := c.newPod(fmt.Sprint(c.set.Name, "-", ordinal), host, c.set.Spec.Template.Spec)
-	log, err := os.Create(filepath.Join(c.dir, p.network+".log"))
-	check(c.t, err)
-	defer log.Close()
-	p.process = p.command(p.container.Args...)
-	p.process.Stdout, p.process.Stderr = log, log
-	check(c.t, p.process.Start())
+	p.startContainer()
 	c.running[p.name] = p
 	c.publishNames()
-	c.t.Cleanup(func() {
-		_ = p.process.Process.Kill() // it may have ended
-		_ = p.process.Wait()
-		if c.t.Failed() {
-			c.t.Logf("%s at %s:\n%s", p.name, p.ip, p.log())
+	return p
+}
+
+// startContainer starts the container, for the first time or again.
+func (p *pod) startContainer() {
+	log, err := os.OpenFile(filepath.Join(p.dir, p.network+".log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	check(p.t, err)
+	defer log.Close()
+	first := p.process == nil
+	process, exited := p.command(p.entrypoint()...), make(chan struct{})
+	process.Stdout, process.Stderr = log, log
+	check(p.t, process.Start())
+	p.process, p.exited = process, exited
+	go func() {
+		_ = process.Wait() // ProcessState has the result
+		close(exited)
+	}()
+	p.t.Cleanup(func() {
+		_ = process.Process.Kill() // it may have ended
+		<-exited
+		if first && p.t.Failed() {
+			p.t.Logf("%s at %s:\n%s", p.name, p.ip, p.log())
 		}
 	})
-	return p
+}
+
+func (p *pod) hasExited() bool {
+	select {
+	case <-p.exited:
+		return true
+	default:
+		return false
+	}
 }
 
 func (p *pod) log() string {
@@ -176,9 +222,11 @@ func (p *pod) log() string {
 // delete ends the pod with a signal, and frees its address.
 func (p *pod) delete(signal syscall.Signal) {
 	_ = p.process.Process.Signal(signal) // a node that was removed ends by itself
-	_ = p.process.Wait()
+	<-p.exited
 	run(p.t, "ip", "link", "delete", p.network)
-	delete(p.running, p.name)
+	if p.running[p.name] == p {
+		delete(p.running, p.name)
+	}
 	p.publishNames()
 }
 

@@ -1,15 +1,18 @@
 package kubernetes_test
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"net"
 	"net/url"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -55,6 +58,9 @@ func (ca *authority) issue(t *testing.T, attributes map[string]string, pod strin
 		check(t, err)
 		template.URIs = append(template.URIs, uri)
 	}
+	for _, text := range list(csi.IPSANsKey) {
+		template.IPAddresses = append(template.IPAddresses, net.ParseIP(text))
+	}
 	var usages []certmanager.KeyUsage
 	for _, usage := range list(csi.KeyUsagesKey) {
 		usages = append(usages, certmanager.KeyUsage(usage))
@@ -90,10 +96,29 @@ func (p *pod) mountVolumes(lifetime time.Duration) {
 			project(t, dir, p.ca.issue(t, attributes, p.name, lifetime), 0o440, group)
 		case source.Secret != nil:
 			project(t, dir, p.secret, os.FileMode(core.SecretVolumeSourceDefaultMode), fsGroup)
-		default: // a new file system
-			check(t, os.Chown(dir, 0, fsGroup), os.Chmod(dir, 0o775|os.ModeSetgid), os.MkdirAll(filepath.Join(dir, "lost+found"), 0o700))
+		case source.EmptyDir != nil:
+			p.mountDisk(p.network+"-"+mount.Name, dir)
+		case source.PersistentVolumeClaim != nil:
+			claim := source.PersistentVolumeClaim.ClaimName
+			p.mountDisk(cmp.Or(p.bound[claim], claim), dir)
+		default: // the controller would have added the claim
+			p.mountDisk(mount.Name+"-"+p.name, dir)
 		}
 	}
+}
+
+// disk returns the directory with the files of a volume.
+func (c *cluster) disk(name string) string { return filepath.Join(c.dir, "disks", name) }
+
+// mountDisk mounts a volume at dir, unless that has been done. A new one is an empty file system.
+func (p *pod) mountDisk(name, dir string) {
+	disk := p.disk(name)
+	if _, err := os.Stat(dir + "/lost+found"); err == nil {
+		return
+	}
+	check(p.t, os.MkdirAll(disk, 0o755), os.MkdirAll(disk+"/lost+found", 0o700), os.Chown(disk, 0, int(*p.spec.SecurityContext.FSGroup)),
+		os.Chmod(disk, 0o775|os.ModeSetgid), syscall.Mount(disk, dir, "", syscall.MS_BIND, ""))
+	p.t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
 }
 
 // project replaces all files of a volume at once, as the kubelet and the csi-driver do.

@@ -1,0 +1,10 @@
+# The volume for backups: see docs/kubernetes.md. It is not in kubernetes.yml, so that it remains if
+# you delete that manifest.
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: balsa-backups
+spec:
+  accessModes: [ReadWriteOnce]
+  resources:
+    requests: {storage: 50Gi}
