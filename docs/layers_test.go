@@ -81,6 +81,7 @@ var layers = map[string]struct{ internal, external []string }{
 	"balsa/cmd/internal/english":           {},
 	"balsa/cmd/internal/effects":           {internal: []string{"balsa/raft", "balsa/raft/course", "balsa/raft/lab/probe"}},
 	"balsa/cmd/internal/labsite":           {},
+	"balsa/cmd/internal/manpages":          {external: []string{"github.com/spf13/cobra", "github.com/spf13/pflag"}},
 	"balsa/cmd/internal/program":           {internal: []string{"balsa/cmd/internal/protocol", "balsa/cmd/internal/shell", "balsa/raft/sim"}},
 	"balsa/cmd/internal/protocol":          {internal: []string{"balsa/cmd/internal/effects", "balsa/raft", "balsa/raft/course", "balsa/raft/lab/probe"}},
 	"balsa/cmd/internal/shell":             {},

@@ -29,19 +29,7 @@ func run(args []string, in io.Reader, out, errs io.Writer) int {
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal ends the process immediately
 
-	output := "text"
-	root := checking.NewCheck("balsa-check", &output)
-	root.Args = func(_ *cobra.Command, args []string) error {
-		if len(args) != 1 {
-			return errors.New("want the FILE of a history, or balsa-check torture to test a store (see balsa-check --help)")
-		}
-		return nil
-	}
-	root.SilenceErrors, root.SilenceUsage = true, true
-	root.AddCommand(newTorture(&output))
-	for _, cmd := range append(root.Commands(), root) {
-		duration.UseIn(cmd.Flags())
-	}
+	root := newRoot()
 	root.SetArgs(args)
 	root.SetIn(in)
 	root.SetOut(out)
@@ -55,6 +43,23 @@ func run(args []string, in io.Reader, out, errs io.Writer) int {
 		return 1
 	}
 	return 2
+}
+
+func newRoot() *cobra.Command {
+	output := "text"
+	root := checking.NewCheck("balsa-check", &output)
+	root.Args = func(_ *cobra.Command, args []string) error {
+		if len(args) != 1 {
+			return errors.New("want the FILE of a history, or balsa-check torture to test a store (see balsa-check --help)")
+		}
+		return nil
+	}
+	root.SilenceErrors, root.SilenceUsage = true, true
+	root.AddCommand(newTorture(&output))
+	for _, cmd := range append(root.Commands(), root) {
+		duration.UseIn(cmd.Flags())
+	}
+	return root
 }
 
 func newTorture(output *string) *cobra.Command {

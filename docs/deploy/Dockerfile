@@ -1,11 +1,11 @@
 # An image with nothing but balsa, which runs as an ordinary user. In the directory of the source code:
 #   docker build -f docs/deploy/Dockerfile -t balsa .
-# Tested with Podman.
 FROM golang:1.26 AS build
 WORKDIR /balsa
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
+RUN bash .ci/licenses /image/licenses
 # balsa restore and import keep a long input from a pipe in /tmp.
 RUN CGO_ENABLED=0 go build -trimpath -ldflags=-s -o /image/balsa ./cmd/balsa && mkdir /image/data /image/tmp
 
