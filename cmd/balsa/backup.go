@@ -49,7 +49,7 @@ whatever their age. After any other failure, it deletes nothing. It always keeps
 intact backup, and all files that are no backups of this cluster. After balsa restore or
 balsa recover, the cluster is a new one: delete the earlier backups yourself.`,
 		Example: `  balsa backup monday.backup
-  balsa backup "backups/$(date +%F).backup" --rotate 30d
+  balsa backup tuesday.backup --rotate 30d
   balsa backup - | gzip > monday.backup.gz
   balsa restore monday.backup --id 1 --data-dir restored`,
 		Args: exactly("a file"),
