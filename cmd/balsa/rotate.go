@@ -15,6 +15,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"balsa/api/client"
+	"balsa/api/wire"
 	"balsa/kv"
 	"balsa/kv/backup"
 )
@@ -24,6 +26,9 @@ const (
 	// abandonedAfter is how long an incomplete backup must be unchanged to count as that of a
 	// command that was killed.
 	abandonedAfter = time.Hour
+	// busyPause and maxBusyPauses limit the wait for a node that is still sending a backup.
+	busyPause     = 100 * time.Millisecond
+	maxBusyPauses = 100
 )
 
 // rotation deletes old backups for balsa backup --rotate.
@@ -47,8 +52,8 @@ type savedBackup struct {
 // backups were deleted first, a month of failures would leave none. So only a full disk makes it
 // delete earlier, and never the newest intact backup.
 func (r rotation) around(save func() error) error {
-	for {
-		failure := save()
+	for attempt := save; ; attempt = func() error { return whenNotBusy(save) } {
+		failure := attempt()
 		if failure != nil && !vfs.IsNoSpaceError(failure) && !errors.Is(failure, syscall.EDQUOT) {
 			return failure
 		}
@@ -78,6 +83,19 @@ func (r rotation) around(save func() error) error {
 			}
 			return nil
 		}
+	}
+}
+
+// whenNotBusy calls save after a download was broken off. A node sends one backup at a time, and
+// needs a moment to notice that.
+func whenNotBusy(save func() error) error {
+	for pauses := 0; ; pauses++ {
+		err := save()
+		e, ok := errors.AsType[*client.Error](err)
+		if !ok || e.Problem == nil || e.Problem.Type != wire.Busy || pauses == maxBusyPauses {
+			return err
+		}
+		time.Sleep(busyPause)
 	}
 }
 

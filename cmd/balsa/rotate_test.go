@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"balsa/api/client"
+	"balsa/api/wire"
 	"balsa/kv"
 )
 
@@ -95,9 +97,15 @@ func TestRotationFreesFullDisk(t *testing.T) {
 	} {
 		dir := directoryWith(t, test.files...)
 		r := rotation{file: filepath.Join(dir, "new.backup"), cluster: func() string { return contents.Cluster }, maxAge: 30 * 24 * time.Hour, log: io.Discard}
+		busy := false // the node still sends the backup that was broken off
 		err := r.around(func() error {
+			if busy {
+				busy = false
+				return &client.Error{Kind: client.ErrUnavailable, Problem: wire.NewProblem(wire.Busy, "sending a backup")}
+			}
 			return createFile(r.file, func(file *os.File) error {
 				if len(namesIn(t, dir)) > test.room {
+					busy = true
 					return &fs.PathError{Op: "write", Path: file.Name(), Err: syscall.ENOSPC}
 				}
 				_, err := file.WriteString(latest)
