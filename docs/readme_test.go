@@ -147,8 +147,8 @@ func TestReadmeQuickStart(t *testing.T) {
 	t.Parallel()
 	needTools(t)
 	blocks := consoleBlocks(t, "../README.md", "Quick start")
-	if len(blocks) != 3 {
-		t.Fatalf("the quick start has %d blocks of commands, want 3; update this test", len(blocks))
+	if len(blocks) != 2 {
+		t.Fatalf("the quick start has %d blocks of commands, want 2; update this test", len(blocks))
 	}
 	if got := blocks[0][1].command; got != "./balsa demo" {
 		t.Fatalf("the quick start runs %q, want ./balsa demo", got)
@@ -164,18 +164,18 @@ func TestReadmeQuickStart(t *testing.T) {
 	}
 }
 
-func TestReadmeNodesStart(t *testing.T) {
+func TestNodesStartByHand(t *testing.T) {
 	t.Parallel()
 	needTools(t)
-	blocks := consoleBlocks(t, "../README.md", "Quick start")
+	blocks := consoleBlocks(t, "installing.md", "Start three nodes by hand")
 	dir := build(t)
 
-	// Replace each address in the README by a free one.
+	// Replace each address on the page by a free one.
 	address := regexp.MustCompile(`127\.0\.0\.1:[0-9]+`)
 	var replace []string
 	seen := map[string]bool{}
 	var api []string
-	for _, s := range blocks[2] {
+	for _, s := range blocks[0] {
 		for _, a := range address.FindAllString(s.command, -1) {
 			if seen[a] {
 				continue
@@ -188,7 +188,7 @@ func TestReadmeNodesStart(t *testing.T) {
 			}
 		}
 	}
-	for _, s := range blocks[2] {
+	for _, s := range blocks[0] {
 		args := strings.Fields(strings.NewReplacer(replace...).Replace(s.command))
 		start(t, dir, append(args[1:], "--stabilization-time", "1s")...) // so that they vote sooner
 	}
