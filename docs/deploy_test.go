@@ -130,23 +130,21 @@ func fetch(ctx context.Context, t *testing.T, url string) string {
 	return string(body)
 }
 
-func TestAlertsLinkToOperations(t *testing.T) {
-	text, err := os.ReadFile("operations.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+func TestAlertsLinkToTheManual(t *testing.T) {
 	sections := map[string]bool{}
-	for _, heading := range regexp.MustCompile(`(?m)^##+ (.+)$`).FindAllStringSubmatch(string(text), -1) {
-		sections[strings.ReplaceAll(strings.ToLower(heading[1]), " ", "-")] = true
+	for _, page := range []string{"operations.md", "recovery.md"} {
+		for _, heading := range regexp.MustCompile(`(?m)^##+ (.+)$`).FindAllStringSubmatch(readText(t, page), -1) {
+			sections[page+"#"+strings.ReplaceAll(strings.ToLower(heading[1]), " ", "-")] = true
+		}
 	}
 	alerts := readDeployFile(t, "alerts.yml")
-	links := regexp.MustCompile(`(?m)^ +runbook: docs/operations\.md#(\S+)$`).FindAllStringSubmatch(alerts, -1)
+	links := regexp.MustCompile(`(?m)^ +runbook: docs/(\S+)$`).FindAllStringSubmatch(alerts, -1)
 	if n := strings.Count(alerts, "- alert:"); n == 0 || len(links) != n {
-		t.Errorf("%d alerts have %d links to docs/operations.md", n, len(links))
+		t.Errorf("%d alerts have %d links to the manual", n, len(links))
 	}
 	for _, link := range links {
 		if !sections[link[1]] {
-			t.Errorf("docs/operations.md has no section #%s", link[1])
+			t.Errorf("the manual has no section %s", link[1])
 		}
 	}
 }

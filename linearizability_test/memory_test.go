@@ -39,7 +39,7 @@ type workload struct {
 // each begins with the keys, the full caches and the garbage of the earlier ones.
 type memoryTable struct {
 	budget    int // in MiB
-	excess    int // the MiB beyond it that docs/memory.md admits for these workloads
+	excess    int // the MiB beyond it that docs/operations.md admits for these workloads
 	flags     []string
 	workloads []workload
 }

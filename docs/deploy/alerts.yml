@@ -12,7 +12,7 @@ groups:
         annotations:
           summary: "Writes fail: there is no leader."
           action: "Start the voters that are unreachable: balsa status names them. The cluster then elects a leader by itself."
-          runbook: docs/operations.md#following-the-advice
+          runbook: docs/recovery.md#following-the-advice
 
       - alert: BalsaNoFailureTolerated
         expr: min by (job) (balsa_failures_tolerated) == 0 and max by (job) (balsa_raft_voters) > 2
@@ -22,7 +22,7 @@ groups:
         annotations:
           summary: "Writes work. If another voter fails, they stop."
           action: "Start the unreachable voter again, or remove it, if it is permanently lost: balsa status names it. If it is only catching up, keep the other nodes running."
-          runbook: docs/operations.md#following-the-advice
+          runbook: docs/recovery.md#following-the-advice
 
       - alert: BalsaNodeNotReady
         expr: balsa_ready == 0 or up{job="balsa"} == 0
@@ -32,7 +32,7 @@ groups:
         annotations:
           summary: "The node at {{ $labels.instance }} is unreachable or not ready."
           action: "Start the node again, or remove it, if it is permanently lost. If it runs, balsa status shows what it is waiting for."
-          runbook: docs/operations.md#following-the-advice
+          runbook: docs/recovery.md#following-the-advice
 
       - alert: BalsaNodeDiverged
         expr: balsa_raft_diverged == 1
@@ -41,7 +41,7 @@ groups:
         annotations:
           summary: "The log of the node at {{ $labels.instance }} conflicts with the leader's. The cluster may have lost acknowledged writes."
           action: "Do not delete the data of the node: it may be the only copy of these writes. balsa status shows how to save both histories."
-          runbook: docs/operations.md#diverged-logs
+          runbook: docs/recovery.md#diverged-logs
 
       - alert: BalsaSlowDisk
         # The second part is for a sync that does not return: the histogram does not contain it.
@@ -52,7 +52,7 @@ groups:
         annotations:
           summary: "The disk of the node at {{ $labels.instance }} needs {{ $value | humanizeDuration }} to store a write."
           action: "Check the disk of the node. If the disk works again, the node continues by itself. Remove the node, if its disk is broken."
-          runbook: docs/operations.md#slow-disks
+          runbook: docs/recovery.md#slow-disks
 
       - alert: BalsaDiskNearlyFull
         expr: balsa_storage_available_bytes < 1e9 + 0.1 * balsa_storage_size_bytes

@@ -51,7 +51,7 @@ tests:
             exp_annotations:
               summary: "Writes work. If another voter fails, they stop."
               action: "Start the unreachable voter again, or remove it, if it is permanently lost: balsa status names it. If it is only catching up, keep the other nodes running."
-              runbook: docs/operations.md#following-the-advice
+              runbook: docs/recovery.md#following-the-advice
       - alertname: BalsaNodeNotReady
         eval_time: 14m
         exp_alerts:
@@ -59,7 +59,7 @@ tests:
             exp_annotations:
               summary: "The node at n2 is unreachable or not ready."
               action: "Start the node again, or remove it, if it is permanently lost. If it runs, balsa status shows what it is waiting for."
-              runbook: docs/operations.md#following-the-advice
+              runbook: docs/recovery.md#following-the-advice
       - alertname: BalsaNoLeader
         eval_time: 16m
         exp_alerts:
@@ -67,7 +67,7 @@ tests:
             exp_annotations:
               summary: "Writes fail: there is no leader."
               action: "Start the voters that are unreachable: balsa status names them. The cluster then elects a leader by itself."
-              runbook: docs/operations.md#following-the-advice
+              runbook: docs/recovery.md#following-the-advice
 
   - name: no node responds
     interval: 30s
@@ -97,12 +97,12 @@ tests:
             exp_annotations:
               summary: "The disk of the node at n1 needs 280ms to store a write."
               action: "Check the disk of the node. If the disk works again, the node continues by itself. Remove the node, if its disk is broken."
-              runbook: docs/operations.md#slow-disks
+              runbook: docs/recovery.md#slow-disks
           - exp_labels: {job: balsa, instance: n2, severity: warning}
             exp_annotations:
               summary: "The disk of the node at n2 needs 10m 0s to store a write."
               action: "Check the disk of the node. If the disk works again, the node continues by itself. Remove the node, if its disk is broken."
-              runbook: docs/operations.md#slow-disks
+              runbook: docs/recovery.md#slow-disks
       - alertname: BalsaDiskNearlyFull
         eval_time: 10m
         exp_alerts:
@@ -139,4 +139,4 @@ tests:
             exp_annotations:
               summary: "The log of the node at n1 conflicts with the leader's. The cluster may have lost acknowledged writes."
               action: "Do not delete the data of the node: it may be the only copy of these writes. balsa status shows how to save both histories."
-              runbook: docs/operations.md#diverged-logs
+              runbook: docs/recovery.md#diverged-logs
