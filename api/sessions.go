@@ -52,7 +52,8 @@ func (h *handler) registerSessions(api huma.API) {
 			"Number the requests from 1, and send each with the header `Idempotency-Key: <session>-<number>`. " +
 			"Send one at a time: start the next request when you have a response to the last one, or no longer need it. " +
 			"For concurrent writes, open several sessions.\n\n" +
-			"A session expires after an hour without requests, or earlier if 10,000 other sessions were used more recently.\n\n" +
+			"A session expires after an hour without requests, or earlier if 100,000 other sessions were used more recently. " +
+			"At most 10,000 can be unused since they were opened; a new one then replaces the oldest of those.\n\n" +
 			"With a `ttl`, keys can belong to the session: write them with `PUT /api/kv/{key}?session=<session>`. " +
 			"The session ends, and its keys are deleted, when it has not been used for that long. " +
 			"Its requests count as use, and so does `PUT /api/sessions/{id}`; send that every third of the `ttl`. " +

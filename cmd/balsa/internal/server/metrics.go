@@ -194,7 +194,7 @@ var (
 	rpcConnects         = desc("rpc_connects_total", "Connections opened to the peer for Raft messages.", "peer")
 
 	kvKeys     = desc("kv_keys", "Number of keys. With ten million keys, it can be 20 minutes old.")
-	kvSessions = desc("kv_sessions", "Open sessions, which make retries of writes safe. At 10,000, a new session replaces the least recently used one.")
+	kvSessions = desc("kv_sessions", "Open sessions, which make retries of writes safe and own the keys that expire. Each key with a ttl has one.")
 
 	certificateExpiry = desc("certificate_expiry_timestamp_seconds", "Time at which the certificate of this node expires, in seconds since 1970; +Inf if it has none.")
 
