@@ -219,15 +219,26 @@ func TestAPIPageBatchAndWatch(t *testing.T) {
 	}
 }
 
+func TestAPIPageReadAndWrite(t *testing.T) {
+	t.Parallel()
+	needTools(t)
+	dir := build(t)
+	api := startNode(t, dir)
+	for _, s := range consoleBlocks(t, "api.md", "Read and write")[0] {
+		s.run(t, dir, strings.NewReplacer("localhost:3001", api), nil)
+	}
+}
+
 func TestPagesAboutLocks(t *testing.T) {
 	t.Parallel()
 	needTools(t)
 	dir := build(t)
 	api := startNode(t, dir)
 	env := []string{"BALSA_ENDPOINTS=" + api}
-	blocks := append(consoleBlocks(t, "api.md", "Locks, elections and services"), consoleBlocks(t, "locks.md", "Run a job under a lock")...)
-	for _, s := range slices.Concat(blocks...) {
-		s.run(t, dir, strings.NewReplacer(), env)
+	for _, section := range []string{"Run a job under a lock", "Elect a leader", "Register services"} {
+		for _, s := range consoleBlocks(t, "locks.md", section)[0] {
+			s.run(t, dir, strings.NewReplacer(), env)
+		}
 	}
 }
 

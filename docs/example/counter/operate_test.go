@@ -15,7 +15,7 @@ import (
 	"balsa/raft"
 )
 
-// The functions that docs/embedding.md shows for operating a replica.
+// Examples of operating a replica, to which docs/embedding.md links.
 
 func describe(ctx context.Context, replica *cluster.Replica) (string, error) {
 	s, err := replica.Status(ctx)

@@ -32,14 +32,14 @@ func blocks(t *testing.T, language string) (all []string) {
 }
 
 func TestPageShowsTheSource(t *testing.T) {
-	code, source := blocks(t, "go"), readText(t, "main.go")
-	if len(code) == 0 || code[0] != source {
-		t.Fatal("the first Go block in docs/embedding.md must be main.go: copy it there")
+	code := blocks(t, "go")
+	if len(code) == 0 {
+		t.Fatal("docs/embedding.md shows no Go code")
 	}
-	tested := readText(t, "operate_test.go") + readText(t, "../../../cmd/balsa/balsatest/balsatest_test.go")
-	for _, block := range code[1:] {
+	tested := readText(t, "main.go") + readText(t, "../../../cmd/balsa/balsatest/balsatest_test.go")
+	for _, block := range code {
 		if !strings.Contains(tested, "\n\n"+block) {
-			t.Errorf("this block of docs/embedding.md is neither in operate_test.go nor in balsatest_test.go:\n%s", block)
+			t.Errorf("this block of docs/embedding.md is neither in main.go nor in balsatest_test.go:\n%s", block)
 		}
 	}
 }
