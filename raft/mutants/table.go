@@ -4,6 +4,7 @@ import (
 	"embed"
 	"fmt"
 	"path"
+	"regexp"
 	"strings"
 
 	"balsa/raft/sim"
@@ -23,8 +24,8 @@ func Page() string {
 	}
 	fmt.Fprintf(&b, `# Mutants
 
-A mutant is a deliberate bug: the real code with one rule broken, in all places that enforce it. Each of the %d mutants
-must be killed by all the checks listed here: %d by a scenario, %d by random runs of the
+A mutant is a deliberate bug: the real code with one rule broken, in all places that enforce it. A check *kills* a mutant
+if it fails with the bug. Each of the %d mutants must be killed by all the checks listed here: %d by a scenario, %d by random runs of the
 simulator, %d by the model checker, %d by a Go test, and %d by a script whose trace
 changes. The real code passes the same checks. Package
 [raft/mutants](../raft/mutants/doc.go) contains the mutants and explains how to run them.
@@ -36,8 +37,6 @@ code with one bug each, and checks your solutions.
 - **See it** opens the bug in the lab, at the step that shows its consequence. Start
   `+"`balsa lab`"+` first. For other mutants, run
   `+"`go run ./cmd/balsa-mutants/run NAME ./cmd/balsa sim --hunt 1m`"+`. If it prints a link, add `+"`/NAME`"+` to it.
-- **Source**: M1 to M43 are known mistakes, found in other systems or derived from the
-  paper.
 - **Scenario**: a short run in [`+"`raft/mutants/runs`"+`](../raft/mutants/runs), which `+"`balsa sim --scenario`"+`
   can replay, violates a property.
 - **Simulator**: one of the given number of seeds, counted from 1, must show the violation.
@@ -49,26 +48,39 @@ code with one bug each, and checks your solutions.
   simulator then replays the one that violates a property, and must find a violation,
   too. Executions with snapshots cannot be replayed.
 
-| Mutant | Rule | Source | Bug | Killed by | Expected result |
-|---|---|---|---|---|---|
+| Mutant | Rule | Bug | Killed by | Expected result |
+|---|---|---|---|---|
 `, len(all), kinds[Scenario], kinds[Simulator], kinds[ModelChecker], kinds[Test], kinds[Script])
 	for _, m := range all {
 		rule := m.Rule
 		if rule != "" {
 			rule = "`" + rule + "`"
 		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s |\n", m.Name, rule, m.Source, m.Why+m.labLink(), cell(m.KilledBy, Check.description), cell(m.KilledBy, Check.expectation))
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", m.Name, rule, m.Why+m.citation()+m.labLink(), cell(m.KilledBy, Check.description), cell(m.KilledBy, Check.expectation))
 	}
 	b.WriteString(simulatorChecksPage())
 	b.WriteString("\n## Known mistakes without a mutant\n\n| Mistake | Reason |\n|---|---|\n")
 	for _, e := range NotExpressed {
-		fmt.Fprintf(&b, "| %s | %s |\n", e.Entry, e.Why)
+		fmt.Fprintf(&b, "| %s | %s |\n", withoutNumber(e.Entry), e.Why)
 	}
 	b.WriteString("\n## Changes that are not bugs\n\nThese changes may alter a trace, but they violate no property.\n\n| Change | Reason |\n|---|---|\n")
 	for _, e := range Equivalent {
-		fmt.Fprintf(&b, "| %s | %s |\n", e.Entry, e.Why)
+		fmt.Fprintf(&b, "| %s | %s |\n", withoutNumber(e.Entry), e.Why)
 	}
 	return b.String()
+}
+
+var mistakeNumber = regexp.MustCompile(`^M\d+[a-z]?(: |$)`)
+
+// withoutNumber removes the number of a known mistake, which a reader cannot look up.
+func withoutNumber(text string) string { return mistakeNumber.ReplaceAllString(text, "") }
+
+// citation returns a sentence that names where the bug was described before, or "".
+func (m Mutant) citation() string {
+	if withoutNumber(m.Source) == "" {
+		return ""
+	}
+	return " Source: " + m.Source + "."
 }
 
 //go:embed runs
