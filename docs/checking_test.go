@@ -31,7 +31,7 @@ func workflowCommands(t *testing.T) string {
 	return commands[0][1] + commands[1][1]
 }
 
-// cachingStore is the store of the tutorial: a write does not always update the cache.
+// cachingStore is a store with a bug: a write does not always update the cache.
 type cachingStore struct {
 	mu            sync.Mutex
 	writes        int
