@@ -48,6 +48,42 @@ func TestLinksLeadSomewhere(t *testing.T) {
 	}
 }
 
+// pageInSource matches a page that a message, a comment or an alert names, and perhaps its section.
+var pageInSource = regexp.MustCompile(`(?:\\?"([^"\\]+)\\?" (?:in|of) )?\b(docs/[\w/-]+\.md)(?:#([\w-]+))?`)
+
+func TestPagesThatTheSourceNamesExist(t *testing.T) {
+	kinds, named := []string{".go", ".js", ".html", ".py", ".ts", ".sh", ".yml", ".service", ".timer"}, 0
+	err := filepath.WalkDir("..", func(file string, d fs.DirEntry, err error) error {
+		if err != nil || isIgnored(d) || d.Name() == "node_modules" {
+			return skipHidden(err)
+		}
+		if !slices.Contains(kinds, filepath.Ext(file)) || strings.HasSuffix(file, "_test.go") {
+			return nil
+		}
+		for line := range strings.Lines(readText(t, file)) {
+			if !strings.Contains(line, ".md") {
+				continue
+			}
+			for _, m := range pageInSource.FindAllStringSubmatch(line, -1) {
+				named++
+				page, anchor := filepath.Join("..", m[2]), m[3]
+				if m[1] != "" {
+					anchor = anchors("# " + m[1])[0]
+				}
+				if _, err := os.Stat(page); err != nil {
+					t.Errorf("%s: %v", file, err)
+				} else if anchor != "" && !slices.Contains(anchors(prose(t, page)), anchor) {
+					t.Errorf("%s: %s has no heading #%s", file, m[2], anchor)
+				}
+			}
+		}
+		return nil
+	})
+	if err != nil || named < 30 {
+		t.Errorf("found %d pages: %v", named, err)
+	}
+}
+
 // prose returns a page without its code blocks.
 func prose(t *testing.T, page string) string {
 	return codeBlock.ReplaceAllString(readText(t, page), "")

@@ -25,7 +25,7 @@ import (
 )
 
 // defaultEndpoints are the API addresses of balsa demo, and of the nodes in the help and in
-// the README. The default of --api-addr, port 8080, is not one of them: the list would
+// the manual. The default of --api-addr, port 8080, is not one of them: the list would
 // then contain two clusters, and a read could come from another one than the write before.
 var defaultEndpoints = []string{"127.0.0.1:3001", "127.0.0.1:3002", "127.0.0.1:3003"}
 

@@ -15,7 +15,7 @@ import (
 	"balsa/api/wire"
 )
 
-// grow starts node 1 without seeds and the others with node 1 as their seed, as the README
+// grow starts node 1 without seeds and the others with node 1 as their seed, as the manual
 // does. It waits until all nodes are voters.
 func grow(t *testing.T, nodes int) []*node {
 	t.Helper()
