@@ -31,7 +31,7 @@ type Config struct {
 	Driver string
 	// Nodes contains a shell command for each node, if the run is to start the nodes, inject
 	// faults into them, and end them. Nodes, Driver and Nemesis can then contain placeholders
-	// for addresses and directories: see docs/checking.md. Addresses default to those of {api}.
+	// for addresses and directories: see balsa torture --help. Addresses default to those of {api}.
 	Nodes []string
 	// Faults selects faults for the Nodes. The default is those of kill, kill-all, pause, pause-all
 	// and partition that are possible. There are also cut-link, one-way, slow-link and power. The word
