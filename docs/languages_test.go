@@ -20,8 +20,8 @@ func TestLanguagesPageHasThePrograms(t *testing.T) {
 	checkPage(t, "languages.md", page)
 	files, _ := filepath.Glob("languages/*")
 	for _, file := range files {
-		if names[path.Ext(file)] != "" && !strings.Contains(page, "("+filepath.ToSlash(file)+"):\n```") {
-			t.Errorf("languages.md does not show %s", file)
+		if names[path.Ext(file)] != "" && !strings.Contains(page, "]("+filepath.ToSlash(file)+")") {
+			t.Errorf("languages.md does not link to %s", file)
 		}
 	}
 }
