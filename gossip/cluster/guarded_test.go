@@ -141,8 +141,11 @@ func TestFactsDoNotDependOnReportOfService(t *testing.T) {
 
 func TestFailedNodeSendsNoReport(t *testing.T) {
 	t.Parallel()
-	r := start(t, filled(t), new(text))
-	check(t, r.server.member.Load().node.Stop())
+	r := start(t, filled(t), &text{onApply: func(string) { panic("a bug in the machine") }})
+	if _, err := r.Propose(t.Context(), []byte("c")); err == nil {
+		t.Fatal("the command has succeeded")
+	}
+	<-r.node.Done()
 	if encoded := r.server.completeReport(t.Context(), nil); encoded != nil {
 		t.Errorf("the report is %s", encoded)
 	}
