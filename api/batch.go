@@ -64,7 +64,7 @@ func (h *handler) registerBatch(api huma.API) {
 	batch.Responses["200"] = &huma.Response{Description: "The results.", Content: map[string]*huma.MediaType{
 		"application/json": {Schema: schemaOf[wire.BatchResponse](api)},
 	}}
-	direct[batchInput, batchOutput](h, api, batch, h.batch)
+	direct[batchInput, batchOutput](api, batch, h.batch)
 	batch.RequestBody.Content["application/json"].Schema = schemaOf[wire.BatchRequest](api)
 }
 

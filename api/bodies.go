@@ -20,27 +20,14 @@ const (
 	drainTime = 5 * time.Second
 )
 
-// receiveBody limits the memory for request bodies. It also receives the rest of a body that a
-// handler has not read.
-func (h *handler) receiveBody(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.ContentLength == 0 {
-			next.ServeHTTP(w, r)
-			return
-		}
-		body := &requestBody{transfer: transfer{memory: &h.memory, w: w, receiving: true}, r: r, content: r.Body}
-		defer body.end()
-		if h.storeAccepts(r.ContentLength) {
-			// net/http relies on the type of the original body. It does not see this one,
-			// because r is a copy: chi has added its context.
-			r.Body = body
-			next.ServeHTTP(w, r)
-		} else {
-			writeProblem(w, tooManyLargeBodies())
-		}
-		body.end()
-		body.drain()
-	})
+// receiveBody makes the body of a request count in the budget, as far as a handler reads it.
+func (h *handler) receiveBody(w *recorder, r *http.Request) {
+	if r.ContentLength != 0 {
+		w.body = requestBody{transfer: transfer{memory: &h.memory, w: w, receiving: true}, r: r, content: r.Body}
+		// net/http relies on the type of the original body. It does not see this one,
+		// because r is a copy: chi has added its context.
+		r.Body = &w.body
+	}
 }
 
 // storeAccepts reports whether the store would accept a value from a body of this length. It
@@ -54,7 +41,7 @@ func (h *handler) storeAccepts(length int64) bool {
 }
 
 // requestBody is the body of a request. Only the bytes that have arrived need memory, whatever
-// length the client has announced.
+// length the client has announced. The zero value stands for a request without a body.
 type requestBody struct {
 	transfer
 	r        *http.Request
@@ -82,7 +69,7 @@ func (b *requestBody) Close() error { return nil }
 // no response before they have sent the whole request would then get none.
 func (b *requestBody) drain() {
 	switch {
-	case b.complete:
+	case b.content == nil, b.complete:
 		return
 	case b.r.ContentLength > 0 && b.r.ContentLength-b.received <= shortRest:
 		return

@@ -9,10 +9,8 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"time"
 
 	"balsa/api/wire"
-	"balsa/raft/node"
 
 	"github.com/danielgtaylor/huma/v2"
 )
@@ -34,51 +32,31 @@ type directHandler func(ctx context.Context, w http.ResponseWriter, r *request) 
 // each request and the headers of each response by reflection, which takes longer than all other
 // work of this package. It only describes the operation: I and O are the types for the OpenAPI
 // document, and handle must read and set exactly what they declare.
-func direct[I, O any](h *handler, api huma.API, op huma.Operation, handle directHandler) {
-	adapter := directAdapter{pathAdapter: api.Adapter().(pathAdapter), handler: h, handle: handle}
-	huma.Register[I, O](directAPI{api, adapter}, op, nil)
+func direct[I, O any](api huma.API, op huma.Operation, handle directHandler) {
+	op.Metadata[directKey] = handle
+	huma.Register[I, O](api, op, nil)
 }
 
-// directAPI is a huma API with another adapter.
-type directAPI struct {
-	huma.API
-	adapter directAdapter
-}
+// directKey is the name of the directHandler in the metadata of an operation.
+const directKey = "direct"
 
-// Adapter implements [huma.API].
-func (a directAPI) Adapter() huma.Adapter { return a.adapter }
-
-type directAdapter struct {
-	pathAdapter
-	handler *handler
-	handle  directHandler
-}
-
-// Handle implements [huma.Adapter].
-func (a directAdapter) Handle(op *huma.Operation, _ func(huma.Context)) {
-	a.route(op, func(w http.ResponseWriter, r *http.Request) {
-		if err := a.serve(op, w, r); err != nil {
-			writeProblem(w, a.handler.failed(err))
-		}
-	})
-}
-
-func (a directAdapter) serve(op *huma.Operation, w http.ResponseWriter, r *http.Request) (err error) {
+// serveDirectly reads the body, and calls the handler with the store and the context of the request.
+func (o *operation) serveDirectly(w *recorder, r *http.Request) (err error) {
 	request := request{Request: r, key: keyOf(r)}
-	if op.RequestBody != nil {
+	if o.spec.RequestBody != nil {
 		body := newBuffer()
 		defer recycle(body)
-		if err := readBody(body, op, r); err != nil {
+		if err := readBody(body, o.spec, r); err != nil {
 			return err
 		}
 		request.body = body.Bytes()
 	}
-	if request.store, err = a.handler.storeFor(r.Context()); err != nil {
+	if request.store, err = o.handler.storeFor(r.Context()); err != nil {
 		return err
 	}
-	ctx, cancel := node.WithDeadline(r.Context(), time.Now().Add(a.handler.config.RequestTimeout))
+	ctx, cancel := o.handler.withTimeouts(r.Context(), w.clientDeadline)
 	defer cancel()
-	return a.handle(ctx, w, &request)
+	return o.direct(ctx, w, &request)
 }
 
 // keyOf returns the key in the path of a request.

@@ -118,7 +118,10 @@
 //
 //	store.go       the interfaces that a node implements for this package
 //	handler.go     Config, and New, which assembles the handler
+//	middleware.go  the steps and checks that all requests share; recorder.go begins and finishes them
+//	operations.go  the adapter between huma and chi, and the checks of each operation
 //	direct.go      requests for keys and values, which do not pass through huma
+//	timeouts.go    the time limits of the node and of the client
 //	text.go        write, read, consistent_read: JSON
 //	decode.go      strict JSON decoding; decoders.go lets long bodies take turns
 //	params.go      rejection of undeclared parameters
@@ -137,11 +140,10 @@
 //	rights.go      the right that each route needs, and its check; limited.go checks prefixes and sessions
 //	origins.go     web pages of other origins (CORS)
 //	problems.go    conversion of errors to responses
-//	middleware.go  access log, panics, host and origin checks, timeout of the client
 //	memory.go      the memory for bodies that clients send and receive
 //	bodies.go      request bodies: their limits, and the rest that a handler does not read
 //	json_stream.go JSON with values, in parts
-//	spec.go        the OpenAPI document, and the adapter between huma and chi
+//	spec.go        the OpenAPI document
 //	ui.go          Swagger UI; dashboard.go serves /ui, and files.go limits the memory for both
 //	serve.go       the HTTP server, with its limits and shutdown
 //	connections.go the limit of connections, and those for health checks

@@ -14,10 +14,8 @@ import (
 	"balsa/api/access"
 	"balsa/api/wire"
 	"balsa/kv"
-	"balsa/raft/node"
 
 	"github.com/go-chi/chi/v5"
-	"github.com/go-chi/chi/v5/middleware"
 )
 
 // DefaultRequestTimeout is the default of Config.RequestTimeout. It leaves time for
@@ -121,6 +119,11 @@ func (c Config) maxJSONBody() int64 {
 type handler struct {
 	config Config
 	log    *slog.Logger
+	nodeID []string // the value of the header Balsa-Node
+	// hosts and origins are the allowed ones.
+	hosts, origins map[string]bool
+	crossOrigin    http.CrossOriginProtection
+
 	memory memory
 	// waiterMemory is the reserve for lists of the waiters for a lock.
 	waiterMemory memory
@@ -133,20 +136,32 @@ type handler struct {
 	watchReads chan struct{}
 }
 
+func newHandler(config Config) *handler {
+	config = config.withDefaults()
+	return &handler{
+		config:        config,
+		log:           config.Logger,
+		nodeID:        []string{strconv.FormatUint(config.NodeID, 10)},
+		hosts:         config.allowedHosts(),
+		origins:       config.allowedOrigins(),
+		memory:        memory{limit: config.MaxBodyMemory},
+		waiterMemory:  memory{limit: reservedForWaiters},
+		decoders:      newDecoders(),
+		confirmations: confirmations{turn: make(chan struct{}, 1)},
+		catchUp:       catchUp{turn: make(chan struct{}, 1)},
+		watchReads:    make(chan struct{}, maxWatchReads),
+	}
+}
+
 // New returns the handler for all endpoints of the API. It is safe for concurrent use
 // and needs no Close. Run it with [Serve], which limits what clients can consume;
 // without these limits, expose it only to trusted clients.
 func New(config Config) http.Handler {
-	config = config.withDefaults()
-	h := &handler{config: config, log: config.Logger, memory: memory{limit: config.MaxBodyMemory}}
-	h.decoders = newDecoders()
-	h.waiterMemory.limit = reservedForWaiters
-	h.confirmations.turn = make(chan struct{}, 1)
-	h.watchReads = make(chan struct{}, maxWatchReads)
-	h.catchUp.turn = make(chan struct{}, 1)
-
+	h := newHandler(config)
 	router := chi.NewRouter()
-	router.Use(h.observe, h.allowOrigins, h.receiveBody, h.reserveForHealth, h.checkHost, h.sameOrigin, h.identify, h.limitWait, middleware.GetHead)
+	router.Use(func(next http.Handler) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { h.serve(next, w, r) })
+	})
 	router.NotFound(func(w http.ResponseWriter, r *http.Request) {
 		writeProblem(w, newProblem(wire.EndpointNotFound, "no endpoint at "+quoteShort(r.URL.Path)+"; see /spec for all of them"))
 	})
@@ -157,7 +172,7 @@ func New(config Config) http.Handler {
 	})
 
 	routes := routes{router, config.Access}
-	api := newOpenAPI(pathAdapter{routes}, config.Version)
+	api := newOpenAPI(adapter{routes, h}, h.config.Version)
 	h.registerText(api)
 	h.registerRaw(api)
 	h.registerList(api)
@@ -203,7 +218,7 @@ func withStore[I, O any](h *handler, handle func(context.Context, Store, *I) (*O
 		if err != nil {
 			return nil, h.failed(err)
 		}
-		ctx, cancel := node.WithDeadline(ctx, time.Now().Add(h.config.RequestTimeout))
+		ctx, cancel := context.WithTimeout(ctx, h.config.RequestTimeout)
 		defer cancel()
 		return handle(ctx, store, in)
 	}

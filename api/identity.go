@@ -10,23 +10,18 @@ import (
 )
 
 // identify names the cluster in every response, and refuses the requests for another one.
-func (h *handler) identify(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if id := h.clusterID(); id != "" {
-			w.Header()[wire.HeaderCluster] = []string{id}
-		} else if describesNode(r.URL.Path) {
-			// The node may have lost its data. Its old clients must be able to find that out.
-			next.ServeHTTP(w, r)
-			return
+func (h *handler) identify(w http.ResponseWriter, r *http.Request) *problem {
+	if id := h.clusterID(); id != "" {
+		w.Header()[wire.HeaderCluster] = []string{id}
+	} else if describesNode(r.URL.Path) {
+		return nil // the node may have lost its data, and its old clients must be able to find that out
+	}
+	for _, wanted := range r.Header[wire.HeaderCluster] {
+		if p := h.checkCluster(wanted); p != nil {
+			return p
 		}
-		for _, wanted := range r.Header[wire.HeaderCluster] {
-			if p := h.checkCluster(wanted); p != nil {
-				writeProblem(w, p)
-				return
-			}
-		}
-		next.ServeHTTP(w, r)
-	})
+	}
+	return nil
 }
 
 // describesNode reports whether the response at a path depends on no key, revision or session.

@@ -269,6 +269,49 @@ func TestClientLimitsWait(t *testing.T) {
 	}
 }
 
+// huma serves lists, and the context of its requests is made in another place.
+func TestClientLimitsWaitOfList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := apitest.NewStore(t)
+		store.FailWith(func(ctx context.Context) error {
+			<-ctx.Done()
+			return ctx.Err()
+		})
+		r, began := httptest.NewRequest("GET", "http://localhost/api/kv", nil), time.Now()
+		r.Header.Set(wire.HeaderTimeout, "1000")
+		response := httptest.NewRecorder()
+		api.New(api.Config{Store: apitest.Always(store), Cluster: &apitest.Cluster{}}).ServeHTTP(response, r)
+		if waited := time.Since(began); waited != time.Second || !strings.Contains(response.Body.String(), wire.NoQuorum) {
+			t.Errorf("the request waits %v, want 1s; the response is %s", waited, response.Body)
+		}
+	})
+}
+
+// The client's time includes that for its body, and the node's own begins after it.
+func TestTimeoutsOfSlowBody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		handler := api.New(api.Config{Store: apitest.Always(apitest.NewStore(t)), Cluster: &apitest.Cluster{}, RequestTimeout: time.Second})
+		for _, c := range []struct {
+			timeout      string
+			put, thenGet int
+		}{
+			{"1000", http.StatusGatewayTimeout, http.StatusNotFound},
+			{"3000", http.StatusOK, http.StatusOK},
+		} {
+			body, client := io.Pipe()
+			time.AfterFunc(2*time.Second, func() { client.Close() })
+			r := httptest.NewRequest("PUT", "http://localhost/api/kv/k", body)
+			r.Header.Set(wire.HeaderTimeout, c.timeout)
+			put, get := httptest.NewRecorder(), httptest.NewRecorder()
+			handler.ServeHTTP(put, r)
+			handler.ServeHTTP(get, httptest.NewRequest("GET", "http://localhost/api/kv/k", nil))
+			if put.Code != c.put || get.Code != c.thenGet {
+				t.Errorf("with %s ms, PUT and GET return %d and %d, want %d and %d", c.timeout, put.Code, get.Code, c.put, c.thenGet)
+			}
+		}
+	})
+}
+
 func TestClientLearnsLeaderOnlyFromOtherNodes(t *testing.T) {
 	for leader, want := range map[uint64]string{0: "", 3: "3", 7: ""} { // the node is 7
 		server := serveConfig(t, api.Config{Store: apitest.Always(apitest.NewStore(t)), Cluster: &apitest.Cluster{}, Leader: func() uint64 { return leader }})

@@ -47,32 +47,37 @@ var exposedHeaders = strings.Join([]string{
 	wire.HeaderLeader, wire.HeaderLeaderContact, wire.HeaderAppliedIndex, wire.HeaderSession,
 }, ", ")
 
-// allowOrigins lets the pages of the allowed origins read responses (CORS). It precedes all checks, so
+// allowOrigin lets the pages of the allowed origins read responses (CORS). It precedes all checks, so
 // that they can read every error. It does not allow credentials: a page must have a token, and reads
-// nothing with the certificate of its user.
-func (h *handler) allowOrigins(next http.Handler) http.Handler {
-	allowed := h.config.allowedOrigins()
-	if len(allowed) == 0 {
-		return next
+// nothing with the certificate of its user. It reports whether it has answered a preflight request.
+func (h *handler) allowOrigin(w http.ResponseWriter, r *http.Request) (preflight bool) {
+	if len(h.origins) == 0 {
+		return false
 	}
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		header, origin := w.Header(), r.Header.Get("Origin")
-		header.Add("Vary", "Origin") // for all clients, because a cache could pass their response to a page
-		if !allowed[origin] {
-			next.ServeHTTP(w, r)
-			return
-		}
-		header.Set("Access-Control-Allow-Origin", origin)
-		header.Set("Access-Control-Expose-Headers", exposedHeaders)
-		if r.Method != http.MethodOptions || r.Header.Get("Access-Control-Request-Method") == "" || isReserved(r.Context()) {
-			next.ServeHTTP(w, r)
-			return
-		}
-		// A preflight request has no token, and its page cannot read the response. So it always
-		// succeeds, and the request that follows is checked like any other.
-		header.Set("Access-Control-Allow-Methods", "GET, HEAD, POST, PUT, DELETE")
-		header["Access-Control-Allow-Headers"] = r.Header["Access-Control-Request-Headers"]
-		header.Set("Access-Control-Max-Age", "600")
-		w.WriteHeader(http.StatusNoContent)
-	})
+	header, origin := w.Header(), r.Header.Get("Origin")
+	header.Add("Vary", "Origin") // for all clients, because a cache could pass their response to a page
+	if !h.origins[origin] {
+		return false
+	}
+	header.Set("Access-Control-Allow-Origin", origin)
+	header.Set("Access-Control-Expose-Headers", exposedHeaders)
+	if r.Method != http.MethodOptions || r.Header.Get("Access-Control-Request-Method") == "" || isReserved(r.Context()) {
+		return false
+	}
+	// A preflight request has no token, and its page cannot read the response. So it always
+	// succeeds, and the request that follows is checked like any other.
+	header.Set("Access-Control-Allow-Methods", "GET, HEAD, POST, PUT, DELETE")
+	header["Access-Control-Allow-Headers"] = r.Header["Access-Control-Request-Headers"]
+	header.Set("Access-Control-Max-Age", "600")
+	w.WriteHeader(http.StatusNoContent)
+	return true
+}
+
+// checkCrossOrigin rejects writes that a browser sends for a page of another origin, unless that is
+// allowed. Requests from other clients pass.
+func (h *handler) checkCrossOrigin(r *http.Request) *problem {
+	if h.crossOrigin.Check(r) != nil && !h.origins[r.Header.Get("Origin")] {
+		return newProblem(wire.CrossOrigin, "a web page of another origin must not write here")
+	}
+	return nil
 }

@@ -113,7 +113,7 @@ func (h *handler) registerRaw(api huma.API) {
 	}
 	get.Responses["200"] = &huma.Response{Description: "The value, as it was written.", Content: value}
 	get.Responses["304"] = &huma.Response{Description: "The key still has one of the revisions in If-None-Match."}
-	direct[getInput, getOutput](h, api, get, h.get)
+	direct[getInput, getOutput](api, get, h.get)
 
 	writeProblems := append([]string{wire.MalformedRequest, wire.CrossOrigin, wire.RequestTimeout, wire.PreconditionFailed, wire.TooLarge,
 		wire.InvalidRequest, wire.Busy, wire.UnsupportedCommand, wire.NoLeader, wire.NotAMember, wire.Stopping, wire.OutcomeUnknown}, sessionProblems...)
@@ -132,11 +132,11 @@ func (h *handler) registerRaw(api huma.API) {
 		SkipValidateParams: true,
 		Responses:          problemResponses(api, append(writeProblems, wire.UnsupportedMediaType)...),
 	}
-	direct[putInput, putOutput](h, api, put, h.put)
+	direct[putInput, putOutput](api, put, h.put)
 	put.RequestBody.Required = false // huma marks every raw body as required
 	put.RequestBody.Content = value
 
-	direct[deleteInput, deleteOutput](h, api, huma.Operation{
+	direct[deleteInput, deleteOutput](api, huma.Operation{
 		OperationID:        "delete",
 		Metadata:           needs(access.Write),
 		Method:             http.MethodDelete,

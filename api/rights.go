@@ -57,9 +57,17 @@ type restricted struct {
 // ForAdministrators returns a handler that passes on the requests of administrators. It logs requests
 // and checks their host names like the API with this configuration.
 func ForAdministrators(config Config, next http.Handler) http.Handler {
-	config = config.withDefaults()
-	h := &handler{config: config, log: config.Logger}
-	return h.observe(h.checkHost(&restricted{clients: config.Access, right: access.Admin, next: next}))
+	h := newHandler(config)
+	route := &restricted{clients: config.Access, right: access.Admin, next: next}
+	return http.HandlerFunc(func(response http.ResponseWriter, r *http.Request) {
+		w := h.begin(response, r)
+		defer h.finish(w, r)
+		if p := h.checkHost(r); p != nil {
+			writeProblem(w, p)
+			return
+		}
+		route.ServeHTTP(w, r)
+	})
 }
 
 // Right returns the right that the route needs.

@@ -65,7 +65,7 @@ func (h *handler) registerSessions(api huma.API) {
 		Responses: problemResponses(api, wire.MalformedRequest, wire.CrossOrigin, wire.RequestTimeout, wire.TooLarge, wire.UnsupportedMediaType,
 			wire.InvalidRequest, wire.Busy, wire.UnsupportedCommand, wire.NoLeader, wire.NotAMember, wire.Stopping, wire.OutcomeUnknown, wire.InsufficientStorage),
 	}
-	direct[openInput, sessionOutput](h, api, open, h.openSession)
+	direct[openInput, sessionOutput](api, open, h.openSession)
 	open.RequestBody.Required = false // huma marks every raw body as required
 	open.RequestBody.Content["application/json"].Schema = schemaOf[wire.SessionRequest](api)
 	huma.Register(api, huma.Operation{

@@ -2,7 +2,6 @@ package api
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -12,12 +11,10 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"balsa/api/wire"
 
 	"github.com/danielgtaylor/huma/v2"
-	"github.com/danielgtaylor/huma/v2/adapters/humachi"
 )
 
 func init() {
@@ -53,7 +50,7 @@ const description = `A replicated key-value store. Every node accepts every requ
 * The header ` + "`" + wire.HeaderLeaderContact + ": never`" + ` means that the node has not heard from a leader since it started. Its local state may then lack recent writes, even some that it returned before the restart.`
 
 // newOpenAPI returns the huma API to register the operations on.
-func newOpenAPI(adapter pathAdapter, version string) huma.API {
+func newOpenAPI(adapter adapter, version string) huma.API {
 	config := huma.DefaultConfig("balsa", version)
 	config.Info.Description = description
 	// A relative URL: Swagger UI sends requests to the node that served it.
@@ -80,38 +77,6 @@ func newOpenAPI(adapter pathAdapter, version string) huma.API {
 	// The response to a batch contains problems, too.
 	api.OpenAPI().Components.Schemas.RegisterTypeAlias(reflect.TypeFor[problem](), reflect.TypeFor[wire.Problem]())
 	return api
-}
-
-// pathAdapter connects huma to chi. It differs from huma's own adapter in two ways:
-// {key} matches the whole rest of the path, including slashes, and requests
-// with undeclared parameters or too long bodies are rejected.
-type pathAdapter struct{ routes }
-
-// ServeHTTP implements huma.Adapter.
-func (a pathAdapter) ServeHTTP(w http.ResponseWriter, r *http.Request) { a.router.ServeHTTP(w, r) }
-
-// Handle implements huma.Adapter.
-func (a pathAdapter) Handle(op *huma.Operation, handle func(huma.Context)) {
-	a.route(op, func(w http.ResponseWriter, r *http.Request) {
-		// huma reads the key from here. It decodes the key correctly even if chi has
-		// matched the encoded form of the path.
-		r.SetPathValue("key", r.PathValue("*"))
-		handle(humachi.NewContext(op, r, w))
-	})
-}
-
-// route calls serve for the valid requests of an operation.
-func (a pathAdapter) route(op *huma.Operation, serve http.HandlerFunc) {
-	pattern := strings.Replace(op.Path, "{key}", "*", 1)
-	a.handle(op.Method, pattern, rightOf(op), func(w http.ResponseWriter, r *http.Request) {
-		recorded := w.(*recorder) // see observe
-		defer func() { recorded.operation, recorded.ended = op.OperationID, time.Now() }()
-		if p := cmp.Or(checkKeyLength(r), checkParameters(op, r), checkEncoding(op, w, r), checkLength(op, r)); p != nil {
-			writeProblem(w, p)
-		} else {
-			serve(w, r)
-		}
-	})
 }
 
 // buffers are for JSON texts and the bodies of requests.

@@ -51,7 +51,7 @@ func (h *handler) registerText(api huma.API) {
 		Responses: problemResponses(api, append([]string{wire.MalformedRequest, wire.CrossOrigin, wire.RequestTimeout, wire.TooLarge, wire.UnsupportedMediaType,
 			wire.InvalidRequest, wire.Busy, wire.UnsupportedCommand, wire.NoLeader, wire.NotAMember, wire.Stopping, wire.OutcomeUnknown}, sessionProblems...)...),
 	}
-	direct[writeInput, writeOutput](h, api, write, h.write)
+	direct[writeInput, writeOutput](api, write, h.write)
 	// huma sees only a raw body, because decodeWrite parses it. The document needs its
 	// schema.
 	write.RequestBody.Content["application/json"].Schema = schemaOf[wire.WriteRequest](api)
@@ -65,7 +65,7 @@ func (h *handler) registerText(api huma.API) {
 		}}
 		return responses
 	}
-	direct[readInput, readOutput](h, api, huma.Operation{
+	direct[readInput, readOutput](api, huma.Operation{
 		OperationID: "read",
 		Metadata:    needs(access.Read),
 		Method:      http.MethodGet,
@@ -77,7 +77,7 @@ func (h *handler) registerText(api huma.API) {
 		SkipValidateParams: true, // the store checks the key
 		Responses:          readResponses(),
 	}, h.read)
-	direct[readInput, readOutput](h, api, huma.Operation{
+	direct[readInput, readOutput](api, huma.Operation{
 		OperationID:        "consistent-read",
 		Metadata:           needs(access.Read),
 		Method:             http.MethodGet,

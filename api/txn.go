@@ -46,7 +46,7 @@ func (h *handler) registerTxn(api huma.API) {
 			wire.TooLarge, wire.UnsupportedMediaType, wire.InvalidRequest, wire.Busy, wire.UnsupportedCommand, wire.NoLeader, wire.NotAMember,
 			wire.Stopping, wire.OutcomeUnknown}, sessionProblems...)...),
 	}
-	direct[txnInput, txnOutput](h, api, txn, h.txn)
+	direct[txnInput, txnOutput](api, txn, h.txn)
 	txn.RequestBody.Content["application/json"].Schema = schemaOf[wire.Txn](api)
 }
 

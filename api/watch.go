@@ -103,7 +103,7 @@ func (h *handler) watch(_ context.Context, in *watchInput) (*huma.StreamResponse
 		r, w := humachi.Unwrap(ctx)
 		response := &watchResponse{handler: h, selection: selection, r: r, w: w, connection: http.NewResponseController(w)}
 		response.eventSource = isEventSource(r)
-		afterRouting(w, r, func() { response.serve(in, wait) })
+		afterRouting(w, func() { response.serve(in, wait) })
 	}}, nil
 }
 
