@@ -2,7 +2,6 @@ package api
 
 import (
 	"container/list"
-	"context"
 	"log/slog"
 	"net"
 	"net/http"
@@ -165,18 +164,9 @@ func (c *connections) isWaiting() bool {
 	return c.waiting.Len() > 0
 }
 
-// reservedKey is the key of the context value for isReserved.
-type reservedKey struct{}
-
-// mark is called by the ConnContext hook of the server.
-func (c *connections) mark(ctx context.Context, conn net.Conn) context.Context {
+// isReserved reports whether a connection is reserved for health checks.
+func (c *connections) isReserved(conn net.Conn) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if slices.Contains(c.reserved, conn) {
-		return context.WithValue(ctx, reservedKey{}, true)
-	}
-	return ctx
+	return slices.Contains(c.reserved, conn)
 }
-
-// isReserved reports whether the connection of a request is reserved for health checks.
-func isReserved(request context.Context) bool { return request.Value(reservedKey{}) != nil }

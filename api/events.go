@@ -55,7 +55,7 @@ type watchResponse struct {
 func (response *watchResponse) confirm(maxAge time.Duration) {
 	ctx, cancel := context.WithCancelCause(response.r.Context())
 	defer cancel(nil)
-	defer context.AfterFunc(serverContext(ctx), func() { cancel(changes.ErrClosed) })()
+	defer context.AfterFunc(connectionOf(response.r).server, func() { cancel(changes.ErrClosed) })()
 	switch err := response.confirmations.confirm(ctx, response.store, maxAge); {
 	case err == nil:
 	case errors.Is(context.Cause(ctx), changes.ErrClosed):
@@ -158,7 +158,7 @@ func (response *watchResponse) poll(wait time.Duration) {
 		case <-timeout.C:
 			response.confirm(0)
 			last = true
-		case <-serverContext(response.r.Context()).Done():
+		case <-connectionOf(response.r).server.Done():
 			last = true
 		case <-response.r.Context().Done():
 			return
@@ -212,7 +212,7 @@ func (response *watchResponse) stream() {
 		case <-marks.C:
 			response.confirm(wire.MarkInterval / 2)
 			mark = true
-		case <-serverContext(response.r.Context()).Done():
+		case <-connectionOf(response.r).server.Done():
 			mark, stopping = true, true
 		case <-response.r.Context().Done():
 			return

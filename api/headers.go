@@ -2,7 +2,6 @@ package api
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"io"
 	"net"
@@ -237,32 +236,18 @@ func headerConnOf(conn net.Conn) *headerConn {
 	return conn.(*headerConn)
 }
 
-// headerKey is the key of the context value with the [headerConn] of a request.
-type headerKey struct{}
-
-// headerMemory returns the size of the header of a request, or 0 if it has not come through [Serve].
-func headerMemory(request context.Context) int {
-	if c, ok := request.Value(headerKey{}).(*headerConn); ok {
-		return c.header.memory()
+// headerMemory returns the size of the header of the current request.
+func (c connection) headerMemory() int {
+	if c.header == nil {
+		return 0
 	}
-	return 0
+	return c.header.header.memory()
 }
 
-// closeAfterLargeHeader ends a connection after a request whose header has needed the budget. TLS keeps the
-// buffer that such a header has grown, and nothing would count it while the connection is idle.
-func closeAfterLargeHeader(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if headerMemory(r.Context()) > ordinaryHeader {
-			w.Header().Set("Connection", "close")
-		}
-		next.ServeHTTP(w, r)
-	})
-}
-
-// releaseHeader removes the header of a request from the budget. It is for requests that would keep
-// their share for long, and count it themselves.
-func releaseHeader(request context.Context) {
-	if c, ok := request.Value(headerKey{}).(*headerConn); ok {
-		c.release()
+// releaseHeader removes that header from the budget. It is for requests that would keep their share
+// for long, and count it themselves.
+func (c connection) releaseHeader() {
+	if c.header != nil {
+		c.header.release()
 	}
 }

@@ -61,7 +61,7 @@ func (h *handler) allowOrigin(w http.ResponseWriter, r *http.Request) (preflight
 	}
 	header.Set("Access-Control-Allow-Origin", origin)
 	header.Set("Access-Control-Expose-Headers", exposedHeaders)
-	if r.Method != http.MethodOptions || r.Header.Get("Access-Control-Request-Method") == "" || isReserved(r.Context()) {
+	if r.Method != http.MethodOptions || r.Header.Get("Access-Control-Request-Method") == "" || connectionOf(r).reserved {
 		return false
 	}
 	// A preflight request has no token, and its page cannot read the response. So it always

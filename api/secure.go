@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -236,15 +235,12 @@ func looksLikeHTTP(first [5]byte) bool {
 	return slices.Contains([]string{"GET /", "HEAD ", "POST ", "PUT /", "DELET", "OPTIO"}, string(first[:]))
 }
 
-// secureKey is the key of the context value with the [secureConn] of a request.
-type secureKey struct{}
-
-// withSecureConn adds a connection to the context of its requests.
-func withSecureConn(ctx context.Context, conn net.Conn) context.Context {
+// secureConnOf returns the [secureConn] below a connection with TLS, or else nil.
+func secureConnOf(conn net.Conn) (secure *secureConn) {
 	if conn, ok := conn.(*tls.Conn); ok {
-		return context.WithValue(ctx, secureKey{}, conn.NetConn())
+		secure, _ = conn.NetConn().(*secureConn)
 	}
-	return ctx
+	return secure
 }
 
 // markAuthenticated records that the client of a connection has been authenticated.
@@ -252,7 +248,7 @@ func markAuthenticated(r *http.Request) {
 	if r.TLS == nil {
 		return
 	}
-	if conn, ok := r.Context().Value(secureKey{}).(*secureConn); ok {
+	if conn := connectionOf(r).secure; conn != nil {
 		conn.release()
 	}
 }
@@ -260,8 +256,8 @@ func markAuthenticated(r *http.Request) {
 // checkAuthority returns an error if the node no longer trusts the CA of a client with a certificate: it
 // may have read other certificates since the client has connected.
 func checkAuthority(r *http.Request) error {
-	c, ok := r.Context().Value(secureKey{}).(*secureConn)
-	if !ok {
+	c := connectionOf(r).secure
+	if c == nil {
 		return nil
 	}
 	current := c.listener.config()

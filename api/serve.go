@@ -76,7 +76,7 @@ func Serve(ctx context.Context, listener net.Listener, secure func() *tls.Config
 	open := &connections{Listener: newHeaderListener(listener, limits), limit: limits.MaxConnections, log: logger, clients: map[net.Conn]*list.Element{}}
 	handshakes := &handshakeLog{log: logger}
 	server := &http.Server{
-		Handler:           closeAfterLargeHeader(withoutTrailers(handler)),
+		Handler:           http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { serveRequest(handler, w, r) }),
 		ReadHeaderTimeout: limits.ReadHeaderTimeout,
 		ReadTimeout:       limits.ReadTimeout,
 		WriteTimeout:      limits.WriteTimeout,
@@ -91,12 +91,11 @@ func Serve(ctx context.Context, listener net.Listener, secure func() *tls.Config
 				handshakes.explain(headerConnOf(conn).Conn)
 			}
 		},
-		ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
-			c := headerConnOf(conn)
-			return open.mark(withSecureConn(context.WithValue(ctx, headerKey{}, c), c.Conn), conn)
-		},
-		BaseContext: func(net.Listener) context.Context {
-			return context.WithValue(context.Background(), serverKey{}, ctx)
+		ConnContext: func(base context.Context, conn net.Conn) context.Context {
+			header := headerConnOf(conn)
+			return context.WithValue(base, connectionKey{}, &connection{
+				server: ctx, header: header, secure: secureConnOf(header.Conn), reserved: open.isReserved(conn),
+			})
 		},
 		// net/http logs mistakes of clients, such as lost connections.
 		// They matter only when debugging.
@@ -129,15 +128,39 @@ func Serve(ctx context.Context, listener net.Listener, secure func() *tls.Config
 	return nil
 }
 
-// serverKey is the key of the context value for serverContext.
-type serverKey struct{}
-
-// serverContext returns a context that ends when the server begins to shut down. The
-// context of a request does not end then, so that the request can finish. A watch would
-// never finish by itself.
-func serverContext(request context.Context) context.Context {
-	if server, ok := request.Value(serverKey{}).(context.Context); ok {
-		return server
+// serveRequest closes the gaps that net/http leaves in the limits for headers, and calls the handler.
+func serveRequest(handler http.Handler, w http.ResponseWriter, r *http.Request) {
+	if connectionOf(r).headerMemory() > ordinaryHeader {
+		// TLS keeps the buffer that such a header has grown, and nothing would count it while the
+		// connection is idle.
+		w.Header().Set("Connection", "close")
 	}
-	return context.Background()
+	if len(r.TransferEncoding) > 0 {
+		r = withoutTrailers(w, r)
+	}
+	// To answer OPTIONS * itself, net/http would wait for the body with the names of the trailers in memory.
+	if r.Method != http.MethodOptions || r.RequestURI != "*" {
+		handler.ServeHTTP(w, r)
+	}
+}
+
+// connection is what handlers know about the connection of a request.
+type connection struct {
+	// server ends when the server begins to shut down. The context of a request does not end then,
+	// so that the request can finish. A watch would never finish by itself.
+	server   context.Context
+	header   *headerConn // nil without Serve
+	secure   *secureConn // nil without TLS
+	reserved bool        // for health checks
+}
+
+// connectionKey is the key of the context value with the [connection].
+type connectionKey struct{}
+
+// connectionOf returns the connection of a request, which need not have come through [Serve].
+func connectionOf(r *http.Request) connection {
+	if c, ok := r.Context().Value(connectionKey{}).(*connection); ok {
+		return *c
+	}
+	return connection{server: context.Background()}
 }

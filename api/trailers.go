@@ -5,28 +5,20 @@ import (
 	"net/http"
 )
 
-// withoutTrailers discards the trailers of chunked requests, which the API does not use. net/http would
+// withoutTrailers discards the trailers of a chunked request, which the API does not use. net/http would
 // keep them, and the names that the header announces, until the request ends: thousands of fields
 // that no budget counts.
-//
-// It also answers OPTIONS *, for which net/http would wait for the body with these names in memory.
-func withoutTrailers(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if len(r.TransferEncoding) > 0 {
-			r.Trailer = nil
-			if r.Method == http.MethodGet || r.Method == http.MethodHead {
-				// No handler reads this body. To keep the connection, net/http would read it with its
-				// trailers before the response, which can take as long as a watch.
-				w.Header().Set("Connection", "close")
-			}
-			body := &chunkedBody{ReadCloser: r.Body, original: r}
-			r = r.WithContext(r.Context()) // a copy: net/http relies on the type of the original body
-			r.Body = body
-		}
-		if r.Method != http.MethodOptions || r.RequestURI != "*" {
-			next.ServeHTTP(w, r)
-		}
-	})
+func withoutTrailers(w http.ResponseWriter, r *http.Request) *http.Request {
+	r.Trailer = nil
+	if r.Method == http.MethodGet || r.Method == http.MethodHead {
+		// No handler reads this body. To keep the connection, net/http would read it with its
+		// trailers before the response, which can take as long as a watch.
+		w.Header().Set("Connection", "close")
+	}
+	body := &chunkedBody{ReadCloser: r.Body, original: r}
+	r = r.WithContext(r.Context()) // a copy: net/http relies on the type of the original body
+	r.Body = body
+	return r
 }
 
 // chunkedBody is a body at whose end net/http adds the trailers to the original request.

@@ -109,14 +109,14 @@ func (h *handler) watch(_ context.Context, in *watchInput) (*huma.StreamResponse
 
 // serve sends the response, unless there are too many watches.
 func (response *watchResponse) serve(in *watchInput, wait time.Duration) {
-	ctx, limit := response.r.Context(), response.config.MaxWatches
-	weight := int64(min(watchWeight(headerMemory(ctx), response.selection), limit))
+	conn, limit := connectionOf(response.r), response.config.MaxWatches
+	weight := int64(min(watchWeight(conn.headerMemory(), response.selection), limit))
 	defer response.watches.Add(-weight)
 	if response.watches.Add(weight) > int64(limit) {
 		response.refuse(in, newProblem(wire.Busy, "too many watches on this node; use another one, or watch several prefixes in one request"))
 		return
 	}
-	releaseHeader(ctx)
+	conn.releaseHeader()
 	if err := response.open(in); err != nil {
 		response.refuse(in, err)
 		return
