@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"balsa/api/wire"
+	"balsa/kv"
 
 	"github.com/danielgtaylor/huma/v2"
 )
@@ -57,6 +58,24 @@ func (o *operation) serveDirectly(w *recorder, r *http.Request) (err error) {
 	ctx, cancel := o.handler.withTimeouts(r.Context(), w.clientDeadline)
 	defer cancel()
 	return o.direct(ctx, w, &request)
+}
+
+// execute passes a single write to the store, and waits for its outcome.
+func execute(ctx context.Context, store Store, w kv.Write) (kv.Result, error) {
+	if w.Session != 0 || w.Lifetime != 0 { // a Writer has no method for keys that expire
+		outcome := store.WriteAll(ctx, []kv.Write{w})[0]
+		return outcome.Result, outcome.Err
+	}
+	switch writer := store.InSession(w.Request); {
+	case w.Delete && w.Expected != nil:
+		return writer.CompareAndDelete(ctx, w.Key, *w.Expected)
+	case w.Delete:
+		return writer.Delete(ctx, w.Key)
+	case w.Expected != nil:
+		return writer.CompareAndSet(ctx, w.Key, *w.Expected, w.Value)
+	default:
+		return writer.Put(ctx, w.Key, w.Value)
+	}
 }
 
 // keyOf returns the key in the path of a request.

@@ -57,27 +57,29 @@ func (p precondition) holds(revision uint64) bool {
 	return (p.ifMatch == "" || matchesAny(p.ifMatch, revision, strong)) && !matchesAny(p.ifNoneMatch, revision, weak)
 }
 
-// writeIf calls write with the revision that the key must have: nil for any, and 0 if it must not exist.
-func (h *handler) writeIf(ctx context.Context, r *request, p precondition, write func(expected *uint64) (kv.Result, error)) (kv.Result, error) {
-	revision, isOne := parseETag(p.ifMatch)
-	switch {
-	case p == precondition{}:
-		return write(nil)
+// writeIf executes a write if the precondition holds.
+func (h *handler) writeIf(ctx context.Context, store Store, p precondition, write kv.Write) (kv.Result, error) {
+	if p == (precondition{}) {
+		return execute(ctx, store, write)
+	}
+	switch revision, isOne := parseETag(p.ifMatch); {
 	case isOne && p.ifNoneMatch == "", p == precondition{ifNoneMatch: "*"}:
-		return write(new(revision))
-	case r.Header.Get(wire.HeaderIdempotencyKey) != "":
+		write.Expected = new(revision) // 0 if the key must not exist
+		return execute(ctx, store, write)
+	case write.Request != kv.RequestID{}:
 		// A copy of the request would read another revision, and so be another write.
 		return kv.Result{}, newProblem(wire.MalformedRequest,
 			`with Idempotency-Key, the condition must be one revision in If-Match, or If-None-Match: *; read the key, and send its ETag`)
 	}
 	// The condition allows several revisions, and a compare-and-set only one: the current.
-	item, _, err := r.store.LinearizableGet(ctx, []byte(r.key))
+	item, _, err := store.LinearizableGet(ctx, write.Key)
 	if err != nil {
 		return kv.Result{}, h.readFailed(err)
 	}
 	current := item.Revision
 	for p.holds(current) {
-		result, err := write(new(current))
+		write.Expected = new(current)
+		result, err := execute(ctx, store, write)
 		conflict, changed := errors.AsType[*kv.ConflictError](err)
 		if !changed {
 			return result, err
@@ -92,10 +94,12 @@ func (h *handler) writeIf(ctx context.Context, r *request, p precondition, write
 }
 
 // parseETag returns the revision in a strong entity tag, whose quotes may be missing.
-func parseETag(tag string) (uint64, bool) {
-	text := unquote(strings.TrimSpace(tag))
-	revision, err := strconv.ParseUint(text, 10, 64)
-	return revision, err == nil && strconv.FormatUint(revision, 10) == text
+func parseETag(tag string) (uint64, bool) { return parseCanonical(unquote(strings.TrimSpace(tag))) }
+
+// parseCanonical parses a decimal number without leading zeros.
+func parseCanonical(text string) (uint64, bool) {
+	n, err := strconv.ParseUint(text, 10, 64)
+	return n, err == nil && (text[0] != '0' || text == "0")
 }
 
 // fieldValue returns a header that is a list. It may have several lines (RFC 9110, 5.3).

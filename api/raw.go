@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"balsa/api/access"
@@ -235,53 +236,38 @@ func (h *handler) put(ctx context.Context, w http.ResponseWriter, r *request) er
 	if err != nil {
 		return err
 	}
-	result, err := h.writeIf(ctx, r, required, func(expected *uint64) (kv.Result, error) { return h.set(ctx, r, expected) })
+	write := kv.Write{Key: []byte(r.key), Value: r.body}
+	if write.Request, err = requestIDOf(r); err != nil {
+		return err
+	}
+	if write.Session, write.Lifetime, err = expiryOf(r); err != nil {
+		return err
+	}
+	result, err := h.writeIf(ctx, r.store, required, write)
 	if err != nil {
 		return err
 	}
 	w.Header().Set("ETag", etag(result.Revision))
-	h.sendJSON(w, wire.Revision{Revision: result.Revision})
+	h.sendRevision(w, result.Revision)
 	return nil
 }
 
-// set executes a put or compare-and-set.
-func (h *handler) set(ctx context.Context, r *request, expected *uint64) (kv.Result, error) {
-	if r.URL.RawQuery != "" {
-		return setExpiring(ctx, r, expected)
+// expiryOf parses the parameter session or ttl, if there is one. Each occurs at most once, and is not empty.
+func expiryOf(r *request) (session uint64, lifetime time.Duration, err error) {
+	if r.URL.RawQuery == "" {
+		return 0, 0, nil
 	}
-	writer, err := writerOf(r)
-	if err != nil {
-		return kv.Result{}, err
-	}
-	if expected != nil {
-		return writer.CompareAndSet(ctx, []byte(r.key), *expected, r.body)
-	}
-	return writer.Put(ctx, []byte(r.key), r.body)
-}
-
-// setExpiring does the same for a request with the parameter session or ttl. Each occurs at most
-// once, and is not empty.
-func setExpiring(ctx context.Context, r *request, expected *uint64) (kv.Result, error) {
-	request, err := requestIDOf(r)
-	if err != nil {
-		return kv.Result{}, err
-	}
-	write := kv.Write{Request: request, Key: []byte(r.key), Value: r.body, Expected: expected}
 	query := r.URL.Query()
-	session, ttl := query.Get("session"), query.Get("ttl")
-	if session != "" && ttl != "" {
-		return kv.Result{}, newProblem(wire.InvalidRequest, "send session or ttl, not both: a key with a ttl has a session of its own")
+	number, ttl := query.Get("session"), query.Get("ttl")
+	if number != "" && ttl != "" {
+		return 0, 0, newProblem(wire.InvalidRequest, "send session or ttl, not both: a key with a ttl has a session of its own")
 	}
 	if ttl != "" {
-		write.Lifetime, err = parseTTL(ttl)
-	} else if write.Session, _ = strconv.ParseUint(session, 10, 64); write.Session == 0 {
-		err = newProblem(wire.InvalidRequest, "session must be the number of a session, not "+quoteShort(session)+"; open one with POST /api/sessions")
+		lifetime, err = parseTTL(ttl)
+	} else if session, _ = strconv.ParseUint(number, 10, 64); session == 0 {
+		err = newProblem(wire.InvalidRequest, "session must be the number of a session, not "+quoteShort(number)+"; open one with POST /api/sessions")
 	}
-	if err != nil {
-		return kv.Result{}, err
-	}
-	outcome := r.store.WriteAll(ctx, []kv.Write{write})[0]
-	return outcome.Result, outcome.Err
+	return session, lifetime, err
 }
 
 func (h *handler) delete(ctx context.Context, w http.ResponseWriter, r *request) error {
@@ -289,22 +275,27 @@ func (h *handler) delete(ctx context.Context, w http.ResponseWriter, r *request)
 	if err != nil {
 		return err
 	}
-	writer, err := writerOf(r)
-	if err != nil {
+	write := kv.Write{Key: []byte(r.key), Delete: true}
+	if write.Request, err = requestIDOf(r); err != nil {
 		return err
 	}
-	result, err := h.writeIf(ctx, r, required, func(expected *uint64) (kv.Result, error) {
-		if expected != nil {
-			return writer.CompareAndDelete(ctx, []byte(r.key), *expected)
-		}
-		return writer.Delete(ctx, []byte(r.key))
-	})
+	result, err := h.writeIf(ctx, r.store, required, write)
 	if err != nil {
 		return err
 	}
 	if !result.Existed {
 		return newProblem(wire.KeyNotFound, "key "+quoteShort(r.key)+" does not exist")
 	}
-	h.sendJSON(w, wire.Revision{Revision: result.Revision})
+	h.sendRevision(w, result.Revision)
 	return nil
+}
+
+// sendRevision sends a [wire.Revision]. Like [writeWriteResult], it avoids package json.
+func (h *handler) sendRevision(w http.ResponseWriter, revision uint64) {
+	h.setLeader(w)
+	w.Header()["Content-Type"] = jsonType
+	out := newJSONStream(w)
+	defer out.end()
+	out.number(`{"revision":`, revision)
+	out.WriteString("}\n")
 }

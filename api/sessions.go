@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
@@ -175,15 +174,6 @@ func (h *handler) closeSession(ctx context.Context, store Store, in *sessionInpu
 	return &sessionOutput{Leader: h.otherLeader(), Body: wire.Session{Session: in.ID}}, nil
 }
 
-// writerOf returns the writer for a request, which may have an Idempotency-Key.
-func writerOf(r *request) (kv.Writer, error) {
-	request, err := requestIDOf(r)
-	if err != nil {
-		return nil, err
-	}
-	return r.store.InSession(request), nil
-}
-
 // requestIDOf returns the request of a session that r is, or the zero value.
 func requestIDOf(r *request) (kv.RequestID, error) {
 	idempotencyKey := r.Header.Get(wire.HeaderIdempotencyKey)
@@ -202,10 +192,8 @@ func requestIDOf(r *request) (kv.RequestID, error) {
 // parseRequestID parses an Idempotency-Key. It accepts only the canonical form, with or without
 // quotes, so "12-03" is invalid.
 func parseRequestID(text string) (kv.RequestID, bool) {
-	text = unquote(strings.TrimSpace(text))
-	session, serial, _ := strings.Cut(text, "-")
-	var request kv.RequestID
-	request.Session, _ = strconv.ParseUint(session, 10, 64)
-	request.Serial, _ = strconv.ParseUint(serial, 10, 64)
-	return request, request.Session > 0 && request.Serial > 0 && text == request.String()
+	first, second, _ := strings.Cut(unquote(strings.TrimSpace(text)), "-")
+	session, sessionOK := parseCanonical(first)
+	serial, serialOK := parseCanonical(second)
+	return kv.RequestID{Session: session, Serial: serial}, sessionOK && serialOK && session > 0 && serial > 0
 }

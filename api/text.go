@@ -101,13 +101,7 @@ func (h *handler) write(ctx context.Context, w http.ResponseWriter, r *request) 
 	if write.Request, err = requestIDOf(r); err != nil {
 		return err
 	}
-	var result kv.Result
-	if write.Lifetime == 0 {
-		result, err = r.store.InSession(write.Request).Put(ctx, write.Key, write.Value)
-	} else {
-		outcome := r.store.WriteAll(ctx, []kv.Write{write})[0]
-		result, err = outcome.Result, outcome.Err
-	}
+	result, err := execute(ctx, r.store, write)
 	if err != nil {
 		return err
 	}

@@ -66,11 +66,11 @@ func (h *handler) txn(ctx context.Context, w http.ResponseWriter, r *request) er
 	if err != nil {
 		return err
 	}
-	writer, err := writerOf(r)
+	request, err := requestIDOf(r)
 	if err != nil {
 		return err
 	}
-	result, err := writer.Txn(ctx, txn)
+	result, err := r.store.InSession(request).Txn(ctx, txn)
 	if conflict, ok := errors.AsType[*kv.ConflictError](err); ok {
 		return txnConflict(conflict)
 	}
