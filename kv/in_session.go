@@ -36,6 +36,9 @@ type Writer interface {
 //
 // With the zero RequestID, the write belongs to no session.
 func (s *Store) InSession(request RequestID) Writer {
+	if request == s.request {
+		return s
+	}
 	inSession := *s
 	inSession.request = request
 	return &inSession

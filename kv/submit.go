@@ -66,50 +66,64 @@ func (s *Store) submitAll(ctx context.Context, submissions []*submission) error 
 
 // attemptUntilDone tries the commands as long as that is safe and ctx has not ended.
 func (s *Store) attemptUntilDone(ctx context.Context, submissions []*submission) {
-	var leader raft.NodeID // as reported by the node that rejected the last attempt
-	remaining := submissions
+	var named raft.NodeID // the leader, as reported by the node that rejected the last attempt
 	node.Retry(ctx, func() bool {
-		s.attemptWithDeadline(ctx, leader, remaining)
+		s.attempt(ctx, named, submissions)
 		var again []*submission
-		for _, sub := range remaining {
+		for _, sub := range submissions {
 			if sub.retryable() {
 				again = append(again, sub)
-				leader = sub.outcome.leader
+				named = sub.outcome.leader
 				sub.maybeApplied = sub.maybeApplied || sub.outcome.code == outcomeUnknown
 			}
 		}
-		remaining = again
+		submissions = again
 		return len(again) > 0
 	})
 }
 
-// attemptWithDeadline tries the commands once. A leader that is suspended or cut off, or whose disk
-// has stalled, neither answers nor rejects a command. So if a retry of all is safe, the attempt ends
-// when another node leads, or else after half of the remaining time. The leader itself keeps waiting,
-// because a second copy in the same log could not be applied before the first.
-func (s *Store) attemptWithDeadline(ctx context.Context, leader raft.NodeID, submissions []*submission) {
-	if !slices.ContainsFunc(submissions, func(sub *submission) bool { return !sub.idempotent() }) {
+// attempt sends the commands once: to the named leader or, if that is None, to the leader that this
+// node knows.
+//
+// A leader that is suspended or cut off, or whose disk has stalled, neither answers nor rejects a
+// command. So if a retry of all is safe, the attempt may end before the request does.
+func (s *Store) attempt(ctx context.Context, named raft.NodeID, submissions []*submission) {
+	known := s.proposer.Leader()
+	leader := cmp.Or(named, known)
+	if allIdempotent(submissions) {
 		var cancel context.CancelFunc
-		if cmp.Or(leader, s.proposer.Leader()) == s.self {
-			ctx, cancel = context.WithCancel(ctx)
-		} else {
-			const least = 250 * time.Millisecond
-			deadline, _ := ctx.Deadline()
-			ctx, cancel = node.WithDeadline(ctx, time.Now().Add(max(time.Until(deadline)/2, least)))
-		}
+		ctx, cancel = s.attemptContext(ctx, leader)
 		defer cancel()
-		defer s.cancelWithNewLeader(ctx, cancel, leader).Stop()
+		defer s.cancelWithNewLeader(ctx, cancel, known, named).Stop()
 	}
-	s.attempt(ctx, leader, submissions)
+	if leader == s.self || leader == raft.None {
+		s.propose(ctx, submissions)
+	} else {
+		s.forward(ctx, leader, submissions)
+	}
 }
 
-// cancelWithNewLeader cancels ctx when this node learns of a new leader, other than the expected one.
+func allIdempotent(submissions []*submission) bool {
+	return !slices.ContainsFunc(submissions, func(sub *submission) bool { return !sub.idempotent() })
+}
+
+// attemptContext gives another node half of the remaining time. The leader itself keeps waiting,
+// because a second copy in the same log could not be applied before the first.
+func (s *Store) attemptContext(ctx context.Context, leader raft.NodeID) (context.Context, context.CancelFunc) {
+	if leader == s.self {
+		return context.WithCancel(ctx)
+	}
+	const least = 250 * time.Millisecond
+	deadline, _ := ctx.Deadline()
+	return context.WithTimeout(ctx, max(time.Until(deadline)/2, least))
+}
+
+// cancelWithNewLeader cancels ctx when this node learns of a leader other than the given ones.
 // Most attempts end, and stop the timer, before it begins to look.
-func (s *Store) cancelWithNewLeader(ctx context.Context, cancel context.CancelFunc, expected raft.NodeID) *time.Timer {
-	known := s.proposer.Leader()
+func (s *Store) cancelWithNewLeader(ctx context.Context, cancel context.CancelFunc, known, named raft.NodeID) *time.Timer {
 	return time.AfterFunc(leaderCheck, func() {
 		for ctx.Err() == nil {
-			if now := s.proposer.Leader(); now != raft.None && now != known && now != expected {
+			if now := s.proposer.Leader(); now != raft.None && now != known && now != named {
 				cancel()
 			}
 			select {
@@ -122,19 +136,6 @@ func (s *Store) cancelWithNewLeader(ctx context.Context, cancel context.CancelFu
 
 // leaderCheck is the interval at which an attempt looks for a new leader.
 const leaderCheck = 50 * time.Millisecond
-
-// attempt sends the commands once: to the given leader or, if that is None, to the leader
-// that this node knows.
-func (s *Store) attempt(ctx context.Context, leader raft.NodeID, submissions []*submission) {
-	if leader == raft.None {
-		leader = s.proposer.Leader()
-	}
-	if leader != raft.None && leader != s.self {
-		s.forward(ctx, leader, submissions)
-		return
-	}
-	s.propose(ctx, submissions)
-}
 
 // propose replicates commands if this node is the leader. It checks every command before
 // that, because all nodes stop at a command in the log that they do not know.

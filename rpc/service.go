@@ -10,10 +10,8 @@ import (
 	netrpc "net/rpc"
 	"os"
 	"runtime/debug"
-	"time"
 
 	"balsa/raft"
-	"balsa/raft/node"
 )
 
 // inbound is a connection that a peer has opened, after the handshake.
@@ -192,7 +190,7 @@ func (s commandService) run(execute func(context.Context, []byte) []byte, c *com
 	if timeout < 0 || timeout > t.limits.Command {
 		timeout = t.limits.Command
 	}
-	ctx, cancel := node.WithDeadline(s.in.ctx, time.Now().Add(timeout))
+	ctx, cancel := context.WithTimeout(s.in.ctx, timeout)
 	defer cancel()
 	r.Payload = execute(context.WithValue(ctx, revisionKey{}, c.revision), c.Payload)
 	if len(r.Payload) > MaxCommand {
