@@ -20,6 +20,7 @@ type member struct {
 	state     *kv.State
 	node      *node.Node
 	store     *kv.Store
+	explained *explainingStore // store, with remedies in its errors
 	autopilot *autopilot.Autopilot
 	tasks     *background // the goroutines that use the parts above
 }
@@ -71,7 +72,10 @@ func (s *server) startMember() error {
 		MaxRequests: s.cfg.MaxInFlight,
 		MaxBytes:    s.budget.pendingWrites,
 	})
-	m := &member{clusterID: gossip.UUID(identity.ClusterID).String(), state: state, node: n, store: store, autopilot: pilot, tasks: newBackground(s.background.ctx)}
+	m := &member{
+		clusterID: gossip.UUID(identity.ClusterID).String(), state: state, node: n, store: store, explained: &explainingStore{store, s},
+		autopilot: pilot, tasks: newBackground(s.background.ctx),
+	}
 	s.member.Store(m)
 	m.tasks.run(func(ctx context.Context) { s.freeSpace(ctx, state) })
 	m.tasks.run(func(ctx context.Context) { s.watchKeys(ctx, store) })
@@ -154,11 +158,10 @@ func (s *server) store() (api.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	store := explainingStore{m.store, s}
 	if problem := s.describeMissingFile(); problem != "" {
-		return newReadOnlyStore(store, problem), nil
+		return newReadOnlyStore(*m.explained, problem), nil
 	}
-	return store, nil
+	return m.explained, nil
 }
 
 // memberOf returns the ID of the cluster, or "" if this server is not a member.
@@ -180,7 +183,7 @@ func (s *server) leader() uint64 {
 // heardFromLeader reports whether this server has known a leader since its start. The watch
 // goroutine calls it, too, so that it does not miss one between two requests.
 func (s *server) heardFromLeader() bool {
-	if s.leader() != 0 {
+	if !s.heardLeader.Load() && s.leader() != 0 {
 		s.heardLeader.Store(true)
 	}
 	return s.heardLeader.Load()
