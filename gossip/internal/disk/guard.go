@@ -32,7 +32,8 @@ const guardInterval = 100 * time.Millisecond
 // a store has created it, so that no lock is held while the disk works.
 type guard struct {
 	mu sync.Mutex
-	// dirs are the data directory and those of the open stores.
+	// dirs are the data directory and those of the open stores. Each sync reads the map without
+	// mu, so it is replaced and never changed.
 	dirs map[string]*guardedDir
 	// kept counts the files that the guard holds open, up to maxKept.
 	kept, maxKept int
@@ -78,7 +79,7 @@ func (d *Disk) Missing() string { return d.guard.missing(true) }
 // few milliseconds, after another change.
 func (g *guard) missing(thorough bool) string {
 	g.mu.Lock()
-	dirs := maps.Clone(g.dirs)
+	dirs := g.dirs
 	g.mu.Unlock()
 	var first string
 	for path, dir := range dirs {
@@ -230,6 +231,7 @@ func (d *Disk) Lock(name string) (io.Closer, error) {
 		return nil, errors.Join(err, lock.Close())
 	}
 	d.guard.mu.Lock()
+	d.guard.dirs = maps.Clone(d.guard.dirs)
 	d.guard.dirs[dir] = newGuardedDir()
 	d.guard.mu.Unlock()
 	for _, name := range names {
