@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"balsa/raft"
 	"balsa/raft/node"
@@ -59,6 +61,10 @@ type Store struct {
 	waiterPages chan struct{}
 	// backups holds one token while there is a [Backup].
 	backups chan struct{}
+	// raising counts the calls of RaiseVersion in progress.
+	raising *atomic.Int32
+	// firstVersionMiss returns the time at which a command first had to wait for the state version.
+	firstVersionMiss func() time.Time
 	// request identifies the write in its session. It is set only in the copies that
 	// InSession returns.
 	request RequestID
@@ -101,6 +107,9 @@ func NewStore(state *State, proposer node.Proposer, forwarder Forwarder, opts St
 		pages:       make(chan struct{}, max(maxBytes/max(maxPageBytes, maxValue), 1)),
 		waiterPages: make(chan struct{}, 1),
 		backups:     make(chan struct{}, 1),
+
+		raising:          new(atomic.Int32),
+		firstVersionMiss: sync.OnceValue(time.Now),
 	}
 }
 

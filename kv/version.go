@@ -164,6 +164,8 @@ func decodeVersion(record []byte) (StateVersion, error) {
 // member of the configuration with the given index must know the version. If there is a later
 // configuration by now, RaiseVersion changes nothing and returns a [*ConflictError].
 func (s *Store) RaiseVersion(ctx context.Context, to StateVersion, configuration raft.Index) error {
+	s.raising.Add(1)
+	defer s.raising.Add(-1)
 	raise := newSubmission(command{kind: commandRaiseVersion, raising: raising{to: to, configuration: configuration}})
 	s.propose(ctx, []*submission{raise})
 	_, err := raise.result()
@@ -177,14 +179,17 @@ const versionWait = time.Second
 
 // awaitVersion returns nil if the log may contain commands that need this state version. Otherwise,
 // it returns [ErrUnknownCommand], or [raft.ErrNoLeader] if this node cannot tell: after a restart,
-// its state may be older than the log, and a follower may be behind.
+// its state may be older than the log, a follower may be behind, and a new leader may not have had
+// the time to raise the version.
 func (s *Store) awaitVersion(ctx context.Context, needed StateVersion) error {
 	if needed <= max(firstVersion, StateVersion(s.state.version.Load())) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, versionWait)
+	waiting, cancel := context.WithTimeout(ctx, versionWait)
 	defer cancel()
-	for current := false; ; {
+	var missedSince time.Time
+	for waited := false; ; {
+		raising := s.raising.Load() > 0
 		applied, _ := s.state.Applied()
 		version, err := s.state.Version()
 		switch {
@@ -193,12 +198,16 @@ func (s *Store) awaitVersion(ctx context.Context, needed StateVersion) error {
 		case version >= needed:
 			s.state.version.Store(uint32(version)) // to read it for each command takes a fifth of the CPU time
 			return nil
-		case !current:
-			if _, err := s.proposer.ReadIndex(ctx); err != nil {
+		case missedSince.IsZero():
+			if _, err := s.proposer.ReadIndex(waiting); err != nil {
 				return raft.ErrNoLeader
 			}
-			current = true
-		case s.state.AwaitApplied(ctx, applied.Index+1) != nil:
+			missedSince = s.firstVersionMiss()
+		case !waited:
+			waited = s.state.AwaitApplied(waiting, applied.Index+1) != nil
+		case raising, ctx.Err() != nil && time.Since(missedSince) < versionWait:
+			return raft.ErrNoLeader
+		default:
 			return ErrUnknownCommand
 		}
 	}

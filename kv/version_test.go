@@ -111,6 +111,40 @@ func TestCommandWaitsForStateVersion(t *testing.T) {
 	})
 }
 
+// The time of a request can end between the election and the raise. That is no sign of an older
+// program. But a client whose timeout is always short must learn of one, too.
+func TestShortTimeoutIsNotMistakenForOldProgram(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := storeWith(t, &fakeNode{readIndex: func(context.Context) (raft.Index, error) { return 0, nil }}, nil)
+		for _, want := range []error{raft.ErrNoLeader, raft.ErrNoLeader, ErrUnknownCommand} {
+			ctx, cancel := context.WithTimeout(t.Context(), versionWait*2/5)
+			wantError(t, s.awaitVersion(ctx, 2), want)
+			cancel()
+		}
+	})
+}
+
+// On a slow disk, the entry that raises the version takes longer than a command waits for it.
+func TestSlowRaiseIsNotMistakenForOldProgram(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := storeWith(t, &fakeNode{
+			answers: []answer{func(ctx context.Context, _ []byte) (any, error) {
+				<-ctx.Done()
+				return nil, node.ErrOutcomeUnknown
+			}},
+			readIndex: func(context.Context) (raft.Index, error) { return 0, nil },
+		}, nil)
+		ctx, cancel := context.WithCancel(t.Context())
+		raised := make(chan error)
+		go func() { raised <- s.RaiseVersion(ctx, 2, 1) }()
+		synctest.Wait()
+		wantError(t, s.awaitVersion(t.Context(), 2), raft.ErrNoLeader)
+		cancel()
+		wantError(t, <-raised, node.ErrOutcomeUnknown)
+		wantError(t, s.awaitVersion(t.Context(), 2), ErrUnknownCommand)
+	})
+}
+
 // All nodes of a new cluster lose power. Their states are then older than their logs, and lack the
 // version until there is a leader. Clients must wait for it: there is no older program to upgrade.
 func TestOldStateIsNotMistakenForOldProgram(t *testing.T) {
