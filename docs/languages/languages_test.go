@@ -100,7 +100,12 @@ func TestPython(t *testing.T) {
 func TestTypeScript(t *testing.T) {
 	t.Parallel()
 	run := typeScript(t)
-	t.Run("cluster", func(t *testing.T) { // .ci/lint skips this, and only compiles
+	t.Run("timeout", func(t *testing.T) {
+		cmd := run("testdata/timeout")
+		cmd.Args = slices.Insert(cmd.Args, 1, "--expose-gc")
+		output(t, cmd)
+	})
+	t.Run("cluster", func(t *testing.T) { // .ci/lint skips this
 		c := startCluster(t)
 		output(t, c.with(c.urls, run("testdata/generated")))
 		checkPrograms(t, c, run)
