@@ -17,6 +17,16 @@ import (
 	"balsa/api/wire"
 )
 
+func singleNodeConfig(t *testing.T) Config {
+	cfg := DefaultConfig()
+	cfg.ID, cfg.DataDir = 1, t.TempDir()
+	cfg.RPCAddr, cfg.APIAddr, cfg.GossipAddr, cfg.HealthAddr = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
+	cfg.HeartbeatInterval, cfg.Election, cfg.RequestTimeout = 10*time.Millisecond, 50*time.Millisecond, 20*time.Second
+	cfg.StateVersion = 0 // so that the node proposes nothing by itself
+	cfg.Fatal = func(message string) { panic(message) }
+	return cfg
+}
+
 // runSingleNode runs a single-node cluster in this process until the end of the test. It waits
 // until the node is ready, and returns the address of its API.
 func runSingleNode(t *testing.T) (api string) {
@@ -28,12 +38,7 @@ func runSingleNode(t *testing.T) (api string) {
 // runWithHealthPort also returns the address of the port for health checks.
 func runWithHealthPort(t *testing.T) (api, health string) {
 	t.Helper()
-	cfg := DefaultConfig()
-	cfg.ID, cfg.DataDir = 1, t.TempDir()
-	cfg.RPCAddr, cfg.APIAddr, cfg.GossipAddr, cfg.HealthAddr = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
-	cfg.HeartbeatInterval, cfg.Election, cfg.RequestTimeout = 10*time.Millisecond, 50*time.Millisecond, 20*time.Second
-	cfg.StateVersion = 0 // so that the node proposes nothing by itself
-	cfg.Fatal = func(message string) { panic(message) }
+	cfg := singleNodeConfig(t)
 	listening, ended := make(chan Addresses, 1), make(chan error, 1)
 	cfg.Listening = func(a Addresses) { listening <- a }
 	go func() { ended <- Run(t.Context(), cfg) }()
