@@ -55,6 +55,7 @@ func TestPageWithControlPlane(t *testing.T) {
 		{"a frozen machine wakes up", o.wakeMachine},
 		{"repair a node with the shell", o.repair},
 		{"back up", o.backUp},
+		{"back up to a full volume", o.backUpToFullVolume},
 		{"recover, and the lost machines return", o.recover},
 		{"restore", o.restore},
 		{"delete the manifest", o.deleteManifest},
@@ -281,11 +282,30 @@ func (o *operator) backUp() {
 	if info, err := os.Stat(o.workplace + "/latest.backup"); err != nil || info.Size() <= 32<<20 {
 		o.t.Fatalf("the backup: %v, %v", info, err)
 	}
-	o.run("kubectl exec balsa-2 -- /balsa put hello later --retry --timeout 1m")
-	o.wantOneCluster("later")
+}
+
+// backUpToFullVolume gives the job a volume that holds three recent backups, and has no room for a fourth.
+// The new one becomes latest.backup, which is restored later.
+func (o *operator) backUpToFullVolume() {
+	old, err := os.ReadFile(o.workplace + "/latest.backup")
+	disk := o.disk(o.bound["balsa-backups"])
+	check(o.t, err, syscall.Mount("backups", disk, "tmpfs", 0, fmt.Sprint("size=", len(old)*7/2)))
+	o.t.Cleanup(func() { _ = syscall.Unmount(disk, syscall.MNT_DETACH) })
+	for day := 1; day <= 3; day++ {
+		path, written := fmt.Sprintf("%s/day%d.backup", disk, day), time.Now().AddDate(0, 0, -day)
+		check(o.t, os.WriteFile(path, old, 0o644), os.Chtimes(path, written, written))
+	}
+	o.run("kubectl delete job first --cascade=foreground\n" + o.block("Backups"))
+	files := run(o.t, "ls", "-A", disk)
+	if !regexp.MustCompile(`^day1\.backup\nday2\.backup\nfirst-\w+\.backup\nlost\+found\n$`).MatchString(files) {
+		o.t.Fatalf("want the new backup in place of the oldest, but the volume has:\n%s", files)
+	}
+	o.run(fmt.Sprintf("cmp latest.backup %q/first-*.backup", disk))
 }
 
 func (o *operator) recover() {
+	o.run("kubectl exec balsa-2 -- /balsa put hello later --retry --timeout 1m") // which the backup lacks
+	o.wantOneCluster("later")
 	for i := range 2 {
 		o.switchOff(fmt.Sprint("balsa-", i))
 		o.run(fmt.Sprintf("MACHINE=machine-%d\n%s", i, o.block("A lost machine")))
