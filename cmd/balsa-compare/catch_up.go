@@ -61,13 +61,14 @@ func (cl *cluster) catchUp(ctx context.Context, db database, state contents, n n
 		cl.processes = cl.processes[:nodes]
 		os.RemoveAll(n.Directory)
 	}()
-	stopWrites := keepWriting(ctx, db)
+	stopWrites := keepWriting(ctx, db) // without writes, a node of etcd may never get ready after a snapshot
 	learner, err := awaitLastKey(ctx, cl.system, own.API)
 	r.median = time.Since(began)
 	if err == nil {
 		defer learner.close()
 	}
-	if err := cmp.Or(err, stopWrites()); err != nil {
+	_, errWrites := stopWrites()
+	if err := cmp.Or(err, errWrites); err != nil {
 		return r, err
 	}
 	if r.memory, err = cl.peakMemory(); err != nil {
@@ -77,24 +78,6 @@ func (cl *cluster) catchUp(ctx context.Context, db database, state contents, n n
 		return r, err
 	}
 	return r, db.remove(ctx, member)
-}
-
-// keepWriting writes a key about 50 times per second, until stop is called. In a cluster without any
-// writes, a node of etcd may never get ready after a snapshot.
-func keepWriting(ctx context.Context, s store) (stop func() error) {
-	writing, cancel := context.WithCancel(ctx)
-	ended := make(chan error)
-	go func() {
-		var err error
-		for ; err == nil && writing.Err() == nil; sleep(writing, 20*time.Millisecond) {
-			err = s.put(ctx, "meanwhile", "")
-		}
-		ended <- err
-	}()
-	return func() error {
-		cancel()
-		return <-ended
-	}
 }
 
 // awaitLastKey returns a client of a new node when that has caught up.

@@ -82,7 +82,7 @@ func drawChart(o options, all []comparison) []byte {
 		description = append(description, c.drawRow(o.variants, row, chartTop+float64(i)*rowHeight, rowHeight))
 	}
 	c.text(margin, bottom+18, "small faint", "W1: writes of 128 bytes. W2: writes of 4 KiB. R1: linearizable reads. /64: concurrent clients. Without HTTP: through the Go clients.")
-	note := fmt.Sprintf("Three nodes and all clients share %d cores. Medians of %d rounds. The ceiling does only HTTP, JSON and fsync.", runtime.NumCPU(), o.rounds)
+	note := fmt.Sprintf("Three nodes and all clients share %d cores. Medians of %d rounds; the fill has one. The ceiling does only HTTP, JSON and fsync.", runtime.NumCPU(), o.rounds)
 	if o.shrink > 1 {
 		note = o.shrinkNote()
 	}
@@ -127,8 +127,8 @@ func (c *canvas) drawAxes(bottom float64) {
 // drawRow draws the bars of a row, and returns the same in words.
 func (c *canvas) drawRow(variants []subject, row comparison, top, height float64) string {
 	name := row.load.name
-	if row.speed.isCPU {
-		name += ": CPU"
+	if row.speed.name != "" {
+		name += ": " + row.speed.name
 	}
 	c.text(margin, top+height/2+4.5, "", name)
 	c.text(margin+labelWidth-6, top+height/2+4.5, "faint end", row.other)

@@ -27,7 +27,7 @@ func TestEachSystemAndOperationIsMeasured(t *testing.T) {
 		t.Errorf("balsa was not built like a release: %v, %v", info, err)
 	}
 	modes := variants([]string{program}, []string{"strict", "lazy"}, nil)
-	rows, err := selectRows("1,3-4,6,11-12,14-15,17-18") // the others differ only in their numbers
+	rows, err := selectRows("1,3-4,6,11-12,14-15,17-18,20") // the others differ only in their numbers
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +40,8 @@ func TestEachSystemAndOperationIsMeasured(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, got := range []result{all[0].ours[0][0], all[0].theirs[0]} {
-				if got.memory < 1<<20 || got.allCPU < got.leaderCPU || got.median <= 0 || got.perSecond > 0 && got.p99 < got.median {
+				if got.memory < 1<<20 || got.allCPU < got.leaderCPU || got.median <= 0 || got.perSecond > 0 && got.p99 < got.median ||
+					r.load == fill && (got.slowest < got.p99 || got.written < r.load.size) {
 					t.Errorf("result %#v", got)
 				}
 			}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"time"
 )
 
 // text is a source of values that cannot be compressed. Two values are the same only by
@@ -70,6 +71,29 @@ const checkedKeys = 20
 
 func (w *worker) check(ctx context.Context) error {
 	return repeat(min(checkedKeys, len(w.keys)), func(key int) error { return w.read(ctx, key) })
+}
+
+// keepWriting writes a key at least once, and then about 50 times per second until stop is called.
+func keepWriting(ctx context.Context, s store) (stop func() (latencies []time.Duration, err error)) {
+	writing, cancel := context.WithCancel(ctx)
+	write := timed(func(ctx context.Context) error { return s.put(ctx, "meanwhile", "") })
+	var latencies []time.Duration
+	ended := make(chan error)
+	go func() {
+		for {
+			took, err := write(ctx)
+			latencies = append(latencies, took)
+			if sleep(writing, 20*time.Millisecond); err != nil || writing.Err() != nil {
+				ended <- err
+				return
+			}
+		}
+	}()
+	return func() ([]time.Duration, error) {
+		cancel()
+		err := <-ended
+		return latencies, err
+	}
 }
 
 func prepareWrites(ctx context.Context, o options, c *contestant) error {

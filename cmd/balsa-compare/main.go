@@ -2,7 +2,7 @@
 // README.md.
 //
 // Reading order: rows.go (what is compared), measure.go (one measurement), cluster.go and usage.go
-// (the processes), the loads in keys.go, watch.go, list.go, lock.go and catch_up.go, stores.go and
+// (the processes), the loads in keys.go, watch.go, list.go, lock.go, catch_up.go and fill.go, stores.go and
 // go_clients.go (clients), table.go and chart.go (output), server.go (the HTTP API of the servers
 // that follow), hashicorp.go, dragonboat.go, ceiling.go and etcd.go.
 package main
@@ -74,7 +74,7 @@ func compareFromFlags(ctx context.Context) error {
 	flag.DurationVar(&o.duration, "duration", 3*time.Second, "`time` of each measurement")
 	flag.DurationVar(&o.warmUp, "warm-up", time.Second, "`time` of load before each measurement")
 	flag.IntVar(&o.keys, "keys", 10_000, "`number` of keys")
-	flag.IntVar(&o.shrink, "shrink", 1, "`divisor` for the watchers, waiters and keys of rows 14 to 18, for a quick trial")
+	flag.IntVar(&o.shrink, "shrink", 1, "`divisor` for the watchers, waiters and keys of the rows from 14 on, for a quick trial")
 	chart := flag.String("chart", "", "`file` to draw the results in, as SVG")
 	flag.IntVar(&o.etcdClients, "etcd-clients", 1, "`number` of etcd's Go clients that the 64 goroutines share, from 1 to 64")
 	flag.StringVar(&o.data, "data", os.TempDir(), "`directory` on a disk, for temporary data")

@@ -21,6 +21,11 @@ type load struct {
 	size     int  // of values, in bytes
 	// brief halves the time of a measurement. Most loads cause no long work in the background.
 	brief bool
+	// long means that a measurement takes minutes, and cannot be repeated on the same cluster. The
+	// load has only one round.
+	long bool
+	// flags are for balsa's nodes.
+	flags []string
 }
 
 // subject is a system, or a variant of balsa.
@@ -35,6 +40,8 @@ type subject struct {
 type result struct {
 	perSecond   float64       // successful operations
 	median, p99 time.Duration // latency
+	slowest     time.Duration // only of the fill
+	written     int           // bytes that a node writes to its disk per key; only of the fill
 	memory      int           // the most bytes that a node has had in memory since its start
 	// leaderCPU and allCPU are the CPU times per operation of the leader and of all nodes.
 	leaderCPU, allCPU time.Duration
@@ -78,6 +85,7 @@ type contestant struct {
 
 // start starts a cluster, and prepares it for a load.
 func start(ctx context.Context, o options, s subject, l *load) (*contestant, error) {
+	s.flags = slices.Concat(l.flags, s.flags)
 	cl, err := startCluster(ctx, o, s)
 	if err != nil {
 		return nil, err
@@ -97,12 +105,17 @@ func (c *contestant) stop() {
 	c.cluster.stop()
 }
 
-// extraTime is how much longer than planned a measurement may take. etcd's client has no limit.
-const extraTime = time.Minute
+// extraTime is how much longer than planned a measurement may take, and longTime the limit of a long
+// one. etcd's client has no limit.
+const extraTime, longTime = time.Minute, 20 * time.Minute
 
 // measure measures the cluster once. It fails if a single operation or check fails.
 func (c *contestant) measure(ctx context.Context, o options) (r result, err error) {
-	ctx, cancel := context.WithTimeout(ctx, o.warmUp+o.duration+extraTime)
+	limit := o.warmUp + o.duration + extraTime
+	if c.load.long {
+		limit = longTime
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	if c.once != nil {
 		return c.once(ctx)
@@ -175,10 +188,11 @@ func (c *contestant) run(ctx context.Context, o options) (result, error) {
 	if err := cmp.Or(<-ended, errBefore, errAfter); err != nil {
 		return result{}, err
 	}
-	return newResult(slices.Concat(latencies...), duration, before, after, c.leader), nil
+	all := slices.Concat(latencies...)
+	return newResult(len(all), all, duration, before, after, c.leader), nil
 }
 
-func newResult(latencies []time.Duration, duration time.Duration, before, after cpuTimes, leader int) result {
+func newResult(operations int, latencies []time.Duration, duration time.Duration, before, after cpuTimes, leader int) result {
 	var all time.Duration
 	for i := range nodes {
 		all += after.nodes[i] - before.nodes[i]
@@ -187,9 +201,9 @@ func newResult(latencies []time.Duration, duration time.Duration, before, after 
 		atRest: all.Seconds() / nodes / duration.Seconds(),
 		others: max(0, (after.others-before.others).Seconds()/duration.Seconds()), // two counters, which differ a little
 	}
-	if n := len(latencies); n > 0 {
+	if n := operations; n > 0 {
 		r.perSecond, r.median = float64(n)/duration.Seconds(), median(latencies)
-		r.p99 = latencies[n*99/100] // median has sorted them
+		r.p99 = latencies[len(latencies)*99/100] // median has sorted them
 		r.leaderCPU, r.allCPU = (after.nodes[leader]-before.nodes[leader])/time.Duration(n), all/time.Duration(n)
 	}
 	return r

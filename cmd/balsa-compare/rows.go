@@ -21,18 +21,20 @@ type row struct {
 type figure struct {
 	value func(result) float64
 	unit  string
-	rate  bool // more is better
-	isCPU bool
+	rate  bool   // more is better
+	name  string // in the chart, unless the figure is the speed of the load
 }
 
 var (
 	throughput = figure{value: func(r result) float64 { return r.perSecond }, unit: "/s", rate: true}
 	latency    = figure{value: func(r result) float64 { return r.median.Seconds() * 1e3 }, unit: " ms"}
-	leaderCPU  = figure{value: func(r result) float64 { return r.leaderCPU.Seconds() * 1e6 }, unit: " µs, leader", isCPU: true}
-	atRest     = figure{value: func(r result) float64 { return r.atRest * 100 }, unit: " % of a core", isCPU: true}
+	leaderCPU  = figure{value: func(r result) float64 { return r.leaderCPU.Seconds() * 1e6 }, unit: " µs, leader", name: "CPU"}
+	atRest     = figure{value: func(r result) float64 { return r.atRest * 100 }, unit: " % of a core", name: "CPU"}
+	slowest    = figure{value: func(r result) float64 { return r.slowest.Seconds() * 1e3 }, unit: " ms, slowest write", name: "slowest write"}
+	written    = figure{value: func(r result) float64 { return float64(r.written) }, unit: " bytes written per key", name: "bytes written"}
 	p99        = figure{value: func(r result) float64 { return r.p99.Seconds() * 1e3 }, unit: " ms"}
 	memory     = figure{value: func(r result) float64 { return float64(r.memory) / (1 << 20) }, unit: " MiB"}
-	allCPU     = figure{value: func(r result) float64 { return r.allCPU.Seconds() * 1e6 }, unit: " µs", isCPU: true}
+	allCPU     = figure{value: func(r result) float64 { return r.allCPU.Seconds() * 1e6 }, unit: " µs", name: "CPU"}
 )
 
 // W1 writes 128 bytes, W2 writes 4 KiB, R1 reads, and the number of clients follows.
@@ -44,6 +46,7 @@ var (
 	w2Go     = &load{name: "W2/64", prepare: prepareWrites, clients: 64, size: 4 << 10, goClient: true}
 	r1       = &load{name: "R1/64, HTTP", prepare: prepareReads, clients: 64, size: 128, brief: true}
 	r1Go     = &load{name: "R1/64", prepare: prepareReads, clients: 64, size: 128, brief: true, goClient: true}
+	fill     = &load{name: "fill", prepare: prepareFill, size: 128, long: true, flags: []string{"--memory", "128MiB"}}
 )
 
 // againstEtcd returns the row for something that only finished stores do.
@@ -71,6 +74,10 @@ var table = []row{
 	againstEtcd("lock, 2 waiters", prepareLock, 2, throughput),
 	againstEtcd("lock, 200 waiters", prepareLock, 200, throughput),
 	againstEtcd("new node, 1,000,000 keys", prepareCatchUp, 1, latency),
+	{w1, "dragonboat", leaderCPU},
+	{fill, "etcd", throughput},
+	{fill, "etcd", slowest},
+	{fill, "etcd", written},
 }
 
 // selectRows parses a list such as 1,3-5, and returns positions in table.
@@ -100,7 +107,7 @@ type comparison struct {
 	theirs []result
 }
 
-// compare measures the rows. Those with the same load share the measurements of balsa. If a load
+// compare measures the rows. Those with the same load share their measurements. If a load
 // fails, it goes on with the next.
 func compare(ctx context.Context, o options, rows []int) ([]comparison, error) {
 	all := make([]comparison, len(rows))
@@ -117,7 +124,10 @@ func compare(ctx context.Context, o options, rows []int) ([]comparison, error) {
 		var same []*comparison
 		for i := range all {
 			if c := &all[i]; c.load == l {
-				same, subjects = append(same, c), append(subjects, subject{name: c.other, system: c.other})
+				same = append(same, c)
+				if indexOf(subjects, c.other) < 0 {
+					subjects = append(subjects, subject{name: c.other, system: c.other})
+				}
 			}
 		}
 		results, err := takeTurns(ctx, o, l, subjects)
@@ -127,11 +137,15 @@ func compare(ctx context.Context, o options, rows []int) ([]comparison, error) {
 		if err != nil {
 			failures = append(failures, fmt.Errorf("%s: %w", l.name, err))
 		}
-		for i, c := range same {
-			c.ours, c.theirs = results[:len(o.variants)], results[len(o.variants)+i]
+		for _, c := range same {
+			c.ours, c.theirs = results[:len(o.variants)], results[indexOf(subjects, c.other)]
 		}
 	}
 	return all, errors.Join(failures...)
+}
+
+func indexOf(subjects []subject, system string) int {
+	return slices.IndexFunc(subjects, func(s subject) bool { return s.system == system })
 }
 
 // takeTurns starts all subjects, and measures one after the other in each round. It returns the
@@ -144,6 +158,9 @@ func takeTurns(ctx context.Context, o options, l *load, subjects []subject) (res
 			return results, fmt.Errorf("%s: %w", s.name, err)
 		}
 		defer contestants[i].stop()
+	}
+	if l.long {
+		o.rounds = 1
 	}
 	for round := range o.rounds {
 		latest := make([]result, len(subjects))

@@ -39,19 +39,31 @@ func (cl *cluster) cpu() (times cpuTimes, err error) {
 // peakMemory returns the most bytes that one of the nodes has had in memory. That includes the
 // parts of files that it has mapped and used, such as its program.
 func (cl *cluster) peakMemory() (peak int, err error) {
+	err = cl.readField("status", "VmHWM:", func(kiB int) { peak = max(peak, kiB<<10) })
+	return peak, err
+}
+
+// bytesWritten returns the bytes that all nodes have written to the disk. See proc_pid_io(5).
+func (cl *cluster) bytesWritten() (sum int, err error) {
+	err = cl.readField("io", "write_bytes:", func(bytes int) { sum += bytes })
+	return sum, err
+}
+
+// readField calls use with the number that follows a name in a file of each node.
+func (cl *cluster) readField(file, name string, use func(int)) error {
 	for i, p := range cl.processes {
-		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Process.Pid))
+		content, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", p.Process.Pid, file))
 		if err != nil {
-			return 0, err
+			return err
 		}
-		_, rest, _ := strings.Cut(string(status), "VmHWM:")
-		var kiB int
-		if _, err := fmt.Sscan(rest, &kiB); err != nil {
-			return 0, fmt.Errorf("node %d has stopped:\n%s", i+1, cl.logs())
+		_, rest, _ := strings.Cut(string(content), "\n"+name)
+		var n int
+		if _, err := fmt.Sscan(rest, &n); err != nil {
+			return fmt.Errorf("node %d has stopped:\n%s", i+1, cl.logs())
 		}
-		peak = max(peak, kiB<<10)
+		use(n)
 	}
-	return peak, nil
+	return nil
 }
 
 // readCPU returns the sum of some fields of a file. It skips the text up to the last marker of
