@@ -81,10 +81,13 @@ const (
 	// values. It is larger than a memtable, so a flush creates one table and one blob file. With
 	// Pebble's default of 2 MiB, it creates several, and the syncs of the Raft log wait for theirs.
 	flushedTable = 32 << 20
-	// mergedTable is the same for the first level that Pebble merges tables into, and doubles with
-	// each level below. This is Pebble's default, which would otherwise follow flushedTable. Larger
-	// tables would make single merges too long.
-	mergedTable = 4 << 20
+	// The same size for the first level that Pebble merges tables into is that of a memtable, within
+	// these bounds. It doubles with each level below. Larger tables would make single merges too long.
+	minMergedTable, maxMergedTable = 1 << 20, 4 << 20
+	// firstLevelMemTables is the size of that level, in memtables. With random keys, a merge rewrites
+	// all of it to add four memtables. With Pebble's default of 64 MiB, a store with memtables of
+	// 1 MiB writes twice as much to disk, and writes wait for the long merges.
+	firstLevelMemTables = 8
 	// bloomBitsPerKey gives a false positive rate of about 1%. The filters avoid a
 	// search through every level when a compare-and-set creates a new key.
 	bloomBitsPerKey = 10
@@ -234,7 +237,6 @@ func pebbleOptions(opts Options, logger *slog.Logger, f *failure) *pebble.Option
 		Logger:                      pebbleLogger{log: logger, failure: f},
 		EventListener:               eventListener(f, logger),
 	}
-	po.TargetFileSizes[0], po.TargetFileSizes[1] = flushedTable, mergedTable
 	files.watch(po.EventListener)
 	if opts.CacheBytes > 0 {
 		po.CacheSize = opts.CacheBytes
@@ -242,6 +244,9 @@ func pebbleOptions(opts Options, logger *slog.Logger, f *failure) *pebble.Option
 	if opts.MemTableBytes > 0 {
 		po.MemTableSize = uint64(opts.MemTableBytes)
 	}
+	table := max(int64(po.MemTableSize), minMergedTable)
+	po.TargetFileSizes[0], po.TargetFileSizes[1] = flushedTable, min(table, maxMergedTable)
+	po.LBaseMaxBytes = firstLevelMemTables * table
 	for i := range po.Levels {
 		po.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBitsPerKey)
 	}
