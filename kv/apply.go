@@ -307,13 +307,17 @@ func (s *State) currentVersion(key []byte) (keyVersion, error) {
 	if current, ok := s.batch.touched[string(key)]; ok {
 		return current, nil
 	}
-	// For a deleted key, such as a free lock, Pebble would step through all earlier values that it
-	// still has. The history always agrees with it.
-	if c, recent := s.changes.Newest(key, uint64(s.applied.Index)); recent && c.Deleted {
+	// The history always agrees with Pebble, and is much faster. For a deleted key, such as a free
+	// lock, Pebble would even step through all earlier values that it still has.
+	switch c, recent := s.changes.Newest(key, uint64(s.applied.Index)); {
+	case !recent:
+		current, _, err := s.storedVersion()
+		return current, err
+	case c.Deleted:
 		return keyVersion{}, nil
+	default:
+		return keyVersion{revision: raft.Index(c.Revision), owner: raft.Index(c.Session)}, nil
 	}
-	current, _, err := s.storedVersion()
-	return current, err
 }
 
 // storedVersion returns the version of the key in s.batch.key before this batch, and the length of its value.

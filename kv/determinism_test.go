@@ -159,7 +159,7 @@ func TestStateDoesNotDependOnBatches(t *testing.T) {
 			fs := vfs.NewMem()
 			opts := testOptions(t, fs)
 			if largest == 7 {
-				opts.HistoryBytes = 1 // only the store knows which keys were deleted
+				opts.HistoryBytes = 1 // only the store knows the versions of the keys
 			}
 			s := mustOpen(t, opts)
 			var got []outcome

@@ -376,6 +376,7 @@ func TestMisplacedRecordIsCorrupt(t *testing.T) {
 			l := logOf(put("a", "1"), cas("a", 1, "2"))
 			mustApply(t, s, l[:1])
 			rewrite(t, s, "ka", "ka", change)
+			s.changes.Reset(1) // otherwise, the applier would not read the record
 			_, _, err := s.getStored([]byte("a"), 1)
 			wantError(t, err, ErrCorrupt)
 			_, err = s.Apply(l[1:])

@@ -215,6 +215,7 @@ func TestFailedBatchLeavesSessionsUnchanged(t *testing.T) {
 	s := openMem(t)
 	l := logOf(opening, put("a", "1"), in(1, 1, put("b", "1")), cas("a", 2, "2"))
 	mustApply(t, s, l[:2])
+	s.changes.Reset(2) // otherwise, the applier would not read the record
 	damaged := storedKey(nil, []byte("a"))
 	record, err := read(s.db, damaged)
 	if err != nil {
