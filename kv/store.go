@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"balsa/raft"
@@ -61,10 +60,7 @@ type Store struct {
 	waiterPages chan struct{}
 	// backups holds one token while there is a [Backup].
 	backups chan struct{}
-	// raising counts the calls of RaiseVersion in progress.
-	raising *atomic.Int32
-	// firstVersionMiss returns the time at which a command first had to wait for the state version.
-	firstVersionMiss func() time.Time
+	rise    *versionRise
 	// request identifies the write in its session. It is set only in the copies that
 	// InSession returns.
 	request RequestID
@@ -107,9 +103,7 @@ func NewStore(state *State, proposer node.Proposer, forwarder Forwarder, opts St
 		pages:       make(chan struct{}, max(maxBytes/max(maxPageBytes, maxValue), 1)),
 		waiterPages: make(chan struct{}, 1),
 		backups:     make(chan struct{}, 1),
-
-		raising:          new(atomic.Int32),
-		firstVersionMiss: sync.OnceValue(time.Now),
+		rise:        &versionRise{firstMiss: sync.OnceValue(time.Now)},
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -160,12 +161,20 @@ func decodeVersion(record []byte) (StateVersion, error) {
 	return StateVersion(binary.LittleEndian.Uint32(payload)), nil
 }
 
+// versionRise tells a store whether the state version may be about to rise.
+type versionRise struct {
+	// calls counts the calls of RaiseVersion in progress.
+	calls atomic.Int32
+	// firstMiss returns the time at which a command first had to wait for the version.
+	firstMiss func() time.Time
+}
+
 // RaiseVersion raises the version of the replicated state, if this node is the leader. Every
 // member of the configuration with the given index must know the version. If there is a later
 // configuration by now, RaiseVersion changes nothing and returns a [*ConflictError].
 func (s *Store) RaiseVersion(ctx context.Context, to StateVersion, configuration raft.Index) error {
-	s.raising.Add(1)
-	defer s.raising.Add(-1)
+	s.rise.calls.Add(1)
+	defer s.rise.calls.Add(-1)
 	raise := newSubmission(command{kind: commandRaiseVersion, raising: raising{to: to, configuration: configuration}})
 	s.propose(ctx, []*submission{raise})
 	_, err := raise.result()
@@ -189,7 +198,7 @@ func (s *Store) awaitVersion(ctx context.Context, needed StateVersion) error {
 	defer cancel()
 	var missedSince time.Time
 	for waited := false; ; {
-		raising := s.raising.Load() > 0
+		raising := s.rise.calls.Load() > 0
 		applied, _ := s.state.Applied()
 		version, err := s.state.Version()
 		switch {
@@ -202,7 +211,7 @@ func (s *Store) awaitVersion(ctx context.Context, needed StateVersion) error {
 			if _, err := s.proposer.ReadIndex(waiting); err != nil {
 				return raft.ErrNoLeader
 			}
-			missedSince = s.firstVersionMiss()
+			missedSince = s.rise.firstMiss()
 		case !waited:
 			waited = s.state.AwaitApplied(waiting, applied.Index+1) != nil
 		case raising, ctx.Err() != nil && time.Since(missedSince) < versionWait:
