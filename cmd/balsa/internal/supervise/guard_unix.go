@@ -36,8 +36,8 @@ const (
 	deadlineMessage = "deadline" // on the monotonic clock of the system
 )
 
-// orphanInterval is how often the guard notes the orphans that the supervisor has adopted.
-const orphanInterval = 200 * time.Millisecond
+// lookInterval is how often the guard looks for processes that have left the group of the job.
+const lookInterval = 200 * time.Millisecond
 
 // init, unlike main, also runs in tests, and before most packages are initialized.
 func init() {
@@ -177,18 +177,21 @@ func runGuard(args []string) {
 			messages <- m
 		}
 	}()
-	var deadline, lookForOrphans <-chan time.Time
+	var deadline, look, dying <-chan time.Time
 	if adopts {
-		lookForOrphans = time.Tick(orphanInterval)
+		look = time.Tick(lookInterval)
 	}
+	fromSupervisor := messages
 	for expired := false; !expired || job.group == 0; {
 		select {
-		case m, open := <-messages:
+		case m, open := <-fromSupervisor:
 			switch {
 			case !open && job.group == 0:
 				return
 			case !open:
-				expired = true
+				// The pipe ends a moment before the supervisor does. If the group is stopped by then, the
+				// system sends it SIGHUP, and a shell dies before its children are found.
+				fromSupervisor, dying = nil, time.Tick(time.Millisecond)
 			case m.word == groupMessage:
 				job.group = int(m.number)
 			default:
@@ -196,9 +199,11 @@ func runGuard(args []string) {
 			}
 		case <-deadline:
 			expired = true
-		case <-lookForOrphans:
-			if children := readChildren(supervisor); os.Getppid() == supervisor {
-				job.orphans = children
+		case <-dying:
+			expired = os.Getppid() != supervisor
+		case <-look:
+			if children := readChildren(supervisor); os.Getppid() == supervisor && job.group != 0 {
+				job.remember(append(children, job.group))
 			}
 		}
 	}

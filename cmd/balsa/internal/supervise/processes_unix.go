@@ -20,6 +20,9 @@ type process struct {
 
 func (p process) ignores(s syscall.Signal) bool { return p.ignored&(1<<(s-1)) != 0 }
 
+// is reports whether two entries are of the same process. The ID alone may have been used again.
+func (p process) is(q process) bool { return p.pid == q.pid && p.started == q.started }
+
 func (p process) signal(s syscall.Signal) { _ = syscall.Kill(p.pid, s) } // it may have ended
 
 // processes finds the processes of a job. Most are in its process group, but timeout, setsid and
@@ -29,8 +32,9 @@ type processes struct {
 	group int
 	// adopter is the supervisor if it becomes the parent of the job's orphans, and otherwise -1.
 	adopter int
-	// orphans are the last known children of an adopter that has died.
-	orphans []int
+	// outside are processes outside of the group that the guard has seen. Once the adopter has died,
+	// nothing else may lead to them.
+	outside []process
 	// guard is a child of the supervisor that has started just before the job. Older children come from
 	// the program that the supervisor has replaced with exec.
 	guard      process
@@ -46,6 +50,29 @@ func newProcesses(supervisor, guard int, adopts bool) *processes {
 	return ps
 }
 
+// remember adds the given children of the adopter and their descendants to outside. It forgets only
+// processes that have ended, because a list of children can be incomplete while their parent dies.
+func (ps *processes) remember(pids []int) {
+	ps.outside = slices.DeleteFunc(ps.outside, func(seen process) bool {
+		p, runs := readProcess(seen.pid)
+		return !runs || !p.is(seen)
+	})
+	for i := 0; i < len(pids); i++ {
+		p, runs := readProcess(pids[i])
+		if !runs || !ps.isAfterGuard(p) {
+			continue
+		}
+		if p.group != ps.group && !slices.ContainsFunc(ps.outside, p.is) {
+			ps.outside = append(ps.outside, p)
+		}
+		pids = append(pids, readChildren(p.pid)...)
+	}
+}
+
+func (ps *processes) isAfterGuard(p process) bool {
+	return p.pid != ps.guard.pid && p.started >= ps.guard.started
+}
+
 // all returns the processes that have not ended. Without a table, one entry stands for the group.
 func (ps *processes) all() (found []process) {
 	table := readProcesses()
@@ -58,8 +85,8 @@ func (ps *processes) all() (found []process) {
 	}
 	children := map[int][]process{}
 	for _, p := range table {
-		adopted := p.parent == ps.adopter || slices.Contains(ps.orphans, p.pid)
-		if p.pid == ps.group || p.group == ps.group || adopted && p.pid != ps.guard.pid && p.started >= ps.guard.started {
+		adopted := p.parent == ps.adopter && ps.isAfterGuard(p)
+		if p.pid == ps.group || p.group == ps.group || adopted || slices.ContainsFunc(ps.outside, p.is) {
 			found = append(found, p)
 		} else {
 			children[p.parent] = append(children[p.parent], p)

@@ -31,6 +31,42 @@ func TestProcessesOutsideOfTheGroupAreKilled(t *testing.T) {
 	stopped.want(128+15, "ready\n")
 }
 
+// When the supervisor of a suspended job dies, the system ends the shell with SIGHUP.
+func TestChildOfSuspendedShellIsKilled(t *testing.T) {
+	t.Parallel()
+	need(t, "setsid")
+	r := start(t, "setsid sleep 1000 & echo $$ > job.pid; sleep 1; echo ready; wait")
+	r.printed("ready")
+	text, _ := os.ReadFile(filepath.Join(r.dir, "job.pid"))
+	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	process{pid: pid}.signal(syscall.SIGSTOP)
+	eventually(t, func() string { return "the shell has stopped" }, func() bool {
+		shell, _ := readProcess(pid)
+		return shell.stopped
+	})
+	r.Signal(syscall.SIGKILL)
+	r.want(-1, "ready\n")
+}
+
+// The list of children of a supervisor is empty for a moment before it has died.
+func TestDaemonIsRememberedUntilItEnds(t *testing.T) {
+	t.Parallel()
+	daemon := startCommand(t, exec.Command("sleep", "1000"))
+	job := &processes{group: -1, adopter: -1}
+	job.remember([]int{daemon.Pid()})
+	job.remember(nil)
+	if found := job.all(); len(found) != 1 || found[0].pid != daemon.Pid() {
+		t.Errorf("the job has the processes %+v, want only %d", found, daemon.Pid())
+	}
+	daemon.Kill()
+	if job.remember(nil); len(job.outside) != 0 {
+		t.Errorf("the guard remembers %+v, which has ended", job.outside)
+	}
+}
+
 func TestDaemonSurvivesJobThatEndsByItself(t *testing.T) {
 	t.Parallel()
 	need(t, "setsid")
