@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -24,25 +25,34 @@ var overloads = []struct {
 	connections int
 	// throughFollower means that the load goes to a follower, and not to the leader.
 	throughFollower bool
-	request         rawRequest
+	requests        []rawRequest
 	// quick means that it also runs without -full.
 	quick bool
 }{
-	{name: "batches of writes", connections: 24, request: batchOf(`{"op":"put","key":"k%d","value":"v"}`), quick: true},
-	{name: "batches of writes through a follower", connections: 24, throughFollower: true, request: batchOf(`{"op":"put","key":"k%d","value":"v"}`)},
-	{name: "batches of reads", connections: 24, request: batchOf(`{"op":"get","key":"k%d"}`)},
+	{name: "batches of writes", connections: 24, requests: batchOf(`{"op":"put","key":"k%d","value":"v"}`), quick: true},
+	{name: "batches of writes through a follower", connections: 24, throughFollower: true, requests: batchOf(`{"op":"put","key":"k%d","value":"v"}`)},
+	{name: "batches of reads", connections: 24, requests: batchOf(`{"op":"get","key":"k%d"}`)},
 	{name: "large values", flags: []string{"--max-value-size", "8MiB", "--memory", "192MiB"}, connections: 2,
-		request: rawRequest{"PUT /api/kv/large", strings.Repeat("v", largeValue), nil}},
-	{name: "writers that give up at once", connections: 24,
-		request: rawRequest{"PUT /api/kv/large", strings.Repeat("v", 1<<20), http.Header{wire.HeaderTimeout: {"1"}}}},
+		requests: []rawRequest{{"PUT /api/kv/large", strings.Repeat("v", largeValue), nil}}},
+	{name: "writers that give up", flags: []string{"--memory", "192MiB"}, connections: 24, requests: impatientWrites()},
 }
 
-func batchOf(operation string) rawRequest {
+// impatientWrites returns large writes with different timeouts. A write stays in the queues without its
+// client only if its time ends after its body has arrived, and that depends on the machine.
+func impatientWrites() (requests []rawRequest) {
+	value := strings.Repeat("v", 1<<20)
+	for milliseconds := 1; milliseconds <= 256; milliseconds *= 2 {
+		requests = append(requests, rawRequest{"PUT /api/kv/large", value, http.Header{wire.HeaderTimeout: {strconv.Itoa(milliseconds)}}})
+	}
+	return requests
+}
+
+func batchOf(operation string) []rawRequest {
 	operations := make([]string, wire.MaxBatchOperations)
 	for i := range operations {
 		operations[i] = fmt.Sprintf(operation, i)
 	}
-	return rawRequest{"POST /api/batch", `{"operations":[` + strings.Join(operations, ",") + "]}", nil}
+	return []rawRequest{{"POST /api/batch", `{"operations":[` + strings.Join(operations, ",") + "]}", nil}}
 }
 
 // While a node rejects data, it rejects no request that a lock needs. The test uses no client of
@@ -64,7 +74,7 @@ func TestLocksAreServedUnderOverload(t *testing.T) {
 			if o.throughFollower {
 				loaded = follower
 			}
-			raw, rejected := newRawClient(t), overload(loaded, o.connections, o.request)
+			raw, rejected := newRawClient(t), overload(loaded, o.connections, o.requests...)
 			for _, p := range []*process{leader, follower} {
 				// Only a round in which data was rejected proves something.
 				before := rejected.Load()
@@ -96,17 +106,17 @@ func TestRenewalUnderOverloadOfConnectionToLeader(t *testing.T) {
 	}
 }
 
-// overload repeats a request on many connections until the test ends. It returns when the node has
+// overload repeats requests on many connections until the test ends. It returns when the node has
 // rejected one, and keeps counting.
-func overload(p *process, connections int, request rawRequest) (rejected *atomic.Int64) {
+func overload(p *process, connections int, requests ...rawRequest) (rejected *atomic.Int64) {
 	ctx, raw := p.t.Context(), newRawClient(p.t)
 	rejected = new(atomic.Int64)
 	var running sync.WaitGroup
 	p.t.Cleanup(running.Wait)
 	for range connections {
 		running.Go(func() {
-			for ctx.Err() == nil {
-				if _, body, _ := request.send(ctx, raw, p); strings.Contains(body, wire.Busy) {
+			for i := 0; ctx.Err() == nil; i++ {
+				if _, body, _ := requests[i%len(requests)].send(ctx, raw, p); strings.Contains(body, wire.Busy) {
 					rejected.Add(1)
 					load.Pause(ctx, 20*time.Millisecond)
 				}
