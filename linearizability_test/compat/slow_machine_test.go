@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -115,6 +116,14 @@ func TestSlowMachinesInClusterWithOldReplica(t *testing.T) {
 	defer unblock()
 	blockAndWrite(blocking, first)
 	add(t, old, 102)
+	// Nodes 1 and 3 can commit that entry alone. Until node 2 has replied, too, it is not ahead of node 1.
+	eventually(t, "the leader knows that node 2 has the entry", func() error {
+		s, err := third.Status(ctx)
+		if err == nil && !slices.ContainsFunc(s.Peers, func(p raft.PeerStatus) bool { return p.ID == 2 && p.MatchIndex >= s.CommitIndex }) {
+			return fmt.Errorf("its commitIndex is %d, and its peers are %+v", s.CommitIndex, s.Peers)
+		}
+		return err
+	})
 	check(t, third.Close())
 	logs[3].await(t, "transferred leadership to node 2")
 	if result, err := first.Propose(ctx, []byte("/a 1")); err != nil || string(result) != "103\n" {
