@@ -121,7 +121,7 @@ func (s *testRun) checkMemory(before map[*process]int, limit int) {
 		}
 		peak := p.memory("VmHWM")
 		s.t.Logf("n%d needs up to %d MiB, and %d MiB before the traffic", p.ID, peak, before[p])
-		if peak > before[p]+limit {
+		if peak > before[p]+limit && !nodesDetectRaces {
 			s.t.Errorf("n%d needs %d MiB more than before, want at most %d MiB", p.ID, peak-before[p], limit)
 		}
 	}

@@ -27,6 +27,9 @@ import (
 
 var workloadFlag = flag.String("workload", "", "run only the first workload of the memory tests, and those whose names match this regular expression")
 
+// nodesDetectRaces reports whether the nodes are built with the race detector, which multiplies their memory.
+var nodesDetectRaces = strings.Contains(os.Getenv("GOFLAGS"), "-race")
+
 // workload is a kind of load that must not take a node beyond its budget.
 type workload struct {
 	name string
@@ -161,7 +164,7 @@ type memoryRun struct {
 // testMemory checks the resident memory of the nodes under each workload, and that another client
 // keeps its lock. With a -duration of 10s, each workload alone lasts for the lifetime of the lock.
 func testMemory(t *testing.T, table memoryTable) {
-	if runtime.GOOS != "linux" || strings.Contains(os.Getenv("GOFLAGS"), "-race") {
+	if runtime.GOOS != "linux" || nodesDetectRaces {
 		t.Skip("it reads the resident memory from /proc, and the race detector would multiply that")
 	}
 	parallel(t)
