@@ -154,11 +154,12 @@ func (src *source) fill() (last bool, err error) {
 	src.chunk = beginChunk(src.chunk)
 	more := iter.First()
 	for ; more && err == nil; more = iter.Next() {
-		key := iter.Key()
-		record, readErr := recordAt(iter)
-		if len(src.chunk) > chunkHeader && len(src.chunk)+recordHeader+len(key)+len(record) > src.state.chunkBytes {
+		// A large value is loaded only for the chunk that has room for it.
+		key, value := iter.Key(), iter.LazyValue()
+		if len(src.chunk) > chunkHeader && len(src.chunk)+recordHeader+len(key)+value.Len() > src.state.chunkBytes {
 			break
 		}
+		record, readErr := recordAt(iter)
 		_, err = verifyChecksum(key, record)
 		err = cmp.Or(readErr, err)
 		if src.forBackup {

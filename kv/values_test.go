@@ -4,13 +4,17 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"balsa/raft"
+	"balsa/raft/node"
 )
 
 // putRandom overwrites each of the given number of keys once, with values that cannot be
@@ -129,5 +133,31 @@ func TestStoreOpensWithoutBlobFiles(t *testing.T) {
 	}
 	if got := contentHash(t, mustOpen(t, opts)); got != hash {
 		t.Error("after the compaction, the content differs")
+	}
+}
+
+// Each copy of a large value counts against the memory of the leader.
+func TestSnapshotLoadsEachLargeValueOnce(t *testing.T) {
+	const keys = 3 // too few for a compaction, so each value is at the start of its own blob file
+	var loads atomic.Int64
+	s := mustOpen(t, testOptions(t, errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileReadAt && op.Offset == 0 && strings.HasSuffix(op.Path, ".blob") {
+			loads.Add(1)
+		}
+		return nil
+	}))))
+	l := logBuilder{term: 1}
+	l.configuration(1)
+	mustApply(t, s, l.entries)
+	for i := range keys {
+		mustApply(t, s, []raft.Entry{raft.NewEntry(raft.EntryID{Term: 1, Index: appliedID(t, s).Index + 1}, raft.EntryCommand,
+			put(fmt.Sprint(i), strings.Repeat("v", 2*node.ChunkSize)).encode())})
+		if err := s.flush(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	chunks(t, mustSnapshot(t, s), node.Position{})
+	if loads.Load() != keys {
+		t.Errorf("%d values were loaded, want %d", loads.Load(), keys)
 	}
 }
