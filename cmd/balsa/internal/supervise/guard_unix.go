@@ -177,10 +177,8 @@ func runGuard(args []string) {
 			messages <- m
 		}
 	}()
-	var deadline, look, dying <-chan time.Time
-	if adopts {
-		look = time.Tick(lookInterval)
-	}
+	var deadline, dying <-chan time.Time
+	look := time.Tick(lookInterval)
 	fromSupervisor := messages
 	for expired := false; !expired || job.group == 0; {
 		select {
@@ -202,8 +200,12 @@ func runGuard(args []string) {
 		case <-dying:
 			expired = os.Getppid() != supervisor
 		case <-look:
-			if children := readChildren(supervisor); os.Getppid() == supervisor && job.group != 0 {
-				job.remember(append(children, job.group))
+			var adopted []int
+			if adopts {
+				adopted = readChildren(supervisor)
+			}
+			if os.Getppid() == supervisor && job.group != 0 {
+				job.remember(append(adopted, job.group))
 			}
 		}
 	}

@@ -32,7 +32,7 @@ type processes struct {
 	group int
 	// adopter is the supervisor if it becomes the parent of the job's orphans, and otherwise -1.
 	adopter int
-	// outside are processes outside of the group that the guard has seen. Once the adopter has died,
+	// outside are processes outside of the group that the guard has seen. Once the supervisor has died,
 	// nothing else may lead to them.
 	outside []process
 	// guard is a child of the supervisor that has started just before the job. Older children come from
@@ -50,7 +50,7 @@ func newProcesses(supervisor, guard int, adopts bool) *processes {
 	return ps
 }
 
-// remember adds the given children of the adopter and their descendants to outside. It forgets only
+// remember adds the given children of the supervisor and their descendants to outside. It forgets only
 // processes that have ended, because a list of children can be incomplete while their parent dies.
 func (ps *processes) remember(pids []int) {
 	ps.outside = slices.DeleteFunc(ps.outside, func(seen process) bool {

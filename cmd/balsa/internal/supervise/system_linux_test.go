@@ -35,20 +35,22 @@ func TestProcessesOutsideOfTheGroupAreKilled(t *testing.T) {
 func TestChildOfSuspendedShellIsKilled(t *testing.T) {
 	t.Parallel()
 	need(t, "setsid")
-	r := start(t, "setsid sleep 1000 & echo $$ > job.pid; sleep 1; echo ready; wait")
-	r.printed("ready")
-	text, _ := os.ReadFile(filepath.Join(r.dir, "job.pid"))
-	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
-	if err != nil {
-		t.Fatal(err)
+	const script = "setsid sleep 1000 & echo $$ > job.pid; sleep 2; echo ready; wait"
+	for _, r := range []*run{start(t, script), start(t, script, "-keep")} {
+		r.printed("ready")
+		text, _ := os.ReadFile(filepath.Join(r.dir, "job.pid"))
+		pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		process{pid: pid}.signal(syscall.SIGSTOP)
+		eventually(t, func() string { return "the shell has stopped" }, func() bool {
+			shell, _ := readProcess(pid)
+			return shell.stopped
+		})
+		r.Signal(syscall.SIGKILL)
+		r.want(-1, "ready\n")
 	}
-	process{pid: pid}.signal(syscall.SIGSTOP)
-	eventually(t, func() string { return "the shell has stopped" }, func() bool {
-		shell, _ := readProcess(pid)
-		return shell.stopped
-	})
-	r.Signal(syscall.SIGKILL)
-	r.want(-1, "ready\n")
 }
 
 // The list of children of a supervisor is empty for a moment before it has died.
