@@ -46,9 +46,13 @@ func (o *operation) serveDirectly(w *recorder, r *http.Request) (err error) {
 	request := request{Request: r, key: keyOf(r)}
 	if o.spec.RequestBody != nil {
 		body := newBuffer()
-		defer recycle(body)
 		if err := readBody(body, o.spec, r); err != nil {
 			return err
+		}
+		// A large body is garbage once the store has encoded it. The deferred call would keep it
+		// until the write is applied, when Pebble needs the most memory.
+		if body.Cap() <= maxPooledBuffer {
+			defer recycle(body)
 		}
 		request.body = body.Bytes()
 	}

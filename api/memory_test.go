@@ -1,6 +1,8 @@
 package api_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"runtime"
@@ -8,10 +10,12 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"balsa/api"
 	"balsa/api/internal/apitest"
 	"balsa/api/wire"
+	"balsa/kv"
 )
 
 const get = "GET %s HTTP/1.1\r\nHost: localhost\r\n\r\n"
@@ -112,6 +116,27 @@ func TestSlowClientsDoNotKeepEscapedText(t *testing.T) {
 			})
 		})
 	}
+}
+
+// forgetfulStore fails a put whose value stays in memory although the store no longer needs it.
+type forgetfulStore struct{ api.Store }
+
+type forgetfulWriter struct{ kv.Writer }
+
+func (forgetfulStore) InSession(kv.RequestID) kv.Writer { return forgetfulWriter{} }
+
+func (forgetfulWriter) Put(_ context.Context, _, value []byte) (kv.Result, error) {
+	body := weak.Make(&value[0])
+	runtime.GC()
+	if body.Value() != nil {
+		return kv.Result{}, errors.New("the body is still in memory")
+	}
+	return kv.Result{Revision: 1}, nil
+}
+
+func TestWaitingWriteDoesNotKeepLargeBody(t *testing.T) {
+	server := serve(t, forgetfulStore{apitest.NewStore(t)}, nil)
+	wantBody(t, send(t, "PUT", server.URL+"/api/kv/a", strings.Repeat("v", kv.DefaultMaxValue)), 200, `{"revision":1}`)
 }
 
 func liveHeap() int {

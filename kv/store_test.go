@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"balsa/raft"
 	"balsa/raft/node"
@@ -314,6 +316,26 @@ func stuckStore(t *testing.T, opts StoreOptions) (s *Store, entered <-chan struc
 		readIndex: func(context.Context) (raft.Index, error) { wait(); return 1, nil },
 	}
 	return NewStore(openMem(t), n, nil, opts), in, sync.OnceFunc(func() { close(out) })
+}
+
+func TestWaitingWriteKeepsOnlyItsEncoding(t *testing.T) {
+	s, entered, release := stuckStore(t, StoreOptions{})
+	values := make(chan weak.Pointer[byte], 1)
+	var writing sync.WaitGroup
+	writing.Go(func() {
+		value := make([]byte, DefaultMaxValue)
+		values <- weak.Make(&value[0])
+		if _, err := s.Put(t.Context(), []byte("k"), value); err != nil {
+			t.Error(err)
+		}
+	})
+	<-entered
+	runtime.GC()
+	if (<-values).Value() != nil {
+		t.Error("the value is still in memory")
+	}
+	release()
+	writing.Wait()
 }
 
 // Fault 62.

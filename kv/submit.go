@@ -23,7 +23,11 @@ type submission struct {
 	reserved bool
 }
 
-func newSubmission(c command) *submission { return &submission{command: c, encoded: c.encode()} }
+func newSubmission(c command) *submission {
+	s := &submission{command: c, encoded: c.encode()}
+	s.value = nil // otherwise, a large one would be in memory twice until it is applied
+	return s
+}
 
 // retryable reports whether another attempt is safe and may succeed.
 func (s *submission) retryable() bool {
