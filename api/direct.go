@@ -49,9 +49,7 @@ func (o *operation) serveDirectly(w *recorder, r *http.Request) (err error) {
 		if err := readBody(body, o.spec, r); err != nil {
 			return err
 		}
-		// A large body is garbage once the store has encoded it. The deferred call would keep it
-		// until the write is applied, when Pebble needs the most memory.
-		if body.Cap() <= maxPooledBuffer {
+		if body.Cap() <= maxPooledBuffer { // a large body can be freed while its write waits
 			defer recycle(body)
 		}
 		request.body = body.Bytes()
