@@ -15,7 +15,7 @@ import (
 	"testing"
 )
 
-// "go generate ./docs" writes all generated pages. The last step takes several minutes; to leave
+// "go generate ./docs" writes all generated pages. The last step takes about half an hour; to leave
 // it out, add "-skip matrix".
 //
 //go:generate go test ../cmd/balsa -run TestCommandReferenceIsCurrent -update
