@@ -19,7 +19,7 @@ import (
 	"time"
 )
 
-var machines = flag.Bool("machines", false, "run the commands of production.md, which takes half a minute")
+var machines = flag.Bool("machines", false, "run the commands of production.md, which takes about a minute")
 
 // TestProductionCommands runs all commands of production.md, on machines that consist of namespaces. It
 // needs root.
@@ -30,6 +30,8 @@ func TestProductionCommands(t *testing.T) {
 	script := productionCommands(t)
 	// The nodes on the new machines must be able to answer, too.
 	script += "until balsa get hello --endpoints 10.0.0.3:8080 && balsa get hello --endpoints 10.0.0.5:8080; do sleep 0.2; done\n"
+	script += "[ \"$(balsa get late || echo $?)\" = 3 ]\n" // it was written after the backup that was restored
+	script += "for host in db1 db2 db3 db5; do ssh root@$host '! grep bootstrap-expect /etc/balsa/balsa.toml'; done\n"
 
 	dir := build(t)
 	absolute := func(path string) string {
@@ -62,8 +64,7 @@ func TestProductionCommands(t *testing.T) {
 	}
 }
 
-// productionCommands returns the commands of the page as one script. Before it replaces db3, that
-// machine is lost, and before it installs node 5, it sets up db5.
+// productionCommands returns the commands of the page as one script, with the events that they expect.
 func productionCommands(t *testing.T) string {
 	page, err := os.ReadFile("production.md")
 	if err != nil {
@@ -75,11 +76,15 @@ func productionCommands(t *testing.T) string {
 		script.WriteString("[ $? = 0 ]\n") // bash -e ignores a failure before &&
 	}
 	commands := script.String()
-	for command, machine := range map[string]string{"balsa remove 3\n": "machine 3 db3\n", "install_node 5\n": "machine 5 db5\n"} {
+	for command, before := range map[string]string{
+		"balsa remove 3\n": "machine 3 db3\n", // which replaces the machine with an empty one
+		"empty_node() {":   "until balsa put late write --endpoints 10.0.0.3:8080; do sleep 0.2; done\nmachine 1 db1\ninstall_node 1\n",
+		"install_node 5\n": "machine 5 db5\n",
+	} {
 		if !strings.Contains(commands, command) {
 			t.Errorf("production.md does not run %s", command)
 		}
-		commands = strings.Replace(commands, command, machine+command, 1)
+		commands = strings.Replace(commands, command, before+command, 1)
 	}
 	return commands
 }
@@ -114,6 +119,8 @@ func systemctl(args []string) error {
 	switch verb {
 	case "start":
 		return u.start()
+	case "stop":
+		return errors.Join(u.signal(syscall.SIGTERM), u.waitForEnd())
 	case "restart":
 		return errors.Join(u.signal(syscall.SIGTERM), u.waitForEnd(), u.start())
 	case "reload":
