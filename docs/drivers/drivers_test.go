@@ -171,16 +171,32 @@ func TestRedisReplicaReturnsStaleReads(t *testing.T) {
 // The isolated primary goes on acknowledging writes, and Sentinel needs longer for a failover
 // than a fault usually lasts.
 func TestSentinelLosesWritesInPartition(t *testing.T) {
+	wantSentinelToLoseWrites(t, "redis-server", torture.Config{MaxPerSecond: 1000})
+}
+
+// The replicas miss the first time that the Sentinels ask the primary for them, and the partition
+// usually begins before the second.
+func TestSentinelLosesWritesInEarlyPartition(t *testing.T) {
+	late := filepath.Join(t.TempDir(), "late-server")
+	script := "#!/bin/sh\n! grep -q ^replicaof \"$1\" || sleep 2\nexec redis-server \"$@\"\n"
+	if err := os.WriteFile(late, []byte(script), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	wantSentinelToLoseWrites(t, late, torture.Config{MaxPerSecond: 5000, FaultInterval: 4 * time.Second})
+}
+
+func wantSentinelToLoseWrites(t *testing.T, server string, cfg torture.Config) {
+	t.Helper()
 	if !*full {
 		t.Skip("this test needs -full, because it takes longer")
 	}
 	need(t, "redis-server")
-	node := "sh sentinel_node.sh redis-server {id} {dir} {api.port} {proxy.port} {gossip.port} {gossip-proxy.port} {proxy1.port}"
+	node := "sh sentinel_node.sh " + server + " {id} {dir} {api.port} {proxy.port} {gossip.port} {gossip-proxy.port} {proxy1.port}"
 	driver := python + " sentinel_driver.py"
 	for _, id := range []string{"1", "2", "3"} {
 		driver += strings.ReplaceAll(" {gossipN.port},{proxyN.port},{apiN.port}", "N", id)
 	}
-	cfg := torture.Config{Nodes: []string{node, node, node}, Driver: driver, Faults: []string{"partition"}, MaxPerSecond: 1000}
+	cfg.Nodes, cfg.Driver, cfg.Faults = []string{node, node, node}, driver, []string{"partition"}
 	report := runUntil(t, cfg, func(r *torture.Run) bool {
 		return r.FaultsLeft() == 0 || errors.Is(r.Progress().Err(), torture.ErrViolated)
 	})

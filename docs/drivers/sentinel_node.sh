@@ -12,6 +12,9 @@ if [ ! -e server.conf ]; then # both programs keep their state in these files
 	printf '%s\n' "bind 127.0.0.1" "port $sentinel_port" "sentinel announce-port $sentinel_proxy" \
 		"sentinel monitor m 127.0.0.1 $primary 2" "sentinel down-after-milliseconds m 5000" \
 		"sentinel failover-timeout m 10000" >sentinel.conf
+	# A Sentinel can take 10 s to learn of the replicas, and only the primary tells it. If that is
+	# isolated sooner, the Sentinel would have no replica to promote.
+	[ "$id" = 1 ] || echo "sentinel known-replica m 127.0.0.1 $proxy" >>sentinel.conf
 fi
 "$server" ./sentinel.conf --sentinel &
 exec "$server" ./server.conf
