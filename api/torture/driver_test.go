@@ -141,7 +141,8 @@ func driverFor(t *testing.T, s *valueStore) string {
 	return os.Args[0] + " driver " + server.URL
 }
 
-// runDriver runs a workload until that many operations have succeeded.
+// runDriver runs a workload until that many operations have succeeded. With only a few, the run may
+// end before the workload has written, and is then inconclusive.
 func runDriver(t *testing.T, workload string, s *valueStore, operations int) Report {
 	t.Helper()
 	r, err := Start(t.Context(), Config{Driver: driverFor(t, s), Workload: workload, Clients: 4, Keys: 2, Seed: 1, Timeout: time.Second})
@@ -183,7 +184,7 @@ func TestRunWaitsForStore(t *testing.T) {
 		}
 		return call == 1
 	}}
-	if err := runDriver(t, "registers", s, 1).Err(); err != nil {
+	if err := runDriver(t, "registers", s, 100).Err(); err != nil {
 		t.Error(err)
 	}
 }
