@@ -87,6 +87,7 @@ func (c *checker) checkKey(k *key) {
 		for _, wrong := range k.workload.check(h.Operations, k.last.Value) {
 			violations = append(violations, fmt.Sprintf("key %q: %s", k.name, wrong))
 		}
+		violations = violations[:min(len(violations), maxFindings/2)] // leaves room for the verdict and k.wrong
 	}
 	switch verdict.Result {
 	case history.NotLinearizable:

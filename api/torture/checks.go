@@ -73,12 +73,14 @@ func checkList(operations []history.Operation, last history.Text) []string {
 	// Keep the first one that is OK or unknown.
 	outcomes := map[string]history.Outcome{}
 	var steps []step
+	foundWrongRead := false // one is enough: after a lost element, nearly all reads are wrong
 	for _, op := range operations {
 		if op.Input.Kind == history.Get {
 			if op.Output.Outcome != history.OK {
 				continue
 			}
-			if !strings.HasPrefix(string(last)+" ", string(op.Output.Value)+" ") && op.Output.Value != "" {
+			if !foundWrongRead && !strings.HasPrefix(string(last)+" ", string(op.Output.Value)+" ") && op.Output.Value != "" {
+				foundWrongRead = true
 				wrong = append(wrong, fmt.Sprintf("client %d read %q, which is not a prefix of the final list", op.Client, op.Output.Value))
 			}
 			length := len(strings.Fields(string(op.Output.Value)))

@@ -2,6 +2,7 @@ package torture
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -83,5 +84,32 @@ func TestFinalValueChecks(t *testing.T) {
 				t.Errorf("%q, want %q", wrong, c.want)
 			}
 		})
+	}
+}
+
+// The report has a limited number of violations. The many consequences of one lost list must not
+// displace the other findings.
+func TestLostListLeavesRoomForVerdict(t *testing.T) {
+	k := &key{
+		name: "a", workload: workload{name: "lists", check: checkList}, recorder: history.NewRecorder(),
+		last: history.Output{Outcome: history.OK}, wrong: []string{"a watch has missed a change"},
+	}
+	get := history.Input{Kind: history.Get, Key: k.name}
+	var elements []string
+	for i := range 2 * maxFindings {
+		elements = append(elements, strconv.Itoa(i))
+		value := history.Text(strings.Join(elements, " "))
+		k.recorder.Begin(0, 0, history.Input{Kind: history.Put, Key: k.name, Value: value}).End(history.Output{Outcome: history.OK})
+		k.recorder.Begin(0, 0, get).End(history.Output{Outcome: history.OK, Found: true, Value: value})
+	}
+	k.recorder.Begin(0, 0, get).End(k.last)
+
+	c := startChecker(Config{}, history.Values)
+	c.keys <- k
+	report := c.stop(nil).String()
+	for _, want := range []string{"not a prefix", "was acknowledged, but is missing", "not linearizable", k.wrong[0]} {
+		if !strings.Contains(report, want) {
+			t.Errorf("the report lacks %q:\n%s", want, report)
+		}
 	}
 }
