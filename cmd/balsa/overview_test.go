@@ -125,7 +125,7 @@ func TestAdviceRepairsCluster(t *testing.T) {
 	// If both are lost, the last node becomes a new cluster.
 	rest[0].kill()
 	last := spare.advice(t, fmt.Sprintf("Last resort, if node %d and node %d are permanently lost", first, second))
-	if !strings.Contains(last.Text, "First stop node 4. After the command, start node 4 again.") {
+	if !strings.Contains(last.Text, "First stop node 4. The command cannot be undone, so copy the data directory. After the command, start node 4 again.") {
 		t.Errorf("the last resort is %q", last.Text)
 	}
 	spare.signal(syscall.SIGTERM)

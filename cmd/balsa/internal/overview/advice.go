@@ -111,8 +111,8 @@ func (c *cluster) recoverCluster(failed []*node, missing int) []wire.Advice {
 		title = fmt.Sprintf("Last resort, if %s permanently lost", and(failed)+" "+verb(failed, "is", "are"))
 	}
 	text := fmt.Sprintf("This discards every write that %s has not received: all after entry %s of term %d. First stop %s. "+
-		"After the command, start %s again", name(best.ID), digits(best.report.LastIndex), best.report.lastTerm(),
-		and(append([]*node{best}, others...)), name(best.ID))
+		"The command cannot be undone, so copy the data directory. After the command, start %[1]s again",
+		name(best.ID), digits(best.report.LastIndex), best.report.lastTerm(), and(append([]*node{best}, others...)))
 	if len(others) > 0 {
 		text += fmt.Sprintf(", then %s with an empty data directory and --seed-gossip-addrs %s", and(others), best.GossipAddr)
 	}
@@ -158,10 +158,13 @@ func (c *cluster) repair(n *node) []wire.Advice {
 	case separated:
 		return []wire.Advice{checkNetwork(c.leader, []*node{n})}
 	case full:
-		return []wire.Advice{{
-			Title: "Free space on the disk of " + who,
-			Text:  Sentence(fmt.Sprintf("its data is in %s. If it has reached its quota, restart it with a higher --storage-quota", n.report.DataDir)),
-		}}
+		if strings.Contains(n.report.Full, "quota") { // nodes report the reason only as text
+			return []wire.Advice{{
+				Title: fmt.Sprintf("Restart %s with a higher --storage-quota", who),
+				Text:  "Give all nodes the same quota, and restart one at a time.",
+			}}
+		}
+		return []wire.Advice{{Title: "Free space on the disk of " + who, Text: Sentence("its data is in " + n.report.DataDir)}}
 	case recovering:
 		text := "It receives the lost entries from the leader. Then check its disk."
 		if c.leader == nil {
@@ -254,7 +257,10 @@ func (c *cluster) addVoters(voters []*node) []wire.Advice {
 			}}
 		}
 	}
-	more := 3 - len(voters) - len(learners)
+	joining := c.filter(func(n *node) bool {
+		return !n.isMember() && n.Status == wire.StatusAlive && !strings.HasPrefix(n.Note, rejectedPrefix) && c.promotes(n)
+	})
+	more := 3 - len(voters) - len(learners) - len(joining)
 	if more <= 0 {
 		return nil // they become voters by themselves
 	}

@@ -70,6 +70,7 @@ func noMajority() *fakeCluster {
 func situations() []situation {
 	withLearner := func(f *fakeCluster) *fakeCluster { f.learner(); return f }
 	fullDisk := func(r *Report) { r.Full = "only 300 MiB are free on its disk" }
+	overQuota := func(r *Report) { r.Full = "its store has 1025 MiB, and --storage-quota is 1024 MiB" }
 	otherCluster := func(r *Report) { r.OtherCluster = []string{"10.0.3.18:20001", "10.0.3.19:20001"} }
 	stalled := func(r *Report) { r.DiskWriteMS = 12 * second }
 	recovering := func(r *Report) { r.LastIndex -= 900; r.RecoveryTargetIndex = lastIndex }
@@ -103,6 +104,10 @@ func situations() []situation {
 	wiped.nodes = append(wiped.nodes, &fakeNode{id: 2, instance: 99, note: "rejected: ID 2 is a member with another data directory, " + instance(2) + "; if that directory is lost, remove the member, and this node will be added; otherwise start it with an ID that no node has used"})
 	newNode := threeVoters()
 	newNode.nodes = append(newNode.nodes, &fakeNode{id: 4, note: "is being added as a learner"})
+	growing := voters(1)
+	growing.nodes = append(growing.nodes, &fakeNode{id: 2, note: "is being added as a learner"}, &fakeNode{id: 3})
+	refusing := voters(1)
+	refusing.nodes = append(refusing.nodes, &fakeNode{id: 2}, &fakeNode{id: 3, note: "rejected: it belongs to another cluster"})
 	waiting := func(change func(*Report)) *fakeCluster {
 		f := voters(2)
 		f.nodes = append(f.nodes, &fakeNode{id: 3, change: func(r *Report) {
@@ -120,6 +125,8 @@ func situations() []situation {
 		{"healthy", threeVoters(), 1},
 		{"five voters", voters(5), 1},
 		{"two voters", voters(2), 1},
+		{"one voter and two new nodes", growing, 1},
+		{"one voter, a new node and a rejected one", refusing, 1},
 		{"two voters and a learner", withLearner(voters(2)), 1},
 		{"two voters and a demoted learner", demoted, 1},
 		{"a new leader has no response from a voter yet", elected, 2},
@@ -133,6 +140,7 @@ func situations() []situation {
 		{"a dead voter of five", voters(5).fail(1, 30*second, Refused), 2},
 		{"a dead learner", withLearner(threeVoters()).fail(4, day, Refused), 1},
 		{"a full voter", threeVoters().reporting(2, fullDisk), 1},
+		{"a voter has reached its quota", threeVoters().reporting(2, overQuota), 1},
 		{"two full voters", threeVoters().reporting(2, fullDisk).reporting(3, fullDisk), 1},
 		{"a voter hangs", threeVoters().fail(1, minute, Silent), 2},
 		{"a voter has lost its disk", wiped, 1},

@@ -383,6 +383,9 @@ func (c *cluster) describe(n *node) string {
 	return text
 }
 
+// rejectedPrefix begins the leader's note on a node that it will not add.
+const rejectedPrefix = "rejected: "
+
 // describeNonMember states why a node in gossip does not belong to the cluster, according to the
 // leader, and whether the leader has rejected it.
 func (c *cluster) describeNonMember(n *node) (text string, rejected bool) {
@@ -390,7 +393,7 @@ func (c *cluster) describeNonMember(n *node) (text string, rejected bool) {
 	if slices.ContainsFunc(c.nodes, func(m *node) bool { return m.ID == n.ID && m != n }) {
 		who = "another " + who
 	}
-	reason, rejected := strings.CutPrefix(n.Note, "rejected: ")
+	reason, rejected := strings.CutPrefix(n.Note, rejectedPrefix)
 	switch {
 	case rejected:
 		return fmt.Sprintf("%s cannot join: %s", who, reason), true
