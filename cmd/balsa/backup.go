@@ -309,6 +309,7 @@ The keys keep their revisions. Sessions end.
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "RESTORED: node %d now forms the new cluster %s,\nwith all keys as of revision %d. "+
 				"Start it with: balsa serve --id %d --data-dir %s --rpc-addr ADDRESS\n"+
+				"Add its usual settings, such as certificates, tokens and seeds.\n"+
 				"Restore on this node only. Start the others with empty data directories and --seed-gossip-addrs.\n",
 				cfg.ID, cluster, contents.Revision, cfg.ID, shell.Command(cfg.DataDir))
 			return err
