@@ -242,6 +242,23 @@ func TestPagesAboutLocks(t *testing.T) {
 	}
 }
 
+func TestDailyJobRunsOnce(t *testing.T) {
+	t.Parallel()
+	needTools(t)
+	dir := build(t)
+	noon := fmt.Sprint("TZ=XXX", time.Now().UTC().Hour()-12) // so that the date does not change
+	env := []string{"BALSA_ENDPOINTS=" + startNode(t, dir), "PATH=" + dir + ":" + os.Getenv("PATH"), noon}
+	_, section, _ := strings.Cut(readText(t, "locks.md"), "\n## Run a job once a day\n")
+	_, script, _ := strings.Cut(section, "```sh\n")
+	script, _, _ = strings.Cut(script, "```")
+	if err := os.WriteFile(filepath.Join(dir, "nightly.sh"), []byte(script), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	const job = "balsa lock locks/nightly --wait 0s -- sh nightly.sh"
+	twice := shown{command: job + " >out 2>&1 && " + job + " >>out 2>&1 && grep -x working out", output: "working"}
+	twice.run(t, dir, strings.NewReplacer(), env)
+}
+
 // waitForVoters waits until the autopilot has promoted nodes so that the cluster has the wanted
 // number of voters.
 func waitForVoters(t *testing.T, dir string, env []string, want int) {

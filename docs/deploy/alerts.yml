@@ -64,6 +64,17 @@ groups:
           action: "Free some space on the disk, or replace the node by one with a larger disk."
           runbook: docs/operations.md#disk-space
 
+      - alert: BalsaNodeFull
+        # A node can reach its quota while its disk has much space left.
+        expr: balsa_storage_full == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The node at {{ $labels.instance }} has no room for more data. If too few voters have room, writes fail."
+          action: "Delete keys, free some space on the disk, or raise --storage-quota: balsa status shows which limit the node has reached."
+          runbook: docs/operations.md#disk-space
+
       - alert: BalsaCertificateExpires
         expr: balsa_certificate_expiry_timestamp_seconds - time() < 30 * 86400
         for: 10m

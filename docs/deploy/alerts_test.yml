@@ -112,6 +112,21 @@ tests:
               action: "Free some space on the disk, or replace the node by one with a larger disk."
               runbook: docs/operations.md#disk-space
 
+  - name: one node has reached its quota
+    interval: 30s
+    input_series:
+      - {series: 'balsa_storage_full{job="balsa", instance="n1"}', values: '1x10'}
+      - {series: 'balsa_storage_full{job="balsa", instance="n2"}', values: '0x10'}
+    alert_rule_test:
+      - alertname: BalsaNodeFull
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: balsa, instance: n1, severity: critical}
+            exp_annotations:
+              summary: "The node at n1 has no room for more data. If too few voters have room, writes fail."
+              action: "Delete keys, free some space on the disk, or raise --storage-quota: balsa status shows which limit the node has reached."
+              runbook: docs/operations.md#disk-space
+
   - name: the certificate of one node expires in ten days
     interval: 30s
     input_series:
