@@ -26,6 +26,7 @@ const waitPause = 200 * time.Millisecond
 // is a voter in a committed configuration: the cluster may not know the node yet, and a new leader does
 // not know what the old one was asked to do.
 func (o *memberCommand) changeAndWait(cmd *cobra.Command, id uint64, wait time.Duration, do func(*client.Client) (wire.MemberResult, error)) error {
+	began := time.Now()
 	ctx, cancel := context.WithTimeout(cmd.Context(), wait)
 	defer cancel()
 	for told, accepted := "", false; ; {
@@ -52,6 +53,9 @@ func (o *memberCommand) changeAndWait(cmd *cobra.Command, id uint64, wait time.D
 		}
 		if pause(ctx, waitPause) {
 			continue
+		}
+		if cmd.Context().Err() != nil { // a signal has ended the wait early
+			wait = time.Since(began).Round(time.Second)
 		}
 		if err != nil && !accepted {
 			return fmt.Errorf("node %d is not a voter after %v: %w", id, wait, err)

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+	"io"
 	"strings"
 	"testing"
 
@@ -41,5 +43,21 @@ func TestWaitEndsIfWaitingCannotHelp(t *testing.T) {
 	n = startFake(t, &fakeNode{status: status, problem: wire.NewProblem(wire.MemberNotFound, "node 6 is not a member")})
 	if _, errs, code := n.run("promote", "6", "--wait", "10ms"); code != exitNotFound || !strings.Contains(errs, "not a voter after 10ms") {
 		t.Errorf("an unknown node: exit code %d, %q", code, errs)
+	}
+}
+
+func TestInterruptedWaitDoesNotClaimThatItsTimeIsOver(t *testing.T) {
+	t.Parallel()
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	n := startFake(t, &fakeNode{
+		status: learner(""), result: wire.MemberResult{ID: 4, Message: "begun"},
+		polled: func(int, *wire.ClusterStatus) { interrupt() },
+	})
+	root := newRoot()
+	root.SetArgs([]string{"promote", "4", "--wait", "1h", "--endpoints", n.URL})
+	root.SetErr(io.Discard)
+	if err := root.ExecuteContext(ctx); err == nil || !strings.Contains(err.Error(), "not a voter") || strings.Contains(err.Error(), "1h") {
+		t.Errorf("the error is %v, want one with the time that has passed", err)
 	}
 }
