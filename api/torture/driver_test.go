@@ -209,8 +209,16 @@ func TestStaleReadThroughDriverIsDetected(t *testing.T) {
 	if err := report.Err(); !errors.Is(err, ErrViolated) || report.Failed > 0 {
 		t.Errorf("%v: %+v", err, report.Counts)
 	}
-	if c, ok := report.Verdict.Contradiction(time.Minute); !ok || len(c.Operations) > 3 {
-		t.Errorf("%d operations in the contradiction, want at most 3", len(c.Operations))
+	// The number of reads varies: if the two writes overlap, only further reads show their order.
+	c, ok := report.Verdict.Contradiction(time.Minute)
+	writes := 0
+	for _, op := range c.Operations {
+		if op.Input.Kind == history.Put {
+			writes++
+		}
+	}
+	if !ok || !c.Minimal || writes > 2 {
+		t.Errorf("the contradiction is %v, want a minimal one with at most two writes", c.Operations)
 	}
 }
 
