@@ -246,7 +246,7 @@ func TestDailyJobRunsOnce(t *testing.T) {
 	t.Parallel()
 	needTools(t)
 	dir := build(t)
-	noon := fmt.Sprint("TZ=XXX", time.Now().UTC().Hour()-12) // so that the date does not change
+	noon := fmt.Sprint("TZ=NOON", time.Now().UTC().Hour()-12) // so that the date does not change
 	env := []string{"BALSA_ENDPOINTS=" + startNode(t, dir), "PATH=" + dir + ":" + os.Getenv("PATH"), noon}
 	_, section, _ := strings.Cut(readText(t, "locks.md"), "\n## Run a job once a day\n")
 	_, script, _ := strings.Cut(section, "```sh\n")
