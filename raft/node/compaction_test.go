@@ -31,10 +31,7 @@ func TestCompactionKeepsTail(t *testing.T) {
 				leader := c.leader()
 				c.isolate(c.followerOf(leader).cfg.ID, true)
 				for range 20 {
-					for range 57 {
-						c.propose(leader, 1, string(make([]byte, 1000)))
-						synctest.Wait() // on a busy machine, it would apply many entries between two checks
-					}
+					c.propose(leader, 57, string(make([]byte, 1000)))
 					core, stored := c.lengths(leader)
 					if core > 115 || stored > 115 {
 						t.Fatalf("%d entries in the core's log, %d in the stored one, want slightly more than the tail of 100", core, stored)
@@ -56,10 +53,7 @@ func TestEntriesThatAllMembersHaveAreDeleted(t *testing.T) {
 		c := newCluster(t, 3).start(func(_ raft.NodeID, cfg *Config) { cfg.TailEntries = tail })
 		leader := c.leader()
 		for range 10 {
-			for range 57 {
-				c.propose(leader, 1, "x")
-				synctest.Wait() // on a busy machine, followers would apply many entries between two checks
-			}
+			c.propose(leader, 57, "x")
 			c.agree(1, 2, 3)
 			for id, n := range c.nodes {
 				// The short tail, and what is applied between two checks. The followers learn one
@@ -81,7 +75,6 @@ func TestNewLeaderHasEntriesThatFollowerMissed(t *testing.T) {
 		c := newCluster(t, 3).start(func(_ raft.NodeID, cfg *Config) { cfg.TailEntries = tail })
 		old := c.leader()
 		c.propose(old, 500, "before")
-		c.agree(1, 2, 3) // the follower misses only later entries
 		behind := c.followerOf(old).cfg.ID
 		c.isolate(behind, true)
 		c.propose(old, tail-tail/checksPerTail, "missed")

@@ -178,13 +178,16 @@ func (c *testCluster) followerOf(leader *Node) *Node {
 	}
 }
 
-// propose proposes commands to the leader, one after the other.
+// propose proposes commands to the leader, one after the other. After each, it lets all nodes
+// finish their work. Otherwise a majority could go on while a follower or the compactor waits
+// for a CPU, and the follower would fall so far behind that it needs a snapshot.
 func (c *testCluster) propose(n *Node, count int, command string) {
 	c.t.Helper()
 	for range count {
 		if _, err := n.Propose(c.t.Context(), []byte(command)); err != nil {
 			c.t.Fatal(err)
 		}
+		synctest.Wait()
 	}
 }
 
