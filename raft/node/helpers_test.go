@@ -21,7 +21,7 @@ var errDisk = errors.New("input/output error")
 func inBubble(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		hour := time.AfterFunc(time.Hour, func() { panic("the test waits for an event that never happens") })
+		hour := time.AfterFunc(time.Hour, func() { panic(t.Name() + " waits for an event that never happens") })
 		defer hour.Stop()
 		f(t)
 	})
