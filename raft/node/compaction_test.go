@@ -280,7 +280,7 @@ func TestCompactionIsOrderedWithWrites(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &Node{cfg: cfg, inbox: newInbox(cfg)}
+	n := &Node{cfg: cfg, inbox: newInbox(cfg, nil)}
 	n.compactor, n.markerWriter = newCompactor(n, 0), newStage(n.syncMarkers)
 	writes := raft.WriteID(0)
 	entries := func(first, last raft.Index) writeJob {

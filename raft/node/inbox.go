@@ -12,13 +12,13 @@ import (
 // Only messages are limited here. Requests are limited where they enter the process
 // (kv.StoreOptions) and, after the loop has taken them, by Config.MaxWaiting.
 type inbox struct {
-	wake chan struct{} // holds one token while the inbox has input
+	wake     chan struct{}   // holds one token while the inbox has input
+	stopping <-chan struct{} // the node's Done
 
 	maxBytes int // limit for messages
 
-	mu     sync.Mutex
-	closed bool
-	next   inputs
+	mu   sync.Mutex
+	next inputs
 }
 
 // inputs is the input that has arrived since the loop last took it.
@@ -52,15 +52,15 @@ type loadedEntries struct {
 	entries []raft.Entry
 }
 
-func newInbox(cfg Config) *inbox {
-	return &inbox{wake: make(chan struct{}, 1), maxBytes: cfg.MaxInboxBytes}
+func newInbox(cfg Config, stopping <-chan struct{}) *inbox {
+	return &inbox{wake: make(chan struct{}, 1), stopping: stopping, maxBytes: cfg.MaxInboxBytes}
 }
 
 // add changes the next inputs and wakes the loop. It returns ErrStopped if the node has
-// stopped.
+// begun to stop.
 func (b *inbox) add(change func(*inputs)) error {
 	b.mu.Lock()
-	if b.closed {
+	if isClosed(b.stopping) {
 		b.mu.Unlock()
 		return ErrStopped
 	}
@@ -98,11 +98,11 @@ func (in inputs) cleared() inputs {
 	return inputs{messages: in.messages[:0], proposals: in.proposals[:0], reads: in.reads[:0]}
 }
 
-// close rejects further input, and finishes the requests that the loop has not taken.
+// close finishes the requests that the loop has not taken. The node is already stopping, so
+// no others can arrive.
 func (b *inbox) close() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.closed = true
 	for _, p := range b.next.proposals {
 		p.stop()
 	}

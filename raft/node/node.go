@@ -98,13 +98,14 @@ func Start(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: cfg, inbox: newInbox(cfg), stopped: make(chan struct{})}
+	n := &Node{cfg: cfg, stopped: make(chan struct{})}
 	core, err := n.newCore()
 	if err != nil {
 		return nil, err
 	}
 	n.running, n.endRunning = context.WithCancel(context.Background())
 	n.stopping = n.running.Done()
+	n.inbox = newInbox(cfg, n.stopping)
 	status := core.Status()
 	n.term.Store(uint64(status.CurrentTerm))
 	n.commitIndex.Store(uint64(status.CommitIndex))

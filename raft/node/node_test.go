@@ -288,6 +288,26 @@ func TestFailedWriteIsNotAcknowledged(t *testing.T) {
 	})
 }
 
+// Done is closed before the rest of the node has stopped. A caller that has seen it must
+// already be told that nothing was done.
+func TestProposalAfterDoneIsRefused(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		leader := newCluster(t, 1).start(nil).leader()
+		leader.endRunning() // the first step of Stop
+		<-leader.Done()
+		result := make(chan error)
+		go func() {
+			_, err := leader.Propose(t.Context(), []byte("x"))
+			result <- err
+		}()
+		synctest.Wait()
+		check(t, leader.Stop())
+		if err := <-result; !errors.Is(err, ErrStopped) {
+			t.Errorf("error %v, want ErrStopped", err)
+		}
+	})
+}
+
 // An entry counts as durable only after the marker is synced. Meanwhile the log writer
 // continues, and the next sync of the marker covers all the writes that it has saved.
 func TestAcknowledgementWaitsForMarker(t *testing.T) {
