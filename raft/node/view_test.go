@@ -110,8 +110,12 @@ func TestLostConnectionStartsElection(t *testing.T) {
 					}
 				}
 				follower := c.followerOf(dead)
-				for follower.Leader() == raft.None || follower.Leader() == dead.cfg.ID {
-					<-follower.Changed()
+				for {
+					changed := follower.Changed() // before the leader is read, so that no change is missed
+					if leader := follower.Leader(); leader != raft.None && leader != dead.cfg.ID {
+						break
+					}
+					<-changed
 				}
 				// Heartbeats are 50 ms apart, and the timeout is at least 300 ms.
 				if took := time.Since(started); (took > 250*time.Millisecond) != ignored {
