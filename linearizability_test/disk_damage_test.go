@@ -2,6 +2,7 @@ package linearizability_test
 
 import (
 	"context"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -118,11 +119,11 @@ const recoveringMessage = "the disk has lost the end of the log; recovering it f
 // newestLogFile returns the newest file of the node's log and its length.
 func (p *process) newestLogFile() (name string, length int64) {
 	p.t.Helper()
-	files, err := filepath.Glob(filepath.Join(p.Dir, "log", "*.log"))
+	files, err := fs.Glob(os.DirFS(p.Dir), "log/*.log")
 	if err != nil || len(files) == 0 {
 		p.t.Fatalf("log files of n%d: %v, %v", p.ID, files, err)
 	}
-	name = slices.Max(files)
+	name = filepath.Join(p.Dir, slices.Max(files))
 	info, err := os.Stat(name)
 	if err != nil {
 		p.t.Fatal(err)

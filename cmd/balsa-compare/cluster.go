@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"os"
 	"os/exec"
@@ -187,9 +188,9 @@ func (cl *cluster) isLeader(ctx context.Context, address string) bool {
 // logs returns the end of each node's log.
 func (cl *cluster) logs() string {
 	var all []string
-	files, _ := filepath.Glob(filepath.Join(cl.directory, "*.log"))
+	files, _ := fs.Glob(os.DirFS(cl.directory), "*.log")
 	for _, file := range files {
-		log, _ := os.ReadFile(file)
+		log, _ := os.ReadFile(filepath.Join(cl.directory, file))
 		all = append(all, string(log[max(0, len(log)-1000):]))
 	}
 	return strings.Join(all, "\n")

@@ -12,7 +12,7 @@ import (
 // windowsCopy copies the files that match the patterns, as an editor on Windows may save them.
 func windowsCopy(t *testing.T, patterns ...string) (copied string) {
 	t.Helper()
-	copied = t.TempDir()
+	copied = filepath.Join(t.TempDir(), "balsa [copy]")
 	for _, pattern := range patterns {
 		if err := os.MkdirAll(filepath.Join(copied, filepath.Dir(pattern)), 0o755); err != nil {
 			t.Fatal(err)
@@ -55,5 +55,15 @@ func TestExercisesAreTheSameWithCRLF(t *testing.T) {
 	}
 	if err := run(io.Discard, copied, []string{"start", "vote.once"}); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestPathOfCheckoutIsNoPattern(t *testing.T) {
+	copied, dir := windowsCopy(t, "raft/*.go", "raft/mutants/runs/*", "docs/rules.md"), t.TempDir()
+	if err := run(io.Discard, copied, []string{"start", "vote.once", "--dir", dir}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(filepath.Join(dir, "vote.once", "raft", "core.go")); err != nil {
+		t.Errorf("the student has no copy of package raft: %v", err)
 	}
 }

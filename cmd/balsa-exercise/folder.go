@@ -193,16 +193,15 @@ func (f folder) copyPackage() error {
 	if err := os.MkdirAll(f.path("raft"), 0o755); err != nil {
 		return err
 	}
-	files, err := filepath.Glob(filepath.Join(f.Root, "raft", "[^._]*.go")) // like the go command
+	names, err := fs.Glob(os.DirFS(f.Root), "raft/[^._]*.go") // like the go command
 	if err != nil {
 		return err
 	}
-	for _, file := range files {
-		name := "raft/" + filepath.Base(file)
+	for _, name := range names {
 		if strings.HasSuffix(name, "_test.go") || name == f.Mutant.File || name == "raft/doc.go" { // it explains all rules
 			continue
 		}
-		text, err := platform.ReadText(file)
+		text, err := platform.ReadText(filepath.Join(f.Root, name))
 		if err == nil {
 			text, err = f.withoutSpoilers(text, "")
 		}

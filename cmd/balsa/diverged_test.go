@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -107,8 +108,8 @@ func TestDivergedNodeStopsAndItsRemedySavesBothHistories(t *testing.T) {
 	for _, n := range nodes {
 		n.kill()
 	}
-	marks, _ := filepath.Glob(filepath.Join(old.dir, "diverged-*"))
-	if len(marks) != 1 || os.Truncate(marks[0], 0) != nil {
+	marks, _ := fs.Glob(os.DirFS(old.dir), "diverged-*")
+	if len(marks) != 1 || os.Truncate(filepath.Join(old.dir, marks[0]), 0) != nil {
 		t.Fatalf("cannot damage one of %v", marks)
 	}
 	old.restart(t)

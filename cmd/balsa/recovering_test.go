@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -20,11 +21,11 @@ import (
 // write-ahead log of a stopped node at the first occurrence of the text.
 func (n *node) truncateLog(t *testing.T, text string) {
 	t.Helper()
-	logs, err := filepath.Glob(filepath.Join(n.dir, "log", "*.log"))
+	logs, err := fs.Glob(os.DirFS(n.dir), "log/*.log")
 	if err != nil || len(logs) == 0 {
 		t.Fatalf("write-ahead logs of node %d: %v, %v", n.id, logs, err)
 	}
-	newest := slices.Max(logs)
+	newest := filepath.Join(n.dir, slices.Max(logs))
 	data, err := os.ReadFile(newest)
 	if err != nil {
 		t.Fatal(err)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -112,12 +113,13 @@ func TestDamagedLogIsRejected(t *testing.T) {
 	n := stoppedNode(t)
 	// The largest file of the log contains the entries. Damage an early one: Pebble cannot distinguish
 	// damage after one of the last syncs from the end of the log.
-	files, err := filepath.Glob(filepath.Join(n.dir, "log", "*.log"))
+	files, err := fs.Glob(os.DirFS(n.dir), "log/*.log")
 	if err != nil {
 		t.Fatal(err)
 	}
 	largest, content := "", []byte(nil)
-	for _, file := range files {
+	for _, name := range files {
+		file := filepath.Join(n.dir, name)
 		if b, err := os.ReadFile(file); err == nil && len(b) > len(content) {
 			largest, content = file, b
 		}

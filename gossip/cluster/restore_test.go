@@ -112,10 +112,10 @@ func TestSurvivorContinuesWithItsWholeLog(t *testing.T) {
 		restored(t, testConfig(t, 9), dir).expect(want)
 		check(t, os.Rename(path+".moved", path))
 	}
-	manifests, err := filepath.Glob(filepath.Join(dir, "log", "MANIFEST-*"))
+	manifests, err := fs.Glob(os.DirFS(dir), "log/MANIFEST-*")
 	check(t, err)
 	for _, file := range manifests {
-		check(t, os.Remove(file))
+		check(t, os.Remove(filepath.Join(dir, file)))
 	}
 	wantError(t, refused(t, cfg, new(text), dir), "its log cannot be used", `move the directory "log" away`)
 	foreign, err := os.ReadFile(filepath.Join(filled(t).DataDir, "snapshot"))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"os/exec"
@@ -64,12 +65,12 @@ func knossosHistories(t *testing.T) []publicHistory {
 	}
 	var all []publicHistory
 	for folder, want := range map[string]Result{"good": Linearizable, "bad": NotLinearizable} {
-		files, err := filepath.Glob(filepath.Join(data, "cas-register", folder, "*.edn"))
+		files, err := fs.Glob(os.DirFS(data), "cas-register/"+folder+"/*.edn")
 		if err != nil || len(files) == 0 {
 			t.Fatalf("no histories in the folder %s: %v", folder, err)
 		}
 		for _, file := range files {
-			all = append(all, publicHistory{path: file, want: want})
+			all = append(all, publicHistory{path: filepath.Join(data, file), want: want})
 		}
 	}
 	zero := Text("0")

@@ -1,6 +1,8 @@
 package compat
 
 import (
+	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -58,11 +60,11 @@ func forEachFile(t *testing.T, pattern string, test func(t *testing.T, path stri
 	found := false
 	for _, r := range releases {
 		dir, c := unpack(t, r.file("files.zip"))
-		paths, err := filepath.Glob(filepath.Join(dir, pattern))
+		paths, err := fs.Glob(os.DirFS(dir), pattern)
 		check(t, err)
 		for _, path := range paths {
 			found = true
-			t.Run(r.String()+"/"+filepath.Base(path), func(t *testing.T) { test(t, path, c) })
+			t.Run(r.String()+"/"+path, func(t *testing.T) { test(t, filepath.Join(dir, path), c) })
 		}
 	}
 	if !found {

@@ -15,6 +15,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -218,7 +219,7 @@ func wantDiverged(n *node, others []*node) {
 	n.wantLog(conflict)
 	var marks []string
 	n.eventually("records the conflict", func() error {
-		if marks, _ = filepath.Glob(filepath.Join(n.dir, "diverged-*")); len(marks) != 1 {
+		if marks, _ = fs.Glob(os.DirFS(n.dir), "diverged-*"); len(marks) != 1 {
 			return fmt.Errorf("there are the files %q", marks)
 		}
 		return nil
@@ -232,7 +233,7 @@ func wantDiverged(n *node, others []*node) {
 	for _, running := range append(others, n) {
 		running.Kill()
 	}
-	check(n.f, os.Truncate(marks[0], 0))
+	check(n.f, os.Truncate(filepath.Join(n.dir, marks[0]), 0))
 	n.start()
 	n.wantLog(conflict)
 }
@@ -289,16 +290,16 @@ func leadersDirectoryIsDeleted(f fixture) {
 func otherUsersCanRead(f fixture) {
 	n := f.cluster(1)[0]
 	n.stop()
-	paths, err := filepath.Glob(filepath.Join(n.dir, "[ls]*")) // the log and the state
+	paths, err := fs.Glob(os.DirFS(n.dir), "[ls]*") // the log and the state
 	check(f, err)
 	for _, path := range paths {
-		check(f, os.Chmod(path, 0o755))
+		check(f, os.Chmod(filepath.Join(n.dir, path), 0o755))
 	}
 	n.start()
 	n.want("first")
 	n.wantLog("other users could read the data of this node")
-	for _, path := range append(paths, n.dir) {
-		if info, err := os.Stat(path); err != nil || info.Mode().Perm()&0o077 != 0 {
+	for _, path := range append(paths, ".") {
+		if info, err := os.Stat(filepath.Join(n.dir, path)); err != nil || info.Mode().Perm()&0o077 != 0 {
 			f.Errorf("other users can read %s: %v", path, err)
 		}
 	}

@@ -12,7 +12,7 @@ func TestMutantsThatDoNotFitAreOmitted(t *testing.T) {
 	if testing.Short() {
 		t.Skip("needs the compiler for the types of imports")
 	}
-	edited := t.TempDir()
+	edited := filepath.Join(t.TempDir(), "balsa [copy]") // a path is no pattern
 	edit := strings.NewReplacer("term != c.currentTerm {", "term == 0 {", "truncateFrom(", "cutFrom(")
 	for _, directory := range []string{"raft", "raft/check", "raft/course", "raft/platform", "raft/sim"} {
 		files, _ := filepath.Glob(filepath.Join(root, directory, "*.go"))
@@ -32,5 +32,11 @@ func TestMutantsThatDoNotFitAreOmitted(t *testing.T) {
 	_, omitted, err := Build{Core: true}.Generate(edited, t.TempDir())
 	if err != nil || omitted["figure-8"] == nil || omitted["every-append-truncates-log"] == nil || len(omitted) > 10 {
 		t.Errorf("got %v, %v; want only the mutants of these places omitted", omitted, err)
+	}
+}
+
+func TestMissingSourceIsAnError(t *testing.T) {
+	if _, _, err := (Build{Core: true}).Generate(t.TempDir(), t.TempDir()); err == nil || !strings.Contains(err.Error(), "no Go files") {
+		t.Errorf("got %v, want an error that names the missing files", err)
 	}
 }

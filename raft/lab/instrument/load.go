@@ -9,7 +9,8 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
-	"path"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -92,16 +93,16 @@ func (l *loader) load(directory string) (*goPackage, error) {
 	}
 	p := &goPackage{info: types.Info{Types: map[ast.Expr]types.TypeAndValue{}}}
 	l.packages[directory] = p
-	names, err := filepath.Glob(filepath.Join(l.root, filepath.FromSlash(directory), "[^._]*.go")) // like the go command
-	if err != nil {
-		return nil, err
+	names, _ := fs.Glob(os.DirFS(l.root), directory+"/[^._]*.go") // like the go command; the pattern is valid
+	if len(names) == 0 {
+		return nil, fmt.Errorf("there are no Go files in %s: use a complete copy of balsa's source", filepath.Join(l.root, directory))
 	}
 	var syntax []*ast.File
 	for _, name := range names {
 		if strings.HasSuffix(name, "_test.go") {
 			continue
 		}
-		f := &file{path: path.Join(directory, filepath.Base(name)), info: &p.info}
+		f := &file{path: name, info: &p.info}
 		if err := l.read(p, f); err != nil {
 			return nil, err
 		}
@@ -109,6 +110,7 @@ func (l *loader) load(directory string) (*goPackage, error) {
 	}
 	omitted := len(l.omitted)
 	config := types.Config{Importer: l, Error: func(err error) { l.omitCause(p, err) }}
+	var err error
 	p.types, err = config.Check("balsa/"+directory, l.set, syntax, &p.info)
 	if err != nil && len(l.omitted) > omitted {
 		delete(l.packages, directory)

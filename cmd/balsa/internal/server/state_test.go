@@ -2,6 +2,7 @@ package server
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,12 +15,12 @@ import (
 func TestDamagedStateIsRebuiltFromLog(t *testing.T) {
 	cfg := memberDir(t)
 	s := cfg.server()
-	manifests, err := filepath.Glob(filepath.Join(s.stateDir(), "MANIFEST-*"))
+	manifests, err := fs.Glob(os.DirFS(s.stateDir()), "MANIFEST-*")
 	if err != nil || len(manifests) == 0 {
 		t.Fatal(manifests, err)
 	}
 	for _, path := range manifests {
-		if err := os.Truncate(path, 10); err != nil {
+		if err := os.Truncate(filepath.Join(s.stateDir(), path), 10); err != nil {
 			t.Fatal(err)
 		}
 	}
