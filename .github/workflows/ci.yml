@@ -31,7 +31,12 @@ jobs:
           fetch-depth: 0 # the step compat builds the releases
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: "1.26" # go.mod names the oldest patch that works
+          check-latest: true
+      # It installs Kubernetes and the linter for Python.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       # Network namespaces, a small disk and injected disk errors need root.
       - run: |
           read -ra steps <<<"$STEPS"

@@ -1,6 +1,6 @@
 module balsa/cmd/balsa-compare
 
-go 1.26.8
+go 1.26.0
 
 require (
 	balsa v0.0.0
