@@ -77,6 +77,7 @@ func (b *requestBody) drain() {
 		return // the client waits for permission to send the body
 	}
 	connection := http.NewResponseController(b.w)
+	_ = connection.EnableFullDuplex() // otherwise net/http may close the body when it sends the response
 	_ = connection.SetReadDeadline(time.Now().Add(drainTime))
 	if connection.Flush() == nil {
 		_, _ = io.Copy(io.Discard, b.content)
