@@ -7,9 +7,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
-	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -49,11 +47,14 @@ func expectNotifications(t *testing.T, name string) (receive func(pattern string
 	}
 }
 
+// socketPath returns a path for a socket. It may have only 107 bytes, so it does not depend on TMPDIR.
+func socketPath(t *testing.T) string {
+	t.Chdir(t.TempDir())
+	return fmt.Sprintf("/proc/%d/cwd/notify", os.Getpid())
+}
+
 func TestNodeReportsStartAndStopToSystemd(t *testing.T) {
-	sockets := map[string]string{"path": filepath.Join(t.TempDir(), "notify")}
-	if runtime.GOOS == "linux" {
-		sockets["abstract"] = "@balsa-test-" + strconv.Itoa(syscall.Getpid())
-	}
+	sockets := map[string]string{"path": socketPath(t), "abstract": "@balsa-test-" + strconv.Itoa(syscall.Getpid())}
 	for kind, name := range sockets {
 		t.Run(kind, func(t *testing.T) {
 			receive := expectNotifications(t, name)
@@ -73,7 +74,7 @@ func TestNodeReportsStartAndStopToSystemd(t *testing.T) {
 // Otherwise, "systemctl start" on the first machine would wait for the machines that the operator
 // starts after it.
 func TestNodeThatWaitsForOthersReportsItsStart(t *testing.T) {
-	receive := expectNotifications(t, filepath.Join(t.TempDir(), "notify"))
+	receive := expectNotifications(t, socketPath(t))
 	n := startNode(t, 1, t.TempDir(), "--bootstrap-expect", "2")
 	receive("READY=1\nSTATUS=waiting: .+")
 	t.Setenv("NOTIFY_SOCKET", "")
@@ -83,9 +84,6 @@ func TestNodeThatWaitsForOthersReportsItsStart(t *testing.T) {
 
 // Go ends a program that crashes with exit code 2, after which the unit does not restart it.
 func TestSystemdRestartsNodeThatCrashes(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("systemd runs only on Linux")
-	}
 	t.Parallel()
 	unit, err := os.ReadFile("../../docs/deploy/balsa.service")
 	if err != nil {
