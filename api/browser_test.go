@@ -9,6 +9,7 @@ import (
 	"balsa/api/internal/apitest"
 	"balsa/docs/browser"
 	"balsa/kv"
+	"balsa/linearizability_test/level"
 
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
@@ -17,6 +18,7 @@ import (
 // TestTryItOutInBrowser opens Swagger UI, fills in the form of POST /api/write and
 // submits it.
 func TestTryItOutInBrowser(t *testing.T) {
+	level.CI(t)
 	store := apitest.NewStore(t)
 	server := serve(t, store, &apitest.Cluster{})
 	page := browser.Open(t, server.URL+"/")
@@ -44,6 +46,7 @@ func TestTryItOutInBrowser(t *testing.T) {
 
 // TestValuesInBrowser reads a text and tries to write a key without having chosen a file.
 func TestValuesInBrowser(t *testing.T) {
+	level.CI(t)
 	store := apitest.NewStore(t)
 	if _, err := store.InSession(kv.RequestID{}).Put(t.Context(), []byte("k"), []byte("a text")); err != nil {
 		t.Fatal(err)
@@ -70,6 +73,7 @@ func TestValuesInBrowser(t *testing.T) {
 
 // TestTokenInBrowser uses the dashboard and Swagger UI of a node that restricts access.
 func TestTokenInBrowser(t *testing.T) {
+	level.CI(t)
 	k := newTokens(t)
 	server := serveConfig(t, api.Config{Store: apitest.Always(apitest.NewStore(t)), Cluster: &apitest.Cluster{ViewValue: exampleView(t)}, Access: k.file})
 	page := browser.Open(t, server.URL+"/ui")

@@ -12,6 +12,7 @@ import (
 	"balsa/api/wire"
 	"balsa/docs/browser"
 	"balsa/kv"
+	"balsa/linearizability_test/level"
 	"balsa/raft/node"
 
 	"github.com/chromedp/chromedp"
@@ -21,6 +22,7 @@ import (
 // TestDataInBrowser uses the tables of the dashboard, first as a limited client and then as one
 // that may read everything.
 func TestDataInBrowser(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	s := newShared(t)
 	server := serveConfig(t, api.Config{Store: apitest.Always(s.store), Cluster: &apitest.Cluster{ViewValue: exampleView(t)}, Access: s.file})

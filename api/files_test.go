@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"balsa/api"
+	"balsa/linearizability_test/level"
 )
 
 func TestSlowReadersOfFilesNeedLittleMemory(t *testing.T) {
+	level.Alone(t)
 	for name, request := range map[string]string{
 		"without gzip":        head("GET /swagger-ui-bundle.js"),
 		"thousands of ranges": head("GET /ui") + "Range: bytes=" + strings.Repeat("1-1,", 2500) + "1-1\r\n",

@@ -14,6 +14,7 @@ import (
 
 	"balsa/api"
 	"balsa/api/wire"
+	"balsa/linearizability_test/level"
 )
 
 // numbered repeats a format with the numbers below count.
@@ -139,6 +140,7 @@ func heldByEach(n *virtualNode, text string, responses int) int {
 const mostPerClient = 55 << 10
 
 func TestHeadersNeedLittleMemory(t *testing.T) {
+	level.Alone(t)
 	const chunked = "Transfer-Encoding: chunked\r\n"
 	announced, trailers := "Trailer: "+numbered(2000, "%x,")+"\r\n\r\n", "\r\n1\r\nv\r\n0\r\n"+numbered(750, "%x:\n")+"\r\n\r\n"
 	for name, c := range map[string]struct {

@@ -16,6 +16,7 @@ import (
 	"balsa/api/internal/apitest"
 	"balsa/api/wire"
 	"balsa/kv"
+	"balsa/linearizability_test/level"
 )
 
 const get = "GET %s HTTP/1.1\r\nHost: localhost\r\n\r\n"
@@ -90,6 +91,7 @@ func TestWaitersAreListedWhileDataFillsBudget(t *testing.T) {
 //
 // Fault 64.
 func TestSlowClientsDoNotKeepEscapedText(t *testing.T) {
+	level.Alone(t)
 	const clients, size = 10, 500_000
 	batch := `{"operations":[{"op":"get","key":"a"}]}`
 	for name, request := range map[string]string{

@@ -17,6 +17,7 @@ import (
 
 	"balsa/api"
 	"balsa/api/internal/apitest"
+	"balsa/linearizability_test/level"
 	"balsa/rpc/certs"
 )
 
@@ -105,9 +106,7 @@ func (c remoteConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: c.host, Port
 
 // A host that opens connections faster than their time ends must not keep out the clients of others.
 func TestAnonymousConnectionsOfOneHostDelayNoOther(t *testing.T) {
-	if testing.Short() {
-		t.Skip("makes many TLS handshakes")
-	}
+	level.CI(t)
 	node, dir := newCertificates(t)
 	k := newTokens(t)
 	config, now := clientConfig(t, dir), time.Now()
@@ -158,6 +157,7 @@ func TestRepeatedHandshakeFailureIsLoggedOnce(t *testing.T) {
 
 // The longest possible beginning of a handshake needs the most memory.
 func TestHandshakesNeedLittleMemory(t *testing.T) {
+	level.Alone(t)
 	node, _ := newCertificates(t)
 	var hello []byte
 	for i := range 4 {

@@ -8,6 +8,7 @@ import (
 
 	"balsa/api"
 	"balsa/kv"
+	"balsa/linearizability_test/level"
 )
 
 // putShort writes some keys such as f/12, each in a revision of its own.
@@ -27,6 +28,7 @@ func postBatch(operation string) string {
 
 // With short keys and values, nearly all memory is for the structures around them.
 func TestShortItemsStayWithinBudget(t *testing.T) {
+	level.Alone(t)
 	const budget = 5 << 20
 	for name, request := range map[string]string{
 		"events":             fmt.Sprintf(get, "/api/watch?after=0"),
@@ -74,6 +76,7 @@ func TestWatchCatchesUpWhileOthersPause(t *testing.T) {
 
 // The history has long dropped the transactions in which the watched values arrived.
 func TestSlowWatchKeepsNoLogEntry(t *testing.T) {
+	level.Alone(t)
 	synctest.Test(t, func(t *testing.T) {
 		const watches, watched, others = 5, 20_000, 1_000_000
 		n := startVirtual(t, api.Config{}, api.Limits{})

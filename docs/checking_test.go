@@ -1,7 +1,6 @@
 package docs_test
 
 import (
-	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 // workflowCommands returns the commands of the workflow in checking.md.
@@ -65,11 +66,9 @@ func (s *cachingStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 const storePort = "TEST_STORE_PORT"
 
 func TestWorkflowFindsStaleCache(t *testing.T) {
+	level.CI(t)
 	if port := os.Getenv(storePort); port != "" {
 		t.Fatal(http.ListenAndServe("127.0.0.1:"+port, &cachingStore{values: map[string]string{}, cache: map[string]string{}}))
-	}
-	if testing.Short() {
-		t.Skip("builds a program: run without -short")
 	}
 	t.Parallel()
 	for _, tool := range []string{"bash", "python3"} {
@@ -116,8 +115,6 @@ func TestWorkflowFindsStaleCache(t *testing.T) {
 	}
 }
 
-var torture = flag.Bool("torture", false, "run the commands of checking.md that test NATS, etcd and balsa, for about a minute each")
-
 // The commands in the shell blocks of the page test real stores under all faults.
 func TestCommandsTestRealStores(t *testing.T) {
 	page, err := os.ReadFile("checking.md")
@@ -128,9 +125,7 @@ func TestCommandsTestRealStores(t *testing.T) {
 	if len(commands) != 3 {
 		t.Fatalf("the page has %d shell blocks, want 3; update this test", len(commands))
 	}
-	if !*torture {
-		t.Skip("this takes four minutes: use -torture")
-	}
+	level.Night(t)
 	// The links make the directory look like the repository, and keep the logs out of it.
 	const inClone = `cp "$0"/go.* . && for d in api cmd docs gossip kv raft rpc; do ln -s "$0/$d" .; done; `
 	const withBalsa = `go -C "$0" build -o "$PWD/" ./cmd/balsa; PATH=$PWD:$PATH; `

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"balsa/linearizability_test/level"
 )
 
 func readDeployFile(t *testing.T, name string) string {
@@ -40,12 +42,14 @@ func promtool(t *testing.T, args ...string) {
 }
 
 func TestAlerts(t *testing.T) {
+	level.CI(t)
 	promtool(t, "test", "rules", "alerts_test.yml", "backup_alert_test.yml")
 }
 
 // TestDashboardQueries checks the syntax of the queries. promtool checks only files of rules, so it
 // gets the queries as such.
 func TestDashboardQueries(t *testing.T) {
+	level.CI(t)
 	var dashboard struct {
 		Panels []struct {
 			Title   string
@@ -79,6 +83,7 @@ func TestDashboardQueries(t *testing.T) {
 
 // The nodes of a cluster have every metric that the alerts, their tests and the dashboard use.
 func TestMonitoredMetricsExist(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	var missing []string
 	for _, file := range []string{"alerts.yml", "alerts_test.yml", "backup_alert_test.yml", "grafana.json"} {

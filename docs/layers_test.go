@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 // layers lists every package with the balsa packages (internal) and the modules (external)
@@ -91,6 +93,7 @@ var layers = map[string]struct{ internal, external []string }{
 	"balsa/linearizability_test":             {internal: anyPackage},
 	"balsa/linearizability_test/algorithm":   {internal: anyPackage},
 	"balsa/linearizability_test/compat":      {},
+	"balsa/linearizability_test/level":       {},
 	"balsa/linearizability_test/simulated":   {internal: anyPackage},
 	"balsa/linearizability_test/testcluster": {internal: []string{"balsa/api/client", "balsa/api/wire", "balsa/rpc/ports", "balsa/rpc/ports/portstest"}},
 
@@ -286,6 +289,7 @@ func TestOnlyTestsUseWhatIsMeantForTests(t *testing.T) {
 }
 
 func TestCoreCompilesForBrowser(t *testing.T) {
+	level.CI(t)
 	// The lab is built with -trimpath, too. Without it, Go would compile its library for wasm twice.
 	command := exec.Command("go", "build", "-trimpath", "./raft", "./raft/sim")
 	command.Dir = ".."

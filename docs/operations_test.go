@@ -5,12 +5,14 @@ import (
 	"strings"
 	"testing"
 
+	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
 
 // TestBackupCommands follows the section about backups: it saves a cluster of one node, and
 // restores it next to the first one.
 func TestBackupCommands(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	needTools(t)
 	dir := build(t)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"net"
 	"os"
@@ -17,16 +16,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
-)
 
-var machines = flag.Bool("machines", false, "run the commands of production.md, which takes about a minute")
+	"balsa/linearizability_test/level"
+)
 
 // TestProductionCommands runs all commands of production.md, on machines that consist of namespaces. It
 // needs root.
 func TestProductionCommands(t *testing.T) {
-	if !*machines {
-		t.Skip("this test runs only with -machines")
-	}
+	level.Night(t)
 	script := productionCommands(t)
 	// The nodes on the new machines must be able to answer, too.
 	script += "until balsa get hello --endpoints 10.0.0.3:8080 && balsa get hello --endpoints 10.0.0.5:8080; do sleep 0.2; done\n"

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
 
@@ -165,6 +166,7 @@ func TestReadmeQuickStart(t *testing.T) {
 }
 
 func TestNodesStartByHand(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	needTools(t)
 	blocks := consoleBlocks(t, "installing.md", "Start three nodes by hand")
@@ -199,6 +201,7 @@ func TestNodesStartByHand(t *testing.T) {
 }
 
 func TestAPIPageBatchAndWatch(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	needTools(t)
 	dir := build(t)
@@ -220,6 +223,7 @@ func TestAPIPageBatchAndWatch(t *testing.T) {
 }
 
 func TestAPIPageReadAndWrite(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	needTools(t)
 	dir := build(t)
@@ -230,6 +234,7 @@ func TestAPIPageReadAndWrite(t *testing.T) {
 }
 
 func TestPagesAboutLocks(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	needTools(t)
 	dir := build(t)
@@ -243,6 +248,7 @@ func TestPagesAboutLocks(t *testing.T) {
 }
 
 func TestDailyJobRunsOnce(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	needTools(t)
 	dir := build(t)

@@ -1,22 +1,18 @@
 package gossip
 
 import (
-	"flag"
 	"fmt"
 	"log/slog"
 	"sync"
 	"testing"
 	"time"
-)
 
-var (
-	crowdSize = flag.Int("members", 40, "how many servers TestLargeClusterConverges starts")
-	crowdLAN  = flag.Bool("lan", false, "whether they have the timing of a network instead of that of one machine")
+	"balsa/linearizability_test/level"
 )
 
 // TestLargeClusterConverges starts many nodes at once, and then stops a tenth of them
 // without Leave. Each time, the tables of all nodes must become equal. Run it with -v
-// to see how long that takes, and with -members=200 for more nodes.
+// to see how long that takes.
 //
 // It runs in virtual time. In real time, 200 nodes on two busy cores would not answer
 // each other in time, and the test would fail because of the machine.
@@ -24,13 +20,11 @@ func TestLargeClusterConverges(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *memoryNetwork) {
 		var servers []*Gossip
 		begun := time.Now()
-		for id := range uint64(*crowdSize) {
+		for id := range level.Pick[uint64](20, 40, 200) {
 			config := testConfig(t, id+1)
 			config.InstanceID = UUID{byte(id >> 8), byte(id), 1}
 			config.Logger = slog.New(slog.DiscardHandler)
-			if !*crowdLAN {
-				config.Timing = TimingLocal
-			}
+			config.Timing = level.Pick(TimingLocal, TimingLocal, TimingLAN)
 			servers = append(servers, n.start(t, config))
 		}
 		awaitAlive(t, servers, len(servers))

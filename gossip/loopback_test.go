@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/netip"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 // loopbackConfig returns the configuration of a node with a real port, which the system
@@ -68,9 +70,7 @@ func TestOverRealSockets(t *testing.T) {
 }
 
 func TestServerWaitsUntilItsOwnNameResolves(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for five seconds")
-	}
+	level.CI(t)
 	a, err := Start(t.Context(), loopbackConfig(t, 1))
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"balsa/linearizability_test/level"
 )
 
 // recording contains all messages that an attacker on the network has seen.
@@ -89,9 +91,7 @@ func (c *recordedConn) replay(from *endpoint, addr string) {
 // An attacker without the key can send recorded messages again, also those of nodes that have left or
 // restarted since. This misleads the nodes for a while, but no wrong member remains, and none is lost.
 func TestReplayedMessagesHaveNoLastingEffect(t *testing.T) {
-	if testing.Short() {
-		t.Skip("replays minutes of traffic")
-	}
+	level.CI(t)
 	inBubble(t, func(t *testing.T, n *memoryNetwork) {
 		var r recording
 		start := func(id, generation uint64, addr string) *Gossip {

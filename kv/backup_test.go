@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"balsa/kv/backup"
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 	"balsa/raft/node"
 )
@@ -242,9 +243,7 @@ func TestRestoreFailsCleanlyOnFullDisk(t *testing.T) {
 // A backup of a million keys is verified while it is being written. It never exists as a
 // whole, and only a few chunks may be in memory.
 func TestVerifyNeedsLittleMemory(t *testing.T) {
-	if testing.Short() {
-		t.Skip("writes a million keys")
-	}
+	level.Alone(t)
 	const keys = 1_000_000
 	in, out := io.Pipe()
 	go func() { out.CloseWithError(writeLargeBackup(out, keys)) }()

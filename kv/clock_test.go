@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 	"balsa/raft/node"
 )
@@ -206,9 +207,7 @@ func (n clockNode) ReadIndex(context.Context) (raft.Index, error) { return 0, ni
 // Pitfall 133.
 // Rules: expiry.clock, expiry.margin, expiry.term.
 func TestReplicatedTimeNeverRunsFast(t *testing.T) {
-	if testing.Short() {
-		t.Skip("simulates many schedules")
-	}
+	level.CI(t)
 	for seed := range uint64(120) {
 		synctest.Test(t, func(t *testing.T) {
 			c := &clockCluster{t: t, state: openNewest(t), rng: rand.New(rand.NewPCG(seed, 0)), began: time.Now()}

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 )
 
@@ -112,9 +113,7 @@ func (c *crashRecorder) forget() {
 // Rules: apply.once.
 // Fault 7.
 func TestCrashAtEveryPersistPoint(t *testing.T) {
-	if testing.Short() {
-		t.Skip("opens hundreds of stores")
-	}
+	level.CI(t)
 	entries := randomLog(1, 250)
 	wantOutcome, wantHash := serially(t, entries)
 

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 )
 
@@ -68,10 +69,7 @@ func TestDamagedMetadataNeverDestroysStore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stride := 3
-	if testing.Short() {
-		stride = 37
-	}
+	stride := level.Pick(37, 3, 3)
 	noticed := map[bool]int{}
 	for _, name := range names {
 		path := "state/" + name

@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"balsa/kv/changes"
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 )
 
@@ -101,6 +102,7 @@ func (p *stepper) changesAfter(revision raft.Index) []changes.Change {
 
 // Rules: expiry.turns.
 func TestLargeSessionsDoNotDelaySmallOnes(t *testing.T) {
+	level.CI(t)
 	for name, closed := range map[string]bool{"closed": true, "expired": false} {
 		t.Run(name, func(t *testing.T) {
 			p := newStepper(t, openMem(t), NewestVersion)
@@ -306,6 +308,7 @@ func backlogLog(t *testing.T, seed uint64, oldRounds int) *stepper {
 
 // The hash is that of release fe347baa for the same log.
 func TestOldEntriesDeleteInOldOrder(t *testing.T) {
+	level.CI(t)
 	p := backlogLog(t, 1, -1)
 	if !p.sessions.hasBacklog() {
 		t.Fatal("no deletion is pending")
@@ -317,6 +320,7 @@ func TestOldEntriesDeleteInOldOrder(t *testing.T) {
 
 // Replicas apply the log in other batches, restart, and install snapshots, which have no cursors.
 func TestTurnsAreTheSameOnAllReplicas(t *testing.T) {
+	level.CI(t)
 	p := backlogLog(t, 1, 4)
 	hashes := map[int]string{len(p.log.entries): contentHash(t, p.State)} // while deletions are pending
 	p.expireAll()
@@ -355,6 +359,7 @@ func TestTurnsAreTheSameOnAllReplicas(t *testing.T) {
 
 // A watch that replays the changes must end with the keys that the state has.
 func TestEachDeletionIsOneChange(t *testing.T) {
+	level.CI(t)
 	p := backlogLog(t, 2, 4)
 	p.expireAll()
 	p.finish()

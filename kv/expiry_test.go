@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"balsa/kv/changes"
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 )
 
@@ -274,9 +275,7 @@ func TestMassExpiryIsDivided(t *testing.T) {
 }
 
 func TestTooManySessionsAreRejected(t *testing.T) {
-	if testing.Short() {
-		t.Skip("opens the largest number of sessions")
-	}
+	level.CI(t)
 	s := openMem(t)
 	l := logBuilder{term: 1}
 	open := func(n int) {

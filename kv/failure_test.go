@@ -277,9 +277,6 @@ func TestFailedDiskExitsProcessByDefault(t *testing.T) {
 // Pitfall 63.
 // Fault 22.
 func TestCorruptByteIsNeverServed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("opens hundreds of stores")
-	}
 	pristine := vfs.NewCrashableMem()
 	s := mustOpen(t, testOptions(t, pristine))
 	mustApply(t, s, logOf(put("a", "first"), put("b", strings.Repeat("second", 200))))

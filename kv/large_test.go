@@ -17,8 +17,6 @@ import (
 	"balsa/raft/node"
 )
 
-var largeState = flag.Int("large", 0, "size of the state for TestLargeState, in MiB; 0 skips the test")
-
 var largeBackup = flag.String("large-backup", "", "file in which TestLargeBackup writes a backup of ten million keys; empty skips the test")
 
 // TestLargeBackup writes a backup without a cluster, to measure balsa restore and balsa backup
@@ -117,19 +115,15 @@ func BenchmarkSink(b *testing.B) {
 	}
 }
 
-// TestLargeState measures the cost of a state of -large MiB on a real disk. It checks
-// nothing: run it with -v.
-func TestLargeState(t *testing.T) {
-	if *largeState == 0 {
-		t.Skip("measures only; run it with -v -large=1024")
-	}
+// BenchmarkLargeState logs the cost of a state of 1 GiB on a real disk. Run it with -benchtime 1x -v.
+func BenchmarkLargeState(b *testing.B) {
 	for _, valueSize := range snapshotValueSizes {
-		t.Run(fmt.Sprintf("values=%d", valueSize), func(t *testing.T) { measureLargeState(t, valueSize) })
+		b.Run(fmt.Sprintf("values=%d", valueSize), func(b *testing.B) { measureLargeState(b, valueSize) })
 	}
 }
 
-func measureLargeState(t *testing.T, valueSize int) {
-	total := *largeState << 20
+func measureLargeState(t testing.TB, valueSize int) {
+	total := 1 << 30
 	// Use a small cache, so that the test does not measure the cache.
 	opts := Options{Identity: testIdentity, CacheBytes: 16 << 20, Fatal: func(err error) { t.Error(err) }}
 	dir := t.TempDir()

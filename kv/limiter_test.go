@@ -42,9 +42,6 @@ func (c *slowCluster) execute(ctx context.Context, command []byte) (any, error) 
 //
 // Fault 64.
 func TestOverloadedClusterCompletesWrites(t *testing.T) {
-	if testing.Short() {
-		t.Skip("simulates many clients")
-	}
 	synctest.Test(t, func(t *testing.T) {
 		const perSecond, seconds = 8, 10
 		cluster := slowCluster{bytesPerSecond: perSecond << 20}

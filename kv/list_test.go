@@ -127,9 +127,6 @@ func TestPageSizeIsLimited(t *testing.T) {
 //
 // Pitfall 120.
 func TestPageIsExactAtItsRevision(t *testing.T) {
-	if testing.Short() {
-		t.Skip("compares many pages")
-	}
 	s := openMem(t)
 	mustApply(t, s, logOf(put("a", ""), put("b", "")))
 	var enough atomic.Bool

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 )
 
@@ -251,9 +252,7 @@ func TestCrashDuringBeginCluster(t *testing.T) {
 // The expiring keys can be larger than the memory, so they are renewed in several steps. The first start
 // after a crash takes the remaining ones.
 func TestCrashWhileKeysAreRenewed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("opens hundreds of stores")
-	}
+	level.CI(t)
 	const keys = 20
 	l := logBuilder{term: 1}
 	l.configuration(1)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"balsa/kv/changes"
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 )
 
@@ -159,6 +160,7 @@ func TestAwaitedKeyIsDeletedBeforeItsTurn(t *testing.T) {
 
 // The holder of the lock dies while its own session and others have many keys, and each entry takes 250 ms.
 func TestWaiterGetsLockInTimeDuringLargeDeletions(t *testing.T) {
+	level.CI(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newStepper(t, openMem(t), NewestVersion)
 		for _, name := range []string{"a", "b"} {

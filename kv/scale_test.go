@@ -4,23 +4,21 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"testing"
 	"time"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 )
-
-var mostKeys = flag.Int("most-keys", 1_000_000, "the largest number of keys for BenchmarkKeys")
 
 // BenchmarkKeys measures how the cost of operations grows with the number of keys. Values have
 // 128 bytes. The metric cpu-µs is the CPU time of one restart, read, page of 100 keys, counted
 // key, begun snapshot or put, with the flushes and compactions in the background.
 func BenchmarkKeys(b *testing.B) {
-	for keys := 10_000; keys <= *mostKeys; keys *= 10 {
+	for keys := 10_000; keys <= level.Pick(1_000_000, 1_000_000, 10_000_000); keys *= 10 {
 		b.Run(fmt.Sprint(keys), func(b *testing.B) { benchmarkKeys(b, keys) })
 	}
 }

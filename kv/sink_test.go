@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 	"balsa/raft/node"
 )
@@ -361,6 +362,7 @@ func TestObsoleteSnapshotIsDeletedAtStart(t *testing.T) {
 
 // A node that may write a large value only now and then still gets them without a pause in a snapshot.
 func TestSinkKeepsNoCopiesOfLargeValues(t *testing.T) {
+	level.Alone(t)
 	const size = 8 << 20
 	value := make([]byte, size)
 	rand.Read(value)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 )
 
@@ -21,9 +22,7 @@ import (
 // Rules: snap.order.
 // Faults 9 and 10.
 func TestCrashWhileReceivingSnapshot(t *testing.T) {
-	if testing.Short() {
-		t.Skip("opens hundreds of stores")
-	}
+	level.CI(t)
 	const before, snapshotAt, after = 60, 200, 260
 	entries := randomLog(7, after)
 	hashes := hashesOf(t, entries)

@@ -30,9 +30,6 @@ func nthWrite(part string, n int, errno syscall.Errno) (inj errorfs.Injector, st
 // In each run, a different operation on the received files fails once. The current
 // state must not be affected, and the snapshot must arrive in the end.
 func TestReceiveFailureDoesNotStopStore(t *testing.T) {
-	if testing.Short() {
-		t.Skip("repeats a transfer for every failure")
-	}
 	for _, errno := range []syscall.Errno{syscall.EIO, syscall.ENOSPC} {
 		entries := randomLog(1, 150)
 		src := mustSnapshot(t, leaderAt(t, entries))

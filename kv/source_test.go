@@ -57,9 +57,6 @@ func TestEmptyStateHasNoSnapshot(t *testing.T) {
 //
 // Pitfall 58.
 func TestSnapshotDuringApplyIsConsistent(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes many snapshots")
-	}
 	const perSnapshot, count = 150, 15
 	entries := randomLog(4, perSnapshot*count)
 	hashes := hashesOf(t, entries)

@@ -16,7 +16,7 @@ import (
 // clockNemeses test that correctness does not depend on clocks.
 var clockNemeses = []combination{
 	{workload: "registers", quick: true, nemesis: leaderDisconnected},
-	{workload: "registers", nemesis: clocksDiffer},
+	{workload: "registers", sample: true, nemesis: clocksDiffer},
 	{workload: "registers", nemesis: wallClocksJump},
 	{workload: "expiry", nemesis: wallClocksJump},
 }

@@ -15,7 +15,7 @@ import (
 
 // damageNemeses damage the data of a stopped node while the others keep running.
 var damageNemeses = []combination{
-	{workload: "registers", nemesis: nemesis{
+	{workload: "registers", sample: true, nemesis: nemesis{
 		// Fault 17.
 		name:     "newest log file truncated",
 		required: requirement{faults: 3},

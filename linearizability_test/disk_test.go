@@ -13,7 +13,7 @@ import (
 
 // diskNemeses inject disk failures into running nodes.
 var diskNemeses = []combination{
-	{workload: "mixed", nemesis: allLosePower},
+	{workload: "mixed", sample: true, nemesis: allLosePower},
 	{workload: "lists", nemesis: nemesis{
 		// Fault 27.
 		name:     "leader's disk fails",

@@ -2,15 +2,16 @@
 // with different workloads (package api/torture), inject faults, and check that the
 // responses are linearizable.
 //
-//	go test ./linearizability_test                                under a minute: fast tests without privileges
-//	go test ./linearizability_test -duration=4s                   the same at full speed, and foreign traffic
-//	go test ./linearizability_test -full -v                       ten minutes: all tests
+//	go test ./linearizability_test                                half a minute: kills, pauses and partitions
+//	go test ./linearizability_test -duration=4s                   also a sample of the other faults, and overload
+//	go test ./linearizability_test -full -v -timeout=0            all tests
 //	go test ./linearizability_test -night=8h -timeout=0 -v        all tests repeatedly, with random seeds
 //	go test ./linearizability_test -full -v -run '/leader_paused' tests with one nemesis
 //
-// Without flags, the clients are limited to 1,500 operations per second, and tests that mostly wait
-// run in parallel. With -full, -night, -duration or -leader-stops, each cluster has the whole
-// machine. The seed is fixed, unless -fresh or -night is given.
+// Without flags, the clients are limited to 1,500 operations per second, and no time is judged, so the
+// machine may be busy. The flags -duration, -leader-stops and -run imply TEST_LEVEL=ci, and -full and
+// -night imply TEST_LEVEL=night (see package level). These levels need the whole machine. The seed is
+// fixed, unless -fresh or -night is given.
 //
 // The nodes run as on a network that is not trusted: with TLS, a gossip key and access control.
 // The flag -plain switches them off, for comparison.
@@ -19,8 +20,8 @@
 // layout that it needs, and a function that injects the fault. suite_test.go combines
 // nemeses with workloads.
 //
-// A run fails if a response is wrong, if a node lacks an acknowledged write at the end, or if no
-// write succeeds for five seconds although a majority of the nodes is healthy. It also fails if
+// A run fails if a response is wrong, or if a node lacks an acknowledged write at the end. Above the first
+// level, it fails if no write succeeds for five seconds although a majority is healthy. It also fails if
 // it proves nothing: each nemesis specifies how many faults must occur while operations are in
 // flight, how many of them must hit the leader, and how many elections must follow. A failed run
 // keeps the history, its HTML timeline and the logs of the nodes, and prints where they are.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"balsa/api/load"
+	"balsa/linearizability_test/level"
 )
 
 var leaderStops = flag.Int("leader-stops", 3, "how often each failover test stops the leader")
@@ -20,14 +21,14 @@ const maxFailover = 3 * time.Second
 // A leader that is stopped with SIGTERM transfers leadership before it exits, so clients of the
 // other nodes wait only a few milliseconds.
 func TestWritesContinueAfterLeaderStops(t *testing.T) {
-	parallel(t)
+	level.Alone(t)
 	measureGaps(startCluster(t, 3), "SIGTERM", stop((*process).terminate))
 }
 
 // When the leader's process dies, its connections break, so the others start an election
 // without waiting for the election timeout.
 func TestWritesContinueAfterLeaderCrash(t *testing.T) {
-	parallel(t)
+	level.Alone(t)
 	c := startCluster(t, 3)
 	measureGaps(c, "SIGKILL", stop((*process).kill))
 
@@ -62,7 +63,7 @@ func TestWritesContinueAfterLeaderCrash(t *testing.T) {
 
 // The same with --fast-failover=false, for comparison: the others wait for the election timeout.
 func TestWritesContinueWithoutFastFailover(t *testing.T) {
-	parallel(t)
+	level.Alone(t)
 	measureGaps(startCluster(t, 3, "--fast-failover=false"), "SIGKILL without fast failover", stop((*process).kill))
 }
 
@@ -71,7 +72,7 @@ func TestWritesContinueWithoutFastFailover(t *testing.T) {
 //
 // Fault 30.
 func TestWritesContinueWhileLeaderDiskStalls(t *testing.T) {
-	parallel(t)
+	level.Alone(t)
 	measureGaps(startClusterOnDisks(t, 3), "stalled disk", func(leader *process) (repair func()) {
 		return leader.tellDisk(diskStallsSyncs)
 	})

@@ -20,7 +20,7 @@ import (
 )
 
 // foreignNemeses disturb the nodes from outside the cluster.
-var foreignNemeses = []combination{{workload: "mixed", quick: true, costly: true, nemesis: foreignTraffic}}
+var foreignNemeses = []combination{{workload: "mixed", sample: true, nemesis: foreignTraffic}}
 
 // foreignTraffic sends random traffic to every port of every node, from processes that are
 // not members: damaged data, valid greetings followed by random messages, and connections

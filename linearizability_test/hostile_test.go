@@ -16,7 +16,7 @@ import (
 )
 
 // hostileNemeses attack the nodes.
-var hostileNemeses = []combination{{workload: "mixed", quick: true, costly: true, nemesis: hostileTraffic}}
+var hostileNemeses = []combination{{workload: "mixed", sample: true, nemesis: hostileTraffic}}
 
 // hostileTraffic attacks every port of every node, in addition to random traffic from processes
 // that have nothing to show. No node may accept an attacker, or need more than maxHostileMemory.

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"balsa/linearizability_test/level"
 )
 
 // 16 clients write 1 MiB each at the same time, over links of 40 Mbit/s. The leader has to send
@@ -15,7 +17,7 @@ import (
 //
 // Fault 65.
 func TestLargeWritesOverSlowLinksSucceed(t *testing.T) {
-	parallel(t)
+	level.Alone(t)
 	const clients = 16
 	c := prepareCluster(t, 3, "--election-timeout", "2s", "--request-timeout", "25s")
 	behindProxies(c)

@@ -8,12 +8,13 @@ import (
 	"testing"
 	"time"
 
+	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
 
 var (
 	full     = flag.Bool("full", false, "run all nemeses, not only the fast ones that need no privileges")
-	notQuick = flag.Bool("not-quick", false, "with -full: omit the nemeses that also run without it")
+	notQuick = flag.Bool("not-quick", false, "with -full: omit the nemeses that also run without flags")
 	night    = flag.Duration("night", 0, "repeat all nemeses with random seeds for this long")
 	duration = flag.Duration("duration", 0, "how long each nemesis injects faults (default 2s, with -full 6s, with -night 10s)")
 	plain    = flag.Bool("plain", false, "run the nodes without TLS, gossip key and access control")
@@ -21,31 +22,32 @@ var (
 	fresh    = flag.Bool("fresh", false, "give each run a random seed, which is printed; -night implies it")
 )
 
-// thorough means that the flags ask for a search or a measurement, in which each cluster has the
-// whole machine. Otherwise the tests share it with those of other packages.
-var thorough bool
+// maxRate returns the limit for the operations per second during a nemesis, or 0 for none. At the first
+// level, the cluster shares the machine with the tests of other packages.
+func maxRate() int { return level.Pick(1500, 0, 0) }
 
-// parallel lets a test that mostly waits run at the same time as others.
-func parallel(t *testing.T) {
-	if !thorough {
-		t.Parallel()
+// aloneAtNightUnless sets the level for a row of a table, of which CI runs only a sample.
+func aloneAtNightUnless(t *testing.T, sample bool) {
+	t.Helper()
+	if !sample {
+		level.Night(t)
 	}
+	level.Alone(t)
 }
 
-// maxRate returns the limit for the operations per second during a nemesis, or 0 for none.
-func maxRate() int {
-	if thorough {
-		return 0
+// raiseLevel makes the flags of this package work without TEST_LEVEL, because testers have them in their CI.
+func raiseLevel(f *flag.Flag) {
+	switch {
+	case *full || *night > 0:
+		os.Setenv("TEST_LEVEL", "night")
+	case slices.Contains([]string{"duration", "leader-stops", "test.run"}, f.Name):
+		os.Setenv("TEST_LEVEL", level.Pick("ci", "ci", "night"))
 	}
-	return 1500
 }
 
 func TestMain(m *testing.M) {
-	_ = flag.Set("test.parallel", "7") // a default; the flag exists, and the value is valid
 	flag.Parse()
-	flag.Visit(func(f *flag.Flag) {
-		thorough = thorough || slices.Contains([]string{"full", "night", "duration", "leader-stops"}, f.Name)
-	})
+	flag.Visit(raiseLevel)
 	if *duration == 0 {
 		switch {
 		case *night > 0:

@@ -12,7 +12,7 @@ import (
 
 // memberNemeses change the members while clients use the cluster.
 var memberNemeses = []combination{
-	{workload: "registers", nemesis: nemesis{
+	{workload: "registers", sample: true, nemesis: nemesis{
 		// Fault 55.
 		name: "leader replaced by a new node", nodes: 3, spares: 6,
 		flags:    []string{"--stabilization-time", "700ms"},

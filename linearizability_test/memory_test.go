@@ -23,6 +23,7 @@ import (
 	"balsa/api/client"
 	"balsa/api/load"
 	"balsa/api/wire"
+	"balsa/linearizability_test/level"
 )
 
 var workloadFlag = flag.String("workload", "", "run only the first workload of the memory tests, and those whose names match this regular expression")
@@ -34,8 +35,8 @@ var nodesDetectRaces = strings.Contains(os.Getenv("GOFLAGS"), "-race")
 type workload struct {
 	name string
 	run  func(*memoryRun)
-	// always means that it also runs without -full.
-	always bool
+	// sample means that CI runs it. The others run at night.
+	sample bool
 }
 
 // memoryTable has the workloads for nodes with the same settings. They run one after the other, so that
@@ -116,28 +117,32 @@ var writersOfLargeValues = memoryTable{budget: 192, flags: []string{"--max-value
 }}
 
 // Fault 67.
-func TestNodeStaysWithinItsMemory(t *testing.T) { testMemory(t, usualValues) }
+func TestNodeStaysWithinItsMemory(t *testing.T) {
+	level.Alone(t)
+	testMemory(t, usualValues)
+}
 
-func TestSlowReadersOfLargeValuesStayWithinMemory(t *testing.T) { testMemory(t, readersOfLargeValues) }
+func TestSlowReadersOfLargeValuesStayWithinMemory(t *testing.T) {
+	level.Alone(t)
+	testMemory(t, readersOfLargeValues)
+}
 
 func TestWritersOfLargeValuesStayWithinMemory(t *testing.T) {
-	if !*full {
-		t.Skip("needs -full")
-	}
+	level.Night(t)
+	level.Alone(t)
 	testMemory(t, writersOfLargeValues)
 }
 
 func TestLargestOrdinaryHeadersExceedMemoryOnlySlightly(t *testing.T) {
-	if !*full {
-		t.Skip("needs -full")
-	}
+	level.Night(t)
+	level.Alone(t)
 	testMemory(t, largestOrdinaryHeaders)
 }
 
-// selected returns the workloads that the flags of the test ask for.
+// selected returns the workloads that the level and the flags ask for.
 func (table memoryTable) selected() (workloads []workload) {
 	for i, w := range table.workloads {
-		if (w.always || *full) && (i == 0 || regexp.MustCompile(*workloadFlag).MatchString(w.name)) {
+		if (w.sample || level.Pick(false, false, true)) && (i == 0 || regexp.MustCompile(*workloadFlag).MatchString(w.name)) {
 			workloads = append(workloads, w)
 		}
 	}
@@ -161,21 +166,15 @@ type memoryRun struct {
 	client, single *client.Client
 }
 
-// testMemory checks the resident memory of the nodes under each workload. If the cluster has the whole
-// machine, it also checks that another client keeps its lock: a renewal has less than 3 s, and nodes that
-// share two cores with other tests can need longer for any request. With a -duration of 10s, each
-// workload alone lasts for the lifetime of the lock.
+// testMemory checks the resident memory of the nodes under each workload, and that another client keeps
+// its lock. With a -duration of 10s, each workload alone lasts for the lifetime of the lock.
 func testMemory(t *testing.T, table memoryTable) {
 	if runtime.GOOS != "linux" || nodesDetectRaces {
 		t.Skip("it reads the resident memory from /proc, and the race detector would multiply that")
 	}
-	parallel(t)
 	m := table.start(t)
 	m.awaitLifetimes()
-	checkLock := func(string) {}
-	if thorough {
-		checkLock = m.holdLock("held", m.addresses()[:3])
-	}
+	checkLock := m.holdLock("held", m.addresses()[:3])
 	for _, w := range table.selected() {
 		began := time.Now()
 		w.run(m)

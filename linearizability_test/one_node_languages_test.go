@@ -22,7 +22,7 @@ type language struct {
 	command []string
 }
 
-// otherLanguages returns those that can run on this machine. TypeScript needs -full.
+// otherLanguages returns those that can run on this machine.
 func otherLanguages(t *testing.T) (found []language) {
 	if exec.Command("python3", "-c", "from typing import NotRequired").Run() == nil {
 		found = append(found, language{"python", []string{"python3", "-B", languagesDir + "/testdata/outlive.py"}})
@@ -30,8 +30,8 @@ func otherLanguages(t *testing.T) (found []language) {
 		t.Log("without Python, which needs python3, version 3.11 or later")
 	}
 	modules := filepath.Join(cmp.Or(os.Getenv("XDG_CACHE_HOME"), filepath.Join(os.Getenv("HOME"), ".cache")), "balsa-lint", "npm", "node_modules")
-	if _, err := os.Stat(filepath.Join(modules, "openapi-fetch")); err != nil || !*full {
-		t.Log("without TypeScript, which needs -full and the packages of bash .ci/lint install")
+	if _, err := os.Stat(filepath.Join(modules, "openapi-fetch")); err != nil {
+		t.Log("without TypeScript, which needs the packages of bash .ci/lint install")
 		return found
 	}
 	dir := t.TempDir()

@@ -11,6 +11,7 @@ import (
 
 	"balsa/api/client"
 	"balsa/api/load"
+	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
 
@@ -20,12 +21,12 @@ var oneNodeFaults = []struct {
 	needs   func() string
 	prepare func(*cluster)
 	inject  func(*cluster, *process)
-	// quick is the role in which the fault is tested even without -full.
-	quick string
+	// sample is the role in which CI tests the fault.
+	sample string
 }{
 	{name: "killed", inject: func(_ *cluster, p *process) { p.kill() }},
-	{name: "paused", quick: "leader", inject: func(_ *cluster, p *process) { p.pause() }},
-	{name: "cut off", quick: "follower", prepare: behindProxies, inject: func(c *cluster, p *process) {
+	{name: "paused", sample: "leader", inject: func(_ *cluster, p *process) { p.pause() }},
+	{name: "cut off", sample: "follower", prepare: behindProxies, inject: func(c *cluster, p *process) {
 		c.split([]*process{p}, c.others(p))
 	}},
 	{name: "disk full", needs: lacksFUSE, prepare: onOwnDisks, inject: func(c *cluster, p *process) {
@@ -51,7 +52,7 @@ const (
 // registration or watch. The node is the first endpoint of all commands, and of the programs in
 // docs/languages.
 func TestCommandsOutliveOneNode(t *testing.T) {
-	parallel(t)
+	level.Alone(t)
 	if _, err := exec.LookPath("sleep"); err != nil {
 		t.Skip("this needs sleep")
 	}
@@ -59,13 +60,10 @@ func TestCommandsOutliveOneNode(t *testing.T) {
 	for _, fault := range oneNodeFaults {
 		for _, role := range []string{"leader", "follower"} {
 			t.Run(role+" "+fault.name, func(t *testing.T) {
-				if !*full && role != fault.quick {
-					t.Skip("run with -full")
-				}
+				aloneAtNightUnless(t, role == fault.sample)
 				if fault.needs != nil && fault.needs() != "" {
 					t.Skip("this needs " + fault.needs())
 				}
-				t.Parallel() // it mostly waits
 				c := prepareCluster(t, 3)
 				if fault.prepare != nil {
 					fault.prepare(c)

@@ -16,6 +16,7 @@ import (
 
 	"balsa/api/load"
 	"balsa/api/wire"
+	"balsa/linearizability_test/level"
 )
 
 // overloads are loads with which one client fills a queue of the cluster.
@@ -26,10 +27,10 @@ var overloads = []struct {
 	// throughFollower means that the load goes to a follower, and not to the leader.
 	throughFollower bool
 	requests        []rawRequest
-	// quick means that it also runs without -full.
-	quick bool
+	// sample means that CI runs it.
+	sample bool
 }{
-	{name: "batches of writes", connections: 24, requests: batchOf(`{"op":"put","key":"k%d","value":"v"}`), quick: true},
+	{name: "batches of writes", connections: 24, requests: batchOf(`{"op":"put","key":"k%d","value":"v"}`), sample: true},
 	{name: "batches of writes through a follower", connections: 24, throughFollower: true, requests: batchOf(`{"op":"put","key":"k%d","value":"v"}`)},
 	{name: "batches of reads", connections: 24, requests: batchOf(`{"op":"get","key":"k%d"}`)},
 	{name: "large values", flags: []string{"--max-value-size", "8MiB", "--memory", "192MiB"}, connections: 2,
@@ -60,12 +61,10 @@ func batchOf(operation string) []rawRequest {
 //
 // Fault 67.
 func TestLocksAreServedUnderOverload(t *testing.T) {
-	parallel(t)
+	level.Alone(t)
 	for _, o := range overloads {
 		t.Run(o.name, func(t *testing.T) {
-			if !o.quick && !*full {
-				t.Skip("run with -full")
-			}
+			aloneAtNightUnless(t, o.sample)
 			// On a busy machine, the load could also cause an election or a timeout.
 			c := startCluster(t, 3, append([]string{"--election-timeout", "5s", "--request-timeout", "25s"}, o.flags...)...)
 			c.awaitLifetimes()
@@ -91,9 +90,7 @@ func TestLocksAreServedUnderOverload(t *testing.T) {
 //
 // Fault 67.
 func TestRenewalUnderOverloadOfConnectionToLeader(t *testing.T) {
-	if !*full {
-		t.Skip("run with -full")
-	}
+	level.Alone(t)
 	c := startCluster(t, 3, "--election-timeout", "5s", "--request-timeout", "25s")
 	leader := c.waitForLeader()
 	follower := c.others(leader)[0]

@@ -15,6 +15,7 @@ import (
 
 	"balsa/api/load"
 	"balsa/api/wire"
+	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
 
@@ -65,7 +66,7 @@ func follow(t *testing.T, o wire.Overview, title string) string {
 // A learner catches up over a slow link, and then a voter is cut off. All nodes describe that
 // correctly. The node that is cut off cannot know that the others work, so it advises to ask them.
 func TestOverviewWithBadLinks(t *testing.T) {
-	parallel(t)
+	level.Alone(t)
 	c := prepareCluster(t, 4, "--stabilization-time", "1s")
 	behindProxies(c)
 	c.bootstrap(3)
@@ -103,7 +104,7 @@ func TestOverviewWithBadLinks(t *testing.T) {
 // The disk of the leader stalls, so another voter takes over. The advice is to replace the node
 // with the broken disk.
 func TestOverviewNamesStalledDisk(t *testing.T) {
-	parallel(t)
+	level.Alone(t)
 	c := startClusterOnDisks(t, 3)
 	leader := c.waitForLeader()
 	leader.tellDisk(diskStallsSyncs)

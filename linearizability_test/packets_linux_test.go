@@ -14,7 +14,7 @@ var packetNemeses = []combination{
 	{workload: "counters", nemesis: throughNamespaces(leaderReceivesNothing)},
 	{workload: "lists", nemesis: throughNamespaces(leaderSendsNothing)},
 	{workload: "mixed", nemesis: throughNamespaces(onlyGossipCut)},
-	{workload: "stale", nemesis: throughNamespaces(packetsLost)},
+	{workload: "stale", sample: true, nemesis: throughNamespaces(packetsLost)},
 }
 
 // onlyGossipCut blocks gossip but not Raft messages, so gossip reports the leader as dead

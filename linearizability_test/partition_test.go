@@ -10,6 +10,7 @@ import (
 
 	"balsa/api/load"
 	"balsa/api/torture"
+	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
 
@@ -184,7 +185,7 @@ var proxyNemeses = []combination{
 	{workload: "lists", nemesis: throughProxies(damagingLinks)},
 	{workload: "stale", nemesis: throughProxies(connectionsReset)},
 	{workload: "registers", nemesis: throughProxies(connectionsReset)},
-	{workload: "transfers", nemesis: throughProxies(connectionsReset)}, // its clients retry transactions
+	{workload: "transfers", sample: true, nemesis: throughProxies(connectionsReset)}, // its clients retry transactions
 }
 
 var (
@@ -271,8 +272,9 @@ var connectionsReset = nemesis{
 
 // The partial partitions of balsa torture need no privileges, and know nothing of balsa's protocol.
 func TestPartialPartitionsOfTorture(t *testing.T) {
-	if !*full || runtime.GOOS == "windows" {
-		t.Skip("this needs -full and a Unix system")
+	level.Night(t)
+	if runtime.GOOS == "windows" {
+		t.Skip("this needs a Unix system")
 	}
 	node := fmt.Sprintf("exec %q serve --id {id} --data-dir {dir} --api-addr {api} --rpc-addr {rpc} --advertise-rpc-addr {proxy}"+
 		" --gossip-addr {gossip} --seed-gossip-addrs {gossip1},{gossip2},{gossip3} --bootstrap-expect 3", testcluster.Program(t))

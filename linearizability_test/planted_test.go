@@ -15,7 +15,7 @@ var planted = []struct {
 	combination
 	bug      mutants.Mutant
 	expected string
-	quick    bool
+	sample   bool
 }{
 	{
 		combination: combination{workload: "registers", nemesis: leaderDisconnected},
@@ -25,7 +25,7 @@ var planted = []struct {
 			New: `	c.answerRead(read{id, c.id}, c.commitIndex)`,
 		},
 		expected: "not linearizable",
-		quick:    true,
+		sample:   true,
 	},
 	{
 		combination: combination{workload: "mixed", nemesis: onePowerFailure},
@@ -103,7 +103,7 @@ func mutantNamed(name string) mutants.Mutant {
 	return all[slices.IndexFunc(all, func(m mutants.Mutant) bool { return m.Name == name })]
 }
 
-// Most of the bugs are built only with -full, long after a change has outdated them.
+// Most of the bugs are built only at night, long after a change has outdated them.
 func TestPlantedBugsMatchTheCode(t *testing.T) {
 	for _, p := range planted {
 		if _, err := p.bug.Apply(moduleRoot(t)); err != nil {
@@ -114,14 +114,9 @@ func TestPlantedBugsMatchTheCode(t *testing.T) {
 
 // The suite must detect deliberate bugs. Otherwise its success on the real program proves little.
 func TestPlantedBugsAreFound(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds programs and starts nodes: run without -short")
-	}
 	for _, p := range planted {
-		if !p.quick && !*full {
-			continue
-		}
 		t.Run(p.bug.Name+"/"+p.workload, func(t *testing.T) {
+			aloneAtNightUnless(t, p.sample)
 			program := buildMutant(t, p.bug)
 			prepare := p.prepare
 			p.prepare = func(c *cluster) {

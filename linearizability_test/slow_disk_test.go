@@ -10,7 +10,7 @@ import (
 // slowDiskNemeses slow down disks or make them hang. Writes must continue, with or without the
 // affected leader.
 var slowDiskNemeses = []combination{
-	{workload: "registers", nemesis: nemesis{
+	{workload: "registers", sample: true, nemesis: nemesis{
 		// Fault 30.
 		name:     "leader's disk hangs",
 		needs:    lacksFUSE,

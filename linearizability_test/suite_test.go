@@ -18,14 +18,16 @@ import (
 	"balsa/api/torture"
 	"balsa/kv/history"
 	"balsa/kv/history/timeline"
+	"balsa/linearizability_test/level"
 )
 
 // combination is a nemesis and the workload of the clients.
 type combination struct {
 	nemesis
 	workload string
-	quick    bool // needs no privileges and also runs without -full
-	costly   bool // needs much CPU time: a quick one then runs only with -duration
+	// A quick one needs no privileges, and runs at the first level. CI adds a sample with the other kinds of
+	// faults. The rest run at night.
+	quick, sample bool
 	// untilViolated continues the faults until the clients find a violation, for up to extraTime.
 	untilViolated bool
 }
@@ -59,10 +61,16 @@ func TestGuaranteesHoldDuring(t *testing.T) {
 	}
 	var sum runTotals
 	for _, c := range suite {
-		if c.quick && !*notQuick && (thorough || !c.costly) || !c.quick && *full {
-			// Not in parallel: on a busy machine, the clients of several runs starve each other.
-			t.Run(c.String(), func(t *testing.T) { sum.add(c.try(t, seed())) })
+		if c.quick && *notQuick {
+			continue
 		}
+		// Not in parallel: on a busy machine, the clients of several runs starve each other.
+		t.Run(c.String(), func(t *testing.T) {
+			if !c.quick {
+				aloneAtNightUnless(t, c.sample)
+			}
+			sum.add(c.try(t, seed()))
+		})
 	}
 	t.Log(sum)
 }
@@ -102,9 +110,7 @@ func seed() uint64 {
 
 // The workload locks must find lost increments if its clients write without fencing tokens.
 func TestLocksNeedFencing(t *testing.T) {
-	if !*full {
-		t.Skip("this takes up to a minute: use -full")
-	}
+	level.Alone(t)
 	s := &testRun{cluster: prepareCluster(t, 3)}
 	s.bootstrap(3)
 	run, err := torture.Start(t.Context(), torture.Config{
@@ -184,7 +190,7 @@ func (c combination) run(t *testing.T, seed uint64) (*testRun, torture.Report, e
 	t.Logf("%v; %d operations, %d checked; %.0f writes/s, longest time without a write %v",
 		s.achieved(), report.Operations, report.Checked, s.writesPerSecond, gap)
 	var blocked error
-	if gap > maxWriteGap && !c.stopsMajority && !c.writesLargeValues {
+	if judgesTime := level.Pick(false, true, true); judgesTime && gap > maxWriteGap && !c.stopsMajority && !c.writesLargeValues {
 		blocked = fmt.Errorf("no write succeeded for %v although a majority was healthy, want at most %v", gap, maxWriteGap)
 	}
 	return s, report, errors.Join(report.Err(), lost, blocked)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 // group is a cluster whose disks and network take no time. Some links between its
@@ -142,10 +144,7 @@ func TestCommitWithPartiallyConnectedMajority(t *testing.T) {
 	for graph := range uint(1 << 6) {
 		mustCommit(t, 3, directed(3, graph))
 	}
-	graphs := 50
-	if testing.Short() {
-		graphs = 10
-	}
+	graphs := level.Pick(10, 50, 50)
 	for range graphs {
 		mustCommit(t, 5, undirected(5, uint(rng.Uint64())))
 		// In a random directed graph, few pairs of servers can communicate in both

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"flag"
 	"io"
 	"log/slog"
 	"net"
@@ -15,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 	"balsa/rpc/certs"
 	"balsa/rpc/ports"
@@ -27,22 +27,20 @@ const testTimeout = time.Minute
 
 var testCluster = [16]byte{0xc1}
 
-// useTLS switches on TLS in all tests and benchmarks that do not configure it themselves:
-//
-//	go test ./rpc -tls
-var useTLS = flag.Bool("tls", false, "use TLS")
+// useTLS switches on TLS in all tests and benchmarks that do not configure it themselves.
+var useTLS = level.Pick(false, false, true)
 
-// testCertificates contains a configuration for each node with that flag.
+// testCertificates contains a configuration for each node, if useTLS is set.
 var testCertificates struct {
 	mu    sync.Mutex
 	nodes map[raft.NodeID]*tls.Config
 	dir   string
 }
 
-// testTLS returns the configuration of a node, or nil without the flag.
+// testTLS returns the configuration of a node, or nil without useTLS.
 func testTLS(t testing.TB, id raft.NodeID) *tls.Config {
 	t.Helper()
-	if !*useTLS {
+	if !useTLS {
 		return nil
 	}
 	c := &testCertificates
@@ -55,13 +53,12 @@ func testTLS(t testing.TB, id raft.NodeID) *tls.Config {
 }
 
 func TestMain(m *testing.M) {
-	flag.Parse()
 	os.Exit(runTests(m))
 }
 
 func runTests(m *testing.M) int {
 	c := &testCertificates
-	if *useTLS {
+	if useTLS {
 		var err error
 		c.nodes = make(map[raft.NodeID]*tls.Config)
 		if c.dir, err = os.MkdirTemp("", "balsa-rpc-"); err == nil {
@@ -259,7 +256,7 @@ func start(t testing.TB, d *directory, id raft.NodeID, h *host, adjust ...func(*
 			BackoffMin: time.Millisecond, BackoffMax: 10 * time.Millisecond,
 		},
 	}
-	if *useTLS {
+	if useTLS {
 		config.TLS = func() *tls.Config { return testTLS(t, config.Node) }
 	}
 	for _, f := range adjust {

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 	"balsa/raft/node"
 )
@@ -171,7 +172,8 @@ func TestSilentConnectionsAreClosed(t *testing.T) {
 
 // Fault 63.
 func TestClaimedLengthAllocatesNothing(t *testing.T) {
-	if *useTLS {
+	level.Alone(t)
+	if useTLS {
 		t.Skip("the attackers in this process allocate memory for TLS")
 	}
 	d := newDirectory()
@@ -198,6 +200,7 @@ func TestClaimedLengthAllocatesNothing(t *testing.T) {
 }
 
 func TestFrameMemoryGrowsWithReceivedBytes(t *testing.T) {
+	level.Alone(t)
 	const claimed = MaxMessage
 	r := &frameReader{limits: anyFrame, stall: time.Hour, conn: noDeadlines{}}
 	for _, arrived := range []int{0, 1000, firstStep, 1 << 20, 5 << 20} {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 	"balsa/raft/node"
 )
@@ -18,9 +19,7 @@ import (
 //
 // Fault 52.
 func TestLargeSnapshotOverBrokenConnections(t *testing.T) {
-	if testing.Short() {
-		t.Skip("transfers a large snapshot")
-	}
+	level.Alone(t)
 	const size = 64 << 20
 	d := newDirectory()
 	receiver := &host{}
@@ -101,6 +100,7 @@ func (h *host) lastIs(id uint64) bool {
 // TestSnapshotMemoryIsBounded counts all memory that both sides allocate during a
 // transfer, even if it could have been freed in between.
 func TestSnapshotMemoryIsBounded(t *testing.T) {
+	level.Alone(t)
 	d := newDirectory()
 	receiver := &host{}
 	start(t, d, 2, receiver)

@@ -23,15 +23,13 @@ import (
 	"balsa/api/client"
 	"balsa/api/internal/apitest"
 	"balsa/kv"
+	"balsa/linearizability_test/level"
 )
 
 // startNginx runs nginx with the contents of an http block, in which LISTEN stands for a free
 // address. It returns that address.
 func startNginx(t *testing.T, config string) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("this test starts a process")
-	}
 	program, err := exec.LookPath("nginx")
 	if err != nil {
 		if program, err = exec.LookPath("/usr/sbin/nginx"); err != nil {
@@ -135,6 +133,7 @@ func wantStreams(t *testing.T, c *client.Client) {
 }
 
 func TestNginxAsDocumented(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := startSecure(t)
 	proxy := startNginx(t, documentedProxy(t, n))
@@ -147,6 +146,7 @@ func TestNginxAsDocumented(t *testing.T) {
 }
 
 func TestNginxThatCompresses(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	node := startNode(t, apitest.NewStore(t), &apitest.Cluster{})
 	c := newClient(t, startNginx(t, simpleProxy(node.URL, "gzip on; gzip_types *; gzip_min_length 1;")))
@@ -155,6 +155,7 @@ func TestNginxThatCompresses(t *testing.T) {
 }
 
 func TestNginxThatCaches(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	node := startNode(t, apitest.NewStore(t), &apitest.Cluster{})
 	c := newClient(t, startNginx(t, "proxy_cache_path cache keys_zone=all:1m;"+simpleProxy(node.URL, "proxy_cache all; proxy_cache_valid any 1h;")))
@@ -170,6 +171,7 @@ func TestNginxThatCaches(t *testing.T) {
 }
 
 func TestNginxThatNormalizesPaths(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	store, cluster := apitest.NewStore(t), &apitest.Cluster{}
 	c := plainClient(t, startNginx(t, simpleProxy(startNode(t, store, cluster).URL+"/", "")))
@@ -187,6 +189,7 @@ func TestNginxThatNormalizesPaths(t *testing.T) {
 }
 
 func TestErrorPagesOfNginx(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	t.Cleanup(silent.Close)
@@ -216,6 +219,7 @@ func TestErrorPagesOfNginx(t *testing.T) {
 
 // By default, nginx sends a PUT to the next node if the first one has failed, even after the write.
 func TestNginxThatRepeatsWrites(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	node := api.New(api.Config{Store: apitest.Always(apitest.NewStore(t)), Cluster: &apitest.Cluster{}, NodeID: 1})
 	var seen sync.Map
@@ -256,6 +260,7 @@ func (w halfWriter) Write(p []byte) (int, error) {
 
 // By default, nginx speaks HTTP/1.0 to nodes, where a body without a length ends with its connection.
 func TestNginxDoesNotHideTruncatedValue(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	node := api.New(api.Config{Store: apitest.Always(apitest.NewStore(t)), Cluster: &apitest.Cluster{}, NodeID: 1})
 	var failed atomic.Bool

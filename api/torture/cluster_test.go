@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"balsa/linearizability_test/level"
 	"balsa/rpc/ports"
 	"balsa/rpc/ports/portstest"
 )
@@ -63,6 +64,7 @@ func TestInvalidNodesAreRefused(t *testing.T) {
 
 // The store of this run is not in its nodes, so they need not listen anywhere.
 func TestPartitionThatCutsNothingLeavesNoResult(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	logs := filepath.Join(t.TempDir(), "run")
 	r := startSlowly(t, Config{

@@ -21,6 +21,7 @@ import (
 	"balsa/api/client"
 	"balsa/api/load"
 	"balsa/kv/history"
+	"balsa/linearizability_test/level"
 )
 
 // TestMain turns this program into a driver if its arguments are "driver URL", and into a node if
@@ -156,9 +157,7 @@ func runDriver(t *testing.T, workload string, s *valueStore, operations int) Rep
 }
 
 func TestCorrectStoreWithDriverPasses(t *testing.T) {
-	if testing.Short() {
-		t.Skip("sends many requests through driver processes")
-	}
+	level.CI(t)
 	s := &valueStore{answer: func(w http.ResponseWriter, _ *http.Request, _ int64, in history.Input, out *history.Output) bool {
 		absent := in.Kind == history.Get && !out.Found
 		if absent {
@@ -177,6 +176,7 @@ func TestCorrectStoreWithDriverPasses(t *testing.T) {
 
 // A CI job starts the store just before the run.
 func TestRunWaitsForStore(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	s := &valueStore{answer: func(w http.ResponseWriter, _ *http.Request, call int64, _ history.Input, _ *history.Output) bool {
 		if call == 1 {
@@ -190,9 +190,7 @@ func TestRunWaitsForStore(t *testing.T) {
 }
 
 func TestStaleReadThroughDriverIsDetected(t *testing.T) {
-	if testing.Short() {
-		t.Skip("sends many requests through driver processes")
-	}
+	level.CI(t)
 	first := sync.Map{}
 	s := &valueStore{answer: func(w http.ResponseWriter, _ *http.Request, call int64, in history.Input, out *history.Output) bool {
 		switch {
@@ -225,9 +223,7 @@ func TestStaleReadThroughDriverIsDetected(t *testing.T) {
 // The write of a driver that crashes or hangs may have taken effect. The client continues with
 // a new process.
 func TestLostAnswerOfDriverIsUnknownOutcome(t *testing.T) {
-	if testing.Short() {
-		t.Skip("sends many requests through driver processes")
-	}
+	level.CI(t)
 	s := &valueStore{answer: func(w http.ResponseWriter, r *http.Request, call int64, _ history.Input, _ *history.Output) bool {
 		switch {
 		case call == 200:
@@ -259,6 +255,7 @@ func TestInvalidAnswerEndsRun(t *testing.T) {
 }
 
 func TestCheckDriverNamesMistake(t *testing.T) {
+	level.CI(t)
 	for name, c := range map[string]struct{ command, want string }{
 		"no such command":  {"no-such-driver", "not found"},
 		"no answer":        {"exit 0", "the driver ended"},

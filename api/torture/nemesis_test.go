@@ -13,6 +13,7 @@ import (
 
 	"balsa/api/load"
 	"balsa/kv/history"
+	"balsa/linearizability_test/level"
 )
 
 const faultInterval = 20 * time.Millisecond
@@ -58,6 +59,7 @@ func TestLinesOfNemesisBecomeEvents(t *testing.T) {
 
 // Faults without a duration must not come more often, or a server could not recover.
 func TestFaultsKeepTheirInterval(t *testing.T) {
+	level.Alone(t)
 	_, events := runNemesis(t, 10, "echo killed")
 	if earliest := 9 * faultInterval; time.Duration(events[9].Start) < earliest {
 		t.Errorf("10 faults within %v, want more than %v", time.Duration(events[9].Start), earliest)

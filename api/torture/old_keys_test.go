@@ -16,6 +16,7 @@ import (
 
 	"balsa/api/load"
 	"balsa/kv/history"
+	"balsa/linearizability_test/level"
 )
 
 // until waits for a state of a run.
@@ -177,6 +178,7 @@ func TestFinalReadsUseAnyNodeThatAnswers(t *testing.T) {
 }
 
 func TestStoreThatStaysReadOnlyHasNoResult(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	var readOnly atomic.Bool
 	r, _, _ := startWithOldKeys(t, Config{Driver: driverFor(t, &valueStore{refuses: func(in history.Input) bool {
@@ -202,6 +204,7 @@ func TestWorkloadWithoutSuccessfulWriteHasNoResult(t *testing.T) {
 }
 
 func TestFaultThatWasNeverInjectedLeavesNoResult(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	r := startSlowly(t, Config{Workload: "registers", Driver: driverFor(t, &valueStore{}), Nemesis: []string{"echo never"}, FaultInterval: time.Hour})
 	until(t, r, func() bool { return r.Load().OK > 50 })
@@ -211,6 +214,7 @@ func TestFaultThatWasNeverInjectedLeavesNoResult(t *testing.T) {
 }
 
 func TestStoreOfCountersIsChecked(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	for _, losesOne := range []bool{false, true} {
 		var mu sync.Mutex

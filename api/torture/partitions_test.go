@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"balsa/kv/history"
+	"balsa/linearizability_test/level"
 )
 
 // chatting returns the commands of three nodes that only send data to each other. The first sends
@@ -57,10 +58,9 @@ func namedStore(node func(*http.Request) string) *valueStore {
 }
 
 func TestPassWithoutFailoverSaysSo(t *testing.T) {
-	t.Parallel()
+	level.Alone(t)
 	for peer, leaks := range map[string]bool{"gossip": true, "gossip-proxy": false} {
 		t.Run(peer, func(t *testing.T) {
-			t.Parallel()
 			report := runRound(t, Config{
 				Driver: driverFor(t, namedStore(func(*http.Request) string { return "n1" })), Nodes: chatting("1", peer),
 				Setup: awaitChat, Faults: []string{isolation}, FailoverTimeout: 3 * time.Second,
@@ -80,7 +80,7 @@ func TestPassWithoutFailoverSaysSo(t *testing.T) {
 // The primary of this store acknowledges writes although it is isolated. Only a driver that starts
 // later finds the other one.
 func TestPartitionOfAsynchronousPrimaryLastsUntilFailover(t *testing.T) {
-	t.Parallel()
+	level.Alone(t)
 	var primaryOf sync.Map // by the address of a driver
 	var isRunning atomic.Bool
 	driver := driverFor(t, namedStore(func(r *http.Request) string {
@@ -112,6 +112,7 @@ func TestPrimaryThatOnlyStallsIsNoFailover(t *testing.T) {
 }
 
 func TestPauseThatDoesNotReachStoreIsNamed(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	r := startSlowly(t, Config{
 		Workload: "registers", Driver: driverFor(t, &valueStore{}), Nodes: []string{"sleep 600"}, Faults: []string{pauseOne}, FaultInterval: time.Second,
@@ -156,6 +157,7 @@ func TestNewFaultsRunOnlyWhenNamed(t *testing.T) {
 }
 
 func TestPartialPartitionThatCutsNothingLeavesNoResult(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	idle := "sleep 600 # {rpc} {proxy}"
 	report := runRound(t, Config{Driver: driverFor(t, &valueStore{}), Nodes: []string{idle, idle}, Faults: []string{cutLink}})

@@ -9,6 +9,7 @@ import (
 
 	"balsa/api/client"
 	"balsa/kv/history"
+	"balsa/linearizability_test/level"
 )
 
 // brokenWatch changes some of the events that a node sends.
@@ -43,9 +44,7 @@ func (w *watchWriter) Write(event []byte) (int, error) {
 }
 
 func TestBrokenWatchIsDetected(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs thousands of operations")
-	}
+	level.CI(t)
 	for name, c := range map[string]struct {
 		change func(event []byte) []byte
 		want   string

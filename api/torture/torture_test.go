@@ -14,6 +14,7 @@ import (
 	"balsa/api/internal/apitest"
 	"balsa/api/load"
 	"balsa/kv/history"
+	"balsa/linearizability_test/level"
 )
 
 // correctNode returns the real API with an in-memory store.
@@ -62,6 +63,7 @@ func TestCorrectNodePassesEveryWorkload(t *testing.T) {
 			t.Parallel()
 			node, operations := &noting{Handler: correctNode(t)}, 1000
 			if workload == "locks" || workload == "expiry" {
+				level.CI(t)
 				operations = 100 // their clients wait most of the time
 			}
 			report := runTorture(t, workload, node, operations)
@@ -95,9 +97,7 @@ func (n *noting) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestFaultyNodeIsDetected(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs thousands of operations")
-	}
+	level.CI(t)
 	for name, c := range map[string]struct {
 		workload string
 		fault    fault
@@ -137,9 +137,7 @@ func TestFaultyNodeIsDetected(t *testing.T) {
 
 // The clients of these workloads wait most of the time, so every response must be wrong.
 func TestFaultsOfSessionsAreDetected(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for sessions to expire")
-	}
+	level.CI(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		workload string
@@ -160,6 +158,7 @@ func TestFaultsOfSessionsAreDetected(t *testing.T) {
 }
 
 func TestSilentClusterIsNotSuccess(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	release := make(chan struct{})
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-release }))

@@ -16,6 +16,7 @@ import (
 
 	"balsa/api/load"
 	"balsa/kv/history"
+	"balsa/linearizability_test/level"
 )
 
 // In a store that only reads, the clients go on finishing one key after the other.
@@ -41,7 +42,7 @@ func TestLaterTasksDoNotProlongRecovery(t *testing.T) {
 }
 
 func TestStoreThatOnlyReadsAfterRestartEndsRun(t *testing.T) {
-	t.Parallel()
+	level.Alone(t)
 	restarted := filepath.Join(t.TempDir(), "restarted")
 	s := &valueStore{refuses: func(in history.Input) bool {
 		_, err := os.Stat(restarted)
@@ -65,6 +66,7 @@ func TestStoreThatOnlyReadsAfterRestartEndsRun(t *testing.T) {
 }
 
 func TestSetupSucceedsOnceBeforeFirstRequest(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	done := filepath.Join(t.TempDir(), "done")
 	cfg := Config{
@@ -86,6 +88,7 @@ func TestSetupSucceedsOnceBeforeFirstRequest(t *testing.T) {
 }
 
 func TestFailedSetupEndsRun(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	for _, c := range []struct {
 		setup, want string
@@ -103,6 +106,7 @@ func TestFailedSetupEndsRun(t *testing.T) {
 
 // Outside its own process group, the signal misses it, as it would miss a process of another user.
 func TestWaitForCommandThatSurvivesKillEnds(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	p, err := newProcess("exec sleep 600", io.Discard)
 	if err != nil {

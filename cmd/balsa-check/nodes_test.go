@@ -4,7 +4,6 @@ package main
 
 import (
 	"bufio"
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -16,9 +15,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
-)
 
-var rates = flag.Bool("rates", false, "measure how often the bugs of the test store are found; -parallel sets the number of concurrent runs")
+	"balsa/linearizability_test/level"
+)
 
 // TestMain turns this program into balsa-check if its first argument is "torture".
 func TestMain(m *testing.M) {
@@ -31,9 +30,6 @@ func TestMain(m *testing.M) {
 // buildStore builds the test store, and returns its path.
 func buildStore(t *testing.T) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts nodes as processes: run without -short")
-	}
 	path := filepath.Join(t.TempDir(), "store")
 	if out, err := exec.Command("go", "build", "-o", path, "./testdata/store").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -61,6 +57,7 @@ func storeFlags(store, bug string) []string {
 }
 
 func TestNodesAreStartedAndHitByFaults(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	store := buildStore(t)
 	for _, c := range []struct {
@@ -96,6 +93,7 @@ func TestNodesAreStartedAndHitByFaults(t *testing.T) {
 
 // Neither of two nodes is a majority.
 func TestPartitionWithoutFailoverLeavesNoResult(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	store := buildStore(t)
 	cmd := tortureCommand(t, append(strings.Fields("--nodes 2 --faults partition --fault-interval 400ms --duration 1s --failover-timeout 1s --clients 4 --rate 200"),
@@ -107,6 +105,7 @@ func TestPartitionWithoutFailoverLeavesNoResult(t *testing.T) {
 }
 
 func TestNoProcessIsLeftBehind(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	for name, signal := range map[string]syscall.Signal{"interrupt": syscall.SIGINT, "kill": syscall.SIGKILL, "failed start": 0} {
 		t.Run(name, func(t *testing.T) {
@@ -152,9 +151,7 @@ func TestNoProcessIsLeftBehind(t *testing.T) {
 // Each bug must be found within a minute in 9 of 10 runs with the default settings, and the
 // correct store must always pass.
 func TestBugsOfStoreAreFound(t *testing.T) {
-	if !*rates {
-		t.Skip("this takes a quarter of an hour: use -rates -parallel 3 -timeout 1h")
-	}
+	level.Night(t)
 	store := buildStore(t)
 	for _, bug := range []string{
 		"stale-cache", "non-atomic-cas", "early-ack", "lost-delete", "repeat-20ms", "repeat-5s", "ignored-snapshot", "cut-off-leader", "none",

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"balsa/linearizability_test/level"
 )
 
 // needFUSE skips the test if no disk can be mounted.
@@ -30,10 +32,11 @@ func wantExit(t *testing.T, cmd *exec.Cmd, code int, want ...string) {
 }
 
 func TestPowerLossFindsMissingSyncInRedis(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	for _, program := range []string{"redis-server", "python3"} {
-		if _, err := exec.LookPath(program); err != nil || testing.Short() {
-			t.Skipf("this test needs %s, and does not run with -short", program)
+		if _, err := exec.LookPath(program); err != nil {
+			t.Skipf("this test needs %s", program)
 		}
 	}
 	needFUSE(t)
@@ -82,6 +85,7 @@ func TestPowerLossSaysWhatItNeeds(t *testing.T) {
 }
 
 func TestNoMountIsLeftBehind(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	needFUSE(t)
 	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGKILL} {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"balsa/cmd/internal/judge"
+	"balsa/linearizability_test/level"
 )
 
 // student has started the course in a folder outside the source tree.
@@ -87,9 +88,6 @@ func TestUnrepeatableCodeIsRefused(t *testing.T) {
 		s.expectFailure(c.imports, strings.Count(s.skeleton[:strings.Index(s.skeleton, "import (")], "\n")+1, c.want)
 	}
 	s.expectFailure("syntax", s.writeTimeout("", "s.CurrentTerm = = 1"), "does not compile")
-	if testing.Short() {
-		return // the types of imports need the compiler
-	}
 	const code = "s.Term++"
 	s.expectFailure(code, s.writeTimeout("", code), "s.Term undefined")
 	line := s.writeTimeout(`"os"`, `go s.Save(); os.Exit(0); shared++; os.Getenv("x")`)
@@ -99,9 +97,7 @@ func TestUnrepeatableCodeIsRefused(t *testing.T) {
 }
 
 func TestCodeThatDoesNotReturnIsExplained(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds programs")
-	}
+	level.CI(t)
 	s := newStudent(t)
 	for _, c := range []struct{ imports, code, want string }{
 		{`"fmt"`, `fmt.Println("term", s.CurrentTerm); for {}`, "your code has printed: term 1 Your server cannot continue. What happened: n1 is stopped: an endless loop"},
@@ -115,9 +111,7 @@ func TestCodeThatDoesNotReturnIsExplained(t *testing.T) {
 
 // The server has labels, ranges over maps, and names such as probe and ran.
 func TestStudentFinishesCourse(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds programs")
-	}
+	level.CI(t)
 	s := newStudent(t)
 	if out, err := s.run("hint", "your-raft"); err != nil || !strings.Contains(out, "Stage 1") {
 		t.Errorf("the first hint: %v\n%s", err, out)

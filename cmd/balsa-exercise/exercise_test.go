@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"errors"
-	"flag"
 	"io"
 	"os"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft/lab"
 	"balsa/raft/lab/probe"
 	"balsa/raft/mutants"
@@ -128,12 +128,10 @@ func TestEachRuleOfPaperHasExercise(t *testing.T) {
 	}
 }
 
-var instrumentedFlag = flag.Bool("instrumented", false, "fail if the core is not instrumented")
-
 // The lab shows the run of an exercise. Package instrument runs this test.
 func TestRunsShowWhatIsWrong(t *testing.T) {
-	if len(probe.Mutants()) == 0 && !*instrumentedFlag {
-		t.Skip("needs the instrumented core: run go test ./raft/lab/instrument")
+	if len(probe.Mutants()) == 0 {
+		t.Skip("needs the instrumented core: TestInstrumentedCore in raft/lab/instrument runs it")
 	}
 	for _, e := range exercises {
 		f, err := openFolder(root, e)
@@ -168,9 +166,7 @@ func TestRunsShowWhatIsWrong(t *testing.T) {
 
 // A reader starts an exercise, reads all hints, and solves it.
 func TestReaderSolvesExercise(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds programs")
-	}
+	level.CI(t)
 	f := openInTempDir(t, "append.heartbeat")
 	if _, err := output(f, start); err != nil {
 		t.Fatal(err)

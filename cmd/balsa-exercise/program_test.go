@@ -12,6 +12,7 @@ import (
 
 	"balsa/cmd/internal/judge"
 	figure2 "balsa/cmd/internal/judge/testdata/figure2"
+	"balsa/linearizability_test/level"
 	"balsa/raft/sim"
 )
 
@@ -50,6 +51,7 @@ func (s student) checkWith(seeds string) (r result, out string) {
 }
 
 func TestPythonGoesFromSkeletonToSolution(t *testing.T) {
+	level.CI(t)
 	s := newPythonStudent(t)
 	if r, out := s.checkWith("1"); r.Solved || !strings.HasPrefix(r.Failure.Summary, "Begin with ElectionTimeout") {
 		t.Error(out)
@@ -61,6 +63,7 @@ func TestPythonGoesFromSkeletonToSolution(t *testing.T) {
 }
 
 func TestMistakeInPythonIsJudgedAsInGo(t *testing.T) {
+	level.CI(t)
 	s := newPythonStudent(t)
 	for name, edit := range map[string][2]string{
 		"vote-cleared":    {"# a candidate yields", "; s.voted_for = None"},
@@ -71,9 +74,6 @@ func TestMistakeInPythonIsJudgedAsInGo(t *testing.T) {
 		"next-below-one":  {"if s.next_index[p] > 1:\n                s.next_index[p] -= 1", "if True:\n                s.next_index[p] -= 1"},
 		"no-noop":         {"self.add(Kind.NOOP)", "self.heartbeat_timeout()"},
 	} {
-		if !*full && name != "next-below-one" && name != "longest-log" {
-			continue
-		}
 		figure2.Mistake, sim.CourseServer = name, figure2.New
 		want := judge.Check(judge.Seeds{First: 1, Last: 1}, func(int) {}, func(run func()) { run() })
 		line := s.editPython(edit[0], edit[1])
@@ -87,6 +87,7 @@ func TestMistakeInPythonIsJudgedAsInGo(t *testing.T) {
 }
 
 func TestAccidentInPythonIsExplained(t *testing.T) {
+	level.CI(t)
 	s := newPythonStudent(t)
 	const vote = "self.host.save()  # the vote"
 	for _, test := range []struct {
@@ -115,6 +116,7 @@ func TestAccidentInPythonIsExplained(t *testing.T) {
 }
 
 func TestTypoInPythonKeepsProgress(t *testing.T) {
+	level.CI(t)
 	s := newPythonStudent(t)
 	f, before := courseFolder(root, options{dir: s.dir}), progress{Hints: 2, Stages: 3}
 	if err := f.record(before); err != nil {
@@ -128,9 +130,7 @@ func TestTypoInPythonKeepsProgress(t *testing.T) {
 }
 
 func TestPythonServesUnderTorture(t *testing.T) {
-	if !*full {
-		t.Skip("needs -full")
-	}
+	level.Night(t)
 	s := newPythonStudent(t)
 	provideChecker(t)
 	for code, want := range map[string]string{"self.round += 1": "the end of the course", "1 / 0": "ZeroDivisionError: division by zero (server.py:"} {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -18,9 +17,8 @@ import (
 	"time"
 
 	"balsa/api/client"
+	"balsa/linearizability_test/level"
 )
-
-var full = flag.Bool("full", false, "also run the slow tests of the course")
 
 // traps wraps a correct server. The length of a command selects a way to fail.
 const traps = `package yourraft
@@ -180,9 +178,7 @@ func (t *terminal) expectValue(node int, want string) {
 }
 
 func TestServerRunsAsProcesses(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds programs")
-	}
+	level.CI(t)
 	s := newStudent(t)
 	s.writeCorrect("func New(", "func correct(")
 	if err := os.WriteFile(filepath.Join(filepath.Dir(s.file()), "traps.go"), []byte(traps), 0o644); err != nil {
@@ -192,12 +188,8 @@ func TestServerRunsAsProcesses(t *testing.T) {
 	if err := courseFolder(root, options{dir: s.dir}).buildWithServer(t.Context(), t.TempDir(), program); err != nil {
 		t.Fatal(err)
 	}
-	// They mostly wait for timers, so all run at once, whatever -parallel is.
-	var tests sync.WaitGroup
-	defer tests.Wait()
-	run := func(name string, test func(t *testing.T)) { tests.Go(func() { t.Run(name, test) }) }
-
-	run("kills and restarts lose nothing", func(t *testing.T) {
+	t.Run("kills and restarts lose nothing", func(t *testing.T) {
+		t.Parallel()
 		data := t.TempDir()
 		term := launchReady(t, program, data)
 		for node := 1; node <= 3; node++ {
@@ -223,7 +215,8 @@ func TestServerRunsAsProcesses(t *testing.T) {
 		term.keyboard.Close()
 		term.expectEnd(0, "All nodes have stopped")
 	})
-	run("busy port", func(t *testing.T) {
+	t.Run("busy port", func(t *testing.T) {
+		t.Parallel()
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
@@ -231,7 +224,8 @@ func TestServerRunsAsProcesses(t *testing.T) {
 		defer l.Close()
 		launch(t, program, t.TempDir(), l.Addr().(*net.TCPAddr).Port).expectEnd(2, "is in use: .* --base-api-port 0")
 	})
-	run("control characters", func(t *testing.T) {
+	t.Run("control characters", func(t *testing.T) {
+		t.Parallel()
 		term := launchReady(t, program, t.TempDir())
 		term.put(1, strings.Repeat("\x1b", 4000))
 		term.await(`(?s)n\d\| \\u001b\[2J.*put a//b=\\x1b`)
@@ -245,7 +239,8 @@ func TestServerRunsAsProcesses(t *testing.T) {
 		3300: `\(traps.go:13\): the method does not return`,
 		4600: `\(traps.go:26\): the method does not return`,
 	} {
-		run(want, func(t *testing.T) {
+		t.Run(want, func(t *testing.T) {
+			t.Parallel()
 			term := launchReady(t, program, t.TempDir())
 			term.eventually("an end", func() bool {
 				r, _ := http.NewRequest(http.MethodPut, "http://"+term.nodes[0]+"/api/kv/a", strings.NewReader(strings.Repeat("x", length)))
@@ -284,12 +279,8 @@ func provideChecker(t *testing.T) {
 }
 
 func TestTortureJudgesServer(t *testing.T) {
-	if !*full {
-		t.Skip("needs -full")
-	}
+	level.Night(t)
 	provideChecker(t)
-	var tests sync.WaitGroup
-	defer tests.Wait()
 	for _, c := range []struct {
 		name, faults, want string
 		changes            []string
@@ -299,7 +290,7 @@ func TestTortureJudgesServer(t *testing.T) {
 		{"reads without a majority", "partition", "no single server could have given", []string{`Mistake == "local-read"`, "true"}, errUnsolved},
 		{"panic", "kill", `failed in Read \(server.go:\d+\): panic: oh`, []string{"s.round++", `panic("oh")`}, errUnsolved},
 	} {
-		test := func(t *testing.T) {
+		t.Run(c.name, func(t *testing.T) {
 			s := newStudent(t)
 			s.writeCorrect(c.changes...)
 			var out strings.Builder
@@ -307,15 +298,12 @@ func TestTortureJudgesServer(t *testing.T) {
 			if !errors.Is(err, c.result) || !regexp.MustCompile(c.want).MatchString(out.String()) {
 				t.Errorf("%v, want %v and %q:\n%s", err, c.result, c.want, &out)
 			}
-		}
-		tests.Go(func() { t.Run(c.name, test) }) // t.Parallel cannot follow t.Setenv
+		})
 	}
 }
 
 func TestHelpOfTortureIsNoSuccess(t *testing.T) {
-	if !*full {
-		t.Skip("needs -full")
-	}
+	level.CI(t)
 	provideChecker(t)
 	var out strings.Builder
 	err := run(&out, root, []string{"torture", "your-raft", "--dir", newStudent(t).dir, "--", "--help"})

@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -13,6 +12,7 @@ import (
 	"testing"
 
 	"balsa/docs/browser"
+	"balsa/linearizability_test/level"
 
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
@@ -25,9 +25,6 @@ type course struct {
 }
 
 func newCourse(t *testing.T) course {
-	if testing.Short() {
-		t.Skip("builds programs")
-	}
 	c := course{t, filepath.Join(t.TempDir(), "exercise.exe"), t.TempDir()}
 	if _, err := goCommand(t.Context(), nil, "build", "-o", c.program, "../balsa-exercise"); err != nil {
 		t.Fatal(err)
@@ -81,10 +78,9 @@ func expectText(page *browser.Page, selector, want string) {
 	page.WaitFor(fmt.Sprintf("document.querySelector(%q)?.textContent.includes(%q)", selector, want))
 }
 
-var full = flag.Bool("full", false, "also test the lab with a repair exercise, which compiles the core again, and with Python")
-
 // A student goes from the empty skeleton to a failure at a line of their own file, twice.
 func TestStudentSeesMistakeInBrowser(t *testing.T) {
+	level.CI(t)
 	c := newCourse(t)
 	c.exercise("start", "your-raft")
 	if summary, _ := c.check("your-raft"); !strings.HasPrefix(summary, "Begin with ElectionTimeout") {
@@ -139,9 +135,7 @@ func TestStudentSeesMistakeInBrowser(t *testing.T) {
 
 // The lab shows a reader's wrong repair, even if it breaks only liveness.
 func TestAttemptIsShownInBrowser(t *testing.T) {
-	if !*full {
-		t.Skip("needs -full")
-	}
+	level.CI(t)
 	c := newCourse(t)
 	c.exercise("start", "vote.once")
 	c.edit("vote.once/raft/election.go", func(text string) string { return strings.Replace(text, "c.leader == None", "c.id == 99", 1) })
@@ -162,8 +156,9 @@ func TestAttemptIsShownInBrowser(t *testing.T) {
 
 // The lab replays the answers of a server in Python, also for steps that the check has not taken.
 func TestPythonIsShownInBrowser(t *testing.T) {
-	if _, err := exec.LookPath("python3"); err != nil || !*full {
-		t.Skip("needs -full and python3")
+	level.CI(t)
+	if _, err := exec.LookPath("python3"); err != nil {
+		t.Skip("needs python3")
 	}
 	c := newCourse(t)
 	c.exercise("start", "your-raft", "--language", "python")

@@ -20,6 +20,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"balsa/docs/browser"
+	"balsa/linearizability_test/level"
 	"balsa/raft/lab"
 	"balsa/raft/lab/instrument"
 	"balsa/raft/platform"
@@ -29,9 +30,7 @@ var updateBook = flag.Bool("update", false, "draw the figures of docs/book")
 
 // TestFigures compares the figures of the book, and the Markdown that shows them, with the runs.
 func TestFigures(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds a program")
-	}
+	level.CI(t)
 	root, err := moduleRoot(t.Context())
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft/view"
 )
 
@@ -24,9 +25,7 @@ const maxPageSize = 67_000
 
 // The lab is built once, because that takes long.
 func TestLab(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds programs")
-	}
+	level.CI(t)
 	dir := t.TempDir()
 	if err := build(t.Context(), dir); err != nil {
 		t.Fatal(err)

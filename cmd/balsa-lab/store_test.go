@@ -7,13 +7,12 @@ import (
 	"testing"
 
 	"balsa/docs/browser"
+	"balsa/linearizability_test/level"
 )
 
 // A student goes from a finished Raft to a mistake with a snapshot, at a line of their own file.
 func TestStoreIsShownInBrowser(t *testing.T) {
-	if !*full {
-		t.Skip("needs -full")
-	}
+	level.CI(t)
 	c := newCourse(t)
 	solution := func(name string) string {
 		text, err := os.ReadFile(filepath.Join("../internal/judge/testdata/figure2", name))

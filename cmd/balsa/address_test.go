@@ -4,9 +4,12 @@ import (
 	"context"
 	"syscall"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 func TestNodeServesBeforeItsNameResolves(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := startNode(t, 1, t.TempDir())
 	put(t, clientOf(t, n), "hello", "world")

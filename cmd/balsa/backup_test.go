@@ -16,6 +16,7 @@ import (
 
 	"balsa/api/client"
 	"balsa/kv"
+	"balsa/linearizability_test/level"
 )
 
 // saveCluster runs balsa backup and returns the description of the file.
@@ -37,6 +38,7 @@ func saveCluster(t *testing.T, file string, nodes ...*node) inspected {
 // an empty directory, and other nodes join the new cluster. Each backup must contain every
 // write that was acknowledged before it, and none that began after it.
 func TestBackupUnderLoadIsRestored(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	nodes := startCluster(t)
 	leader, others := splitByLeader(t, nodes)
@@ -155,6 +157,7 @@ func TestBackupKeepsExistingFiles(t *testing.T) {
 
 // The file system accepts no more than 8 KiB for a file, as if the disk were full.
 func TestFullDiskLeavesNoBackup(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := aloneNode(t)
 	if _, err := clientOf(t, n).Put(t.Context(), []byte("key"), make([]byte, 100_000)); err != nil {
@@ -172,6 +175,7 @@ func TestFullDiskLeavesNoBackup(t *testing.T) {
 }
 
 func TestDamagedBackupIsNotRestored(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := aloneNode(t)
 	put(t, clientOf(t, n), "key", "value")

@@ -9,13 +9,13 @@ import (
 	"testing/fstest"
 
 	"github.com/spf13/cobra"
+
+	"balsa/linearizability_test/level"
 )
 
 // The program run exits with code 2 if it has no arguments. "go run" would change that to 1.
 func TestCheckoutCommandKeepsExitCode(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds a program")
-	}
+	level.CI(t)
 	var errs bytes.Buffer
 	cmd := &cobra.Command{}
 	cmd.SetContext(t.Context())
@@ -28,9 +28,7 @@ func TestCheckoutCommandKeepsExitCode(t *testing.T) {
 
 // After Ctrl-C, balsa-exercise has not removed its build, like this program.
 func TestBuildsOfCheckoutCommandAreRemoved(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds a program")
-	}
+	level.CI(t)
 	const program = `package main; import "os"; func main() { os.MkdirTemp(os.Getenv("GOTMPDIR"), "") }`
 	temporary := t.TempDir()
 	t.Chdir(t.TempDir())

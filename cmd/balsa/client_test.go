@@ -16,6 +16,7 @@ import (
 	"balsa/api/client"
 	"balsa/api/wire"
 	"balsa/cmd/balsa/internal/bench"
+	"balsa/linearizability_test/level"
 )
 
 // balsa runs a client command against a node and returns its stdout, its stderr
@@ -188,6 +189,7 @@ func TestStatusOfOneNode(t *testing.T) {
 
 // The benchmark reports latencies, and how many writes share an fsync.
 func TestBenchMeasuresNode(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := aloneNode(t)
 	out, errs, code := n.balsa(t, "", "bench", "--connections", "1,8", "--requests", "200", "--duration", testTimeout.String(),
@@ -220,6 +222,7 @@ func TestBenchMeasuresNode(t *testing.T) {
 }
 
 func TestBenchFailsIfNoRequestSucceeds(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	var address string
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -241,6 +244,7 @@ func TestBenchFailsIfNoRequestSucceeds(t *testing.T) {
 //
 // Pitfall 113.
 func TestClientCommandsNameTheProxy(t *testing.T) {
+	level.CI(t)
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "<!DOCTYPE HTML>", http.StatusServiceUnavailable)
 	}))

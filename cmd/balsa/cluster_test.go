@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"balsa/api/wire"
+	"balsa/linearizability_test/level"
 )
 
 // startCluster bootstraps a three-node cluster on ports that the kernel selects. The first
@@ -66,6 +67,7 @@ func splitByLeader(t *testing.T, nodes []*node) (leader *node, others []*node) {
 // A cluster of three processes keeps working after kill -9 of its leader, and readmits the
 // restarted leader. After kill -9 of all nodes, every acknowledged write is still there.
 func TestClusterOfThreeSurvivesKills(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	nodes := startCluster(t)
 
@@ -154,7 +156,7 @@ func killAllNodesUnderLoad(t *testing.T, nodes []*node) (acknowledged []string) 
 //
 // Fault 39.
 func TestMinorityRejectsWithinTimeout(t *testing.T) {
-	t.Parallel()
+	level.Alone(t)
 	nodes := startCluster(t, "--request-timeout", "500ms")
 	leader, others := splitByLeader(t, nodes)
 	put(t, clientOf(t, leader), "hello", "world")
@@ -184,6 +186,7 @@ func TestMinorityRejectsWithinTimeout(t *testing.T) {
 // Without a majority, every command passes on the reason of the node that still runs, within
 // its own timeout, and names the command to run next.
 func TestCommandsReportMissingMajority(t *testing.T) {
+	level.CI(t)
 	nodes := startCluster(t)
 	put(t, clientOf(t, nodes[0]), "hello", "world")
 	nodes[0].kill()
@@ -213,6 +216,7 @@ func TestCommandsReportMissingMajority(t *testing.T) {
 // Every node lists all members with their data from Raft and gossip. Only the leader adds their
 // progress.
 func TestClusterStatusMergesRaftAndGossip(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	nodes := startCluster(t)
 	leader, others := splitByLeader(t, nodes)
@@ -287,6 +291,7 @@ func TestNodeWithoutSeedsBootstraps(t *testing.T) {
 // A node with seeds and without --bootstrap-expect waits to join a cluster. Until then it
 // rejects requests and reports the reason.
 func TestNodeWithSeedsAloneWaits(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := startNode(t, 2, filepath.Join(t.TempDir(), "n2"), "--seed-gossip-addrs", "127.0.0.1:1")
 	s, err := n.status(t.Context())
@@ -319,6 +324,7 @@ func TestNodeWithSeedsAloneWaits(t *testing.T) {
 
 // After the first signal, the node waits for running requests. The second signal ends it.
 func TestSecondSignalKillsNode(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := startNode(t, 1, filepath.Join(t.TempDir(), "n1"), "--shutdown-timeout", "1h")
 	conn, err := net.Dial("tcp", n.api)

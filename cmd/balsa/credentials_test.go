@@ -13,13 +13,14 @@ import (
 	"time"
 
 	"balsa/api/access"
+	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
 
 // The steps are those of "Replace the CA" in docs/production.md.
 func TestCommandsSurviveNewCredentials(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
-	skipIfShort(t)
 	dir := t.TempDir()
 	c := &secureCluster{t: t, host: testcluster.Loopback()}
 	path := func(name string) string { return filepath.Join(dir, name) }

@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"balsa/docs/browser"
+	"balsa/linearizability_test/level"
 )
 
 // The dashboard of a node that lost the majority must not need the others.
 func TestDashboardShowsOutageInBrowser(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	nodes := startCluster(t)
 	leader, others := splitByLeader(t, nodes)

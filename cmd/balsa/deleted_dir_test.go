@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"balsa/api/client"
+	"balsa/linearizability_test/level"
 )
 
 // commandIn returns the first command in backquotes that begins with the given words.
@@ -88,6 +89,7 @@ func (n *node) wantNoAcknowledgement(t *testing.T) {
 const filesMissing = "the data directory was deleted, moved or replaced"
 
 func TestSingleNodeIsRescuedFromDeletedDirectory(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	for what, command := range map[string]string{
 		"deleted":  "rm -r n1",
@@ -126,6 +128,7 @@ func TestSingleNodeIsRescuedFromDeletedDirectory(t *testing.T) {
 }
 
 func TestLimitedClientLearnsThatDirectoryIsMissing(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	dir := t.TempDir()
 	tokens := filepath.Join(dir, "tokens")
@@ -156,6 +159,7 @@ func TestLimitedClientLearnsThatDirectoryIsMissing(t *testing.T) {
 }
 
 func TestClusterIsRescuedFromDeletedDirectories(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	nodes := startCluster(t, "--stabilization-time", "600ms")
 	writeKeys(t, 0, 10, nodes...)

@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"balsa/api/client"
+	"balsa/linearizability_test/level"
 	"balsa/rpc/certs"
 )
 
@@ -40,7 +41,6 @@ var (
 
 func startDemo(t *testing.T, args ...string) *demoProcess {
 	t.Helper()
-	skipIfShort(t)
 	d := &demoProcess{process: start(t, append(append([]string{"demo"}, freePorts...), args...)...)}
 	d.waitFor(t, bannerKill)
 	text := d.out.String()
@@ -140,6 +140,7 @@ func processGone(pid int) error {
 // The demo prints the commands that kill the leader and restart it. It leaves neither processes
 // nor files behind.
 func TestDemoLifecycle(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	d := startDemo(t)
 	d.tryBanner(t)
@@ -191,6 +192,7 @@ func indexOf(t *testing.T, words []string, word string) int {
 
 // With --data-dir, the demo keeps the data and uses it again, with the same certificates and token.
 func TestSecureDemoKeepsItsDataDirectory(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	dir := t.TempDir()
 	working, err := os.Getwd()
@@ -226,6 +228,7 @@ func TestSecureDemoKeepsItsDataDirectory(t *testing.T) {
 }
 
 func TestDemoRestartsNodesIfAsked(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	d := startDemo(t, "--restart")
 	d.killLeader(t)
@@ -238,6 +241,7 @@ func TestDemoRestartsNodesIfAsked(t *testing.T) {
 
 // The nodes exit even if the demo is killed and cannot stop them.
 func TestNodesExitWithDemo(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	if runtime.GOOS != "linux" {
 		t.Skip("on other systems the nodes notice the end of their stdin")
@@ -252,6 +256,7 @@ func TestNodesExitWithDemo(t *testing.T) {
 
 // A port in use is detected before any node starts.
 func TestDemoRejectsPortInUse(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	l, err := net.Listen("tcp", anyPort)
 	if err != nil {
@@ -272,8 +277,8 @@ func TestDemoRejectsPortInUse(t *testing.T) {
 
 // If a node cannot start, the demo reports that and exits.
 func TestDemoFailsIfNodesCannotStart(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
-	skipIfShort(t)
 	args := append(append([]string{"demo"}, freePorts...), "--data-dir", t.TempDir(), "--", "--heartbeat-interval", "1s")
 	out, code := runBalsa(t, args...)
 	if code != exitError || !strings.Contains(out, "--election-timeout 300ms is too short") ||

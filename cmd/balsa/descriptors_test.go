@@ -5,14 +5,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 // Silent connections to any port must leave the node enough descriptors for its own files.
 //
 // Fault 32.
 func TestSilentConnectionsDoNotEndNode(t *testing.T) {
-	t.Parallel()
-	skipIfShort(t)
+	level.Alone(t)
 	n := &node{id: 1, dir: filepath.Join(t.TempDir(), "n1"), api: anyPort, rpc: anyPort, gossip: anyPort}
 	limited := append([]string{"-c", `ulimit -n 1024; exec balsa "$@"`, "balsa"}, n.serve(t)...)
 	n.process = startProgram(t, "bash", limited...)

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"balsa/api/wire"
+	"balsa/linearizability_test/level"
 )
 
 // wantDiverged waits until the node reports that it has diverged, checks that it serves nothing,
@@ -44,9 +45,6 @@ func wantDiverged(t *testing.T, n *node) string {
 // two continue without the last writes of the old leader, nodes[0], which is not running.
 func forkedCluster(t *testing.T) []*node {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts node processes")
-	}
 	nodes := startCluster(t)
 	put(t, clientOf(t, nodes...), "k", "common")
 	for _, n := range nodes {
@@ -89,6 +87,7 @@ func forkedCluster(t *testing.T) []*node {
 }
 
 func TestDivergedNodeStopsAndItsRemedySavesBothHistories(t *testing.T) {
+	level.CI(t)
 	nodes := forkedCluster(t)
 	old, copied, down := nodes[0], nodes[1], nodes[2]
 	old.restart(t)

@@ -5,9 +5,12 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 func TestStoredEscapeCodesDoNotReachTerminal(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := aloneNode(t)
 	const code = "\x1b[2K\u009b"

@@ -4,12 +4,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 func TestInvalidGossipSettingNamesItsFlag(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts node processes")
-	}
+	level.CI(t)
 	t.Parallel()
 	long := strings.Repeat("x", 300)
 	for flag, value := range map[string]string{

@@ -13,6 +13,7 @@ import (
 
 	"balsa/api/client"
 	"balsa/api/wire"
+	"balsa/linearizability_test/level"
 )
 
 // grow starts node 1 without seeds and the others with node 1 as their seed, as the manual
@@ -46,6 +47,7 @@ func (n *node) waitForVoters(t *testing.T, want int) {
 }
 
 func TestNodesJoinAndBecomeVoters(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	nodes := grow(t, 3)
 	for _, n := range nodes {
@@ -74,6 +76,7 @@ func TestNodesJoinAndBecomeVoters(t *testing.T) {
 // Pitfall 42.
 // Fault 19.
 func TestWipedNodeIsRejectedUntilRemoved(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	t.Run("a node that joined", func(t *testing.T) { loseDisk(t) })
 	t.Run("a node with --bootstrap-expect", func(t *testing.T) { loseDisk(t, "--bootstrap-expect", "3") })
@@ -108,6 +111,7 @@ func loseDisk(t *testing.T, args ...string) {
 
 // Without the exchange, the cluster would have two voters until the new node has been stable.
 func TestRemoveExchangesVoterForWaitingNode(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	nodes := grow(t, 3)
 	added := startNode(t, 4, filepath.Join(t.TempDir(), "n4"), "--stabilization-time", "1s", "--seed-gossip-addrs", nodes[0].gossip)
@@ -126,6 +130,7 @@ func TestRemoveExchangesVoterForWaitingNode(t *testing.T) {
 }
 
 func TestRemovedNodeExitsAndStaysOut(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	nodes := grow(t, 3)
 	removed := nodes[2]
@@ -145,6 +150,7 @@ func TestRemovedNodeExitsAndStaysOut(t *testing.T) {
 }
 
 func TestLeavingNodeIsRemovedAndExits(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	nodes := grow(t, 3)
 	leader := nodes[0]
@@ -168,6 +174,7 @@ func TestLeavingNodeIsRemovedAndExits(t *testing.T) {
 // nodes cannot join it with their old data. The new cluster never assigns a revision that the old
 // one may have assigned without this node.
 func TestRecoverClusterFromLastNode(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	nodes := grow(t, 3)
 	kept, err := clientOf(t, nodes...).Put(t.Context(), []byte("key"), []byte("value"))

@@ -18,6 +18,7 @@ import (
 
 	"balsa/api/client"
 	"balsa/api/wire"
+	"balsa/linearizability_test/level"
 )
 
 // awkwardKeys contains every byte, and keys that are special in paths, in JSON or in the output.
@@ -31,6 +32,7 @@ func awkwardKeys() []string {
 }
 
 func TestEveryKeySurvivesExportAndImport(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := aloneNode(t)
 	c, err := client.New(client.Config{Addresses: []string{n.api}})
@@ -80,6 +82,7 @@ func TestEveryKeySurvivesExportAndImport(t *testing.T) {
 }
 
 func TestListPrintsOneLinePerKey(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := aloneNode(t)
 	for key, value := range map[string]string{"app/a": "1", "app/b": "two\nlines", "app/c": "", "other": "x"} {
@@ -131,6 +134,7 @@ func inFrontOf(t *testing.T, n *node, intercept func(http.ResponseWriter, *http.
 }
 
 func TestCopiesAreCompleteAndHaveNoLocks(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := aloneNode(t)
 	c := clientOf(t, n)

@@ -12,10 +12,12 @@ import (
 	"syscall"
 	"testing"
 
+	"balsa/linearizability_test/level"
 	"balsa/rpc/certs"
 )
 
 func TestTwoApplicationsShareCluster(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	c := startSecureCluster(t)
 	words := strings.Fields(c.balsa("token", "shop", "write", "--prefix", "shop/", "--read-prefix", "prices/", "--token-file", c.tokenFile))

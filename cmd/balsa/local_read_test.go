@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"balsa/api/wire"
+	"balsa/linearizability_test/level"
 )
 
 // localRead reads a key from the local state of a node as soon as the node has opened it. It
@@ -34,6 +35,7 @@ func localRead(t *testing.T, n *node, key string) (status int, problem string, c
 // After a failure of all nodes, the first one that restarts must not report that existing keys do
 // not exist. If its state is on disk, it answers local reads at once.
 func TestFirstRestartedNodeServesLocalReads(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	nodes := startCluster(t)
 	put(t, clientOf(t, nodes...), "key", "value")

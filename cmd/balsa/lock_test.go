@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 // printed waits until a process has printed a text.
@@ -24,6 +26,7 @@ func (p *process) printed(t *testing.T, text string) {
 }
 
 func TestLockCommand(t *testing.T) {
+	level.CI(t)
 	n := aloneNode(t)
 	t.Setenv("BALSA_ENDPOINTS", n.api) // flags after -- belong to the command
 	script := `balsa put report done --if-held && balsa get locks/a > /dev/null && echo "$BALSA_LOCK"; exit 9`
@@ -76,7 +79,7 @@ func TestLockCommand(t *testing.T) {
 //
 // Pitfall 141.
 func TestLockOfKilledHolderIsPassedOn(t *testing.T) {
-	t.Parallel()
+	level.Alone(t)
 	n := aloneNode(t)
 	args := []string{"lock", "a", "--ttl", "2s", "--endpoints", n.api, "--", "sh", "-c"}
 	holder := start(t, append(args, "echo pid $$; sleep 1000 & wait")...)
@@ -91,6 +94,7 @@ func TestLockOfKilledHolderIsPassedOn(t *testing.T) {
 
 // Pitfall 140.
 func TestLockCommandWaitsInNewSession(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := aloneNode(t)
 	c := clientOf(t, n)
@@ -133,7 +137,7 @@ func TestLockCommandWaitsInNewSession(t *testing.T) {
 }
 
 func TestJobThatIsCutShortDoesNotSucceed(t *testing.T) {
-	t.Parallel()
+	level.Alone(t)
 	n := aloneNode(t)
 	if out, code := runBalsa(t, "lock", "a", "--endpoints", n.api, "--", "balsa", "del", "a"); code == exitOK {
 		t.Errorf("exit code 0 for a job that has lost its lock at its end: %s", out)

@@ -2,12 +2,12 @@ package main
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"os/exec"
 	"strconv"
 	"testing"
 
+	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -16,8 +16,6 @@ import (
 // TestMain makes this test binary available as the program balsa, first in the PATH. So tests
 // can start real processes.
 func TestMain(m *testing.M) {
-	// Most tests wait for their nodes, so by default more of them run at once than there are cores.
-	_ = flag.Set("test.parallel", "10") // the flag exists, and the value is valid
 	testscript.Main(m, map[string]func(){
 		"balsa": main,
 		"balsa-old": func() { // a program that knows only the first state version
@@ -32,19 +30,21 @@ func TestMain(m *testing.M) {
 }
 
 // TestCommandLine runs the scripts in testdata/script. In a script, "exits N ..." runs balsa and
-// expects the exit code N, and $ADDR1 to $ADDR4 are free addresses.
+// expects the exit code N, and $ADDR1 to $ADDR4 are free addresses. "level-ci" is [level.CI].
 func TestCommandLine(t *testing.T) {
 	t.Parallel()
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata/script",
 		Setup: func(env *testscript.Env) error {
+			env.Values["test"] = env.T()
 			for i, address := range testcluster.FreeAddresses(t, 4) {
 				env.Setenv(fmt.Sprintf("ADDR%d", i+1), address)
 			}
 			return nil
 		},
 		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){
-			"exits": runCommand,
+			"exits":    runCommand,
+			"level-ci": func(ts *testscript.TestScript, _ bool, _ []string) { level.CI(ts.Value("test").(testing.TB)) },
 		},
 	})
 }

@@ -4,9 +4,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 func TestMinRevisionRaisesRevisions(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := aloneNode(t)
 	put(t, clientOf(t, n), "key", "value")

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"balsa/api/wire"
+	"balsa/linearizability_test/level"
 )
 
 // overview returns the overview that the node has made.
@@ -90,6 +91,7 @@ func startAdvised(t *testing.T, id int, a wire.Advice) *node {
 // One node after another fails. Each node that is left describes the cluster correctly, even a
 // learner, and following its advice repairs the cluster.
 func TestAdviceRepairsCluster(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	nodes := startCluster(t, "--stabilization-time", "1s")
 	spare := startNode(t, 4, filepath.Join(t.TempDir(), "n4"), "--stabilization-time", "1s", "--seed-gossip-addrs", nodes[0].gossip)
@@ -142,6 +144,7 @@ func TestAdviceRepairsCluster(t *testing.T) {
 // Node 1 of the quick start loses its data, so it creates a new cluster when it starts. Its advice
 // must not endanger the data of the other nodes, and leads it back to them.
 func TestAdviceReturnsNodeFromNewCluster(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	nodes := grow(t, 3)
 	put(t, clientOf(t, nodes...), "key", "value")
@@ -168,6 +171,7 @@ func TestAdviceReturnsNodeFromNewCluster(t *testing.T) {
 
 // Without the autopilot, the advice includes what it would do.
 func TestAdviceReplacesAutopilot(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	nodes := startCluster(t, "--autopilot=false")
 	spare := startNode(t, 4, filepath.Join(t.TempDir(), "n4"), "--autopilot=false", "--seed-gossip-addrs", nodes[0].gossip)

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"path/filepath"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 // readable returns the files in a directory that other users can read.
@@ -29,6 +31,7 @@ func readable(t *testing.T, dir string) (names []string) {
 }
 
 func TestOtherUsersCannotReadData(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := stoppedNode(t)
 	if names := readable(t, n.dir); len(names) > 0 {

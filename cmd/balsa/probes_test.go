@@ -5,10 +5,13 @@ import (
 	"net"
 	"strings"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 // Load balancers and monitors open a connection and close it, some of them with a reset.
 func TestHealthProbesAreNotLogged(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := startNode(t, 1, t.TempDir())
 	n.ready(t)

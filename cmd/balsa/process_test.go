@@ -128,16 +128,8 @@ func startNode(t *testing.T, id int, dir string, args ...string) *node {
 // restart starts the node on the same ports as before.
 func (n *node) restart(t *testing.T) {
 	t.Helper()
-	skipIfShort(t)
 	n.process = startProgram(t, cmp.Or(n.program, "balsa"), n.serve(t)...)
 	n.waitUntilListening(t)
-}
-
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("starts nodes: run without -short")
-	}
 }
 
 func (n *node) waitUntilListening(t *testing.T) {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 // warnings returns the lines of a node's log that need an operator, except for those about a disk of
@@ -30,7 +32,7 @@ func (n *node) warnings() (lines []string) {
 // An operator must be able to trust that a warning is a reason to look. So a healthy cluster logs
 // none while nodes join, leave, lead and restart.
 func TestHealthyClusterLogsNoWarnings(t *testing.T) {
-	t.Parallel()
+	level.Alone(t)
 	nodes := startCluster(t)
 	seeds := []string{"--seed-gossip-addrs", nodes[0].gossip}
 	joining := startNode(t, 4, filepath.Join(t.TempDir(), "n4"), seeds...)
@@ -59,7 +61,7 @@ func TestHealthyClusterLogsNoWarnings(t *testing.T) {
 // A node that has lost the majority says so, with the reason that /readyz returns, instead of a
 // line for each attempt to win an election.
 func TestLostMajorityIsLoggedOnce(t *testing.T) {
-	t.Parallel()
+	level.Alone(t)
 	nodes := startCluster(t)
 	survivor := nodes[2]
 	nodes[0].kill()

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"balsa/api/wire"
+	"balsa/linearizability_test/level"
 )
 
 // truncateLog simulates a disk that loses the end of the log: it truncates the newest
@@ -79,6 +80,7 @@ func wantKeys(t *testing.T, to int, nodes ...*node) {
 //
 // Fault 17.
 func TestNodeRecoversLostLogTail(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	for _, role := range []string{"follower", "leader"} {
 		t.Run(role, func(t *testing.T) {
@@ -111,6 +113,7 @@ func TestNodeRecoversLostLogTail(t *testing.T) {
 // While no leader can resend the lost entries, the node reports that it is recovering: in its
 // status, its metrics and its readiness check.
 func TestRecoveringNodeReportsWhatItNeeds(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	nodes := startCluster(t)
 	writeKeys(t, 0, 40, nodes...)
@@ -173,6 +176,7 @@ func metricsOf(t *testing.T, n *node) string {
 // The only voter of a cluster cannot receive lost entries from another node. It reports that the
 // operator has to decide, and how.
 func TestOnlyVoterReportsHowToContinue(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := startNode(t, 1, filepath.Join(t.TempDir(), "n1"))
 	n.ready(t)

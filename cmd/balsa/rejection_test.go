@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 // stoppedNode returns a stopped single-node cluster that contains some keys.
@@ -65,6 +67,7 @@ func replaced(args []string, flag, value string) []string {
 
 // Fault 21.
 func TestForeignDataDirectoryIsRejected(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := stoppedNode(t)
 	wantRejected(t, replaced(n.serve(t), "--id", "2"),
@@ -86,6 +89,7 @@ func TestDataDirectoryInUseIsRejected(t *testing.T) {
 }
 
 func TestStateWithoutLogIsRejected(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := stoppedNode(t)
 	if err := os.RemoveAll(filepath.Join(n.dir, "log")); err != nil {
@@ -99,6 +103,7 @@ func TestStateWithoutLogIsRejected(t *testing.T) {
 }
 
 func TestLogWithoutMarkerIsRejected(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := stoppedNode(t)
 	if err := os.Remove(filepath.Join(n.dir, "log.marker")); err != nil {
@@ -109,6 +114,7 @@ func TestLogWithoutMarkerIsRejected(t *testing.T) {
 
 // Fault 16.
 func TestDamagedLogIsRejected(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := stoppedNode(t)
 	// The largest file of the log contains the entries. Damage an early one: Pebble cannot distinguish
@@ -135,6 +141,7 @@ func TestDamagedLogIsRejected(t *testing.T) {
 }
 
 func TestPortInUseIsReported(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := startNode(t, 1, filepath.Join(t.TempDir(), "n1"))
 	for flag, taken := range map[string]string{"--api-addr": n.api, "--rpc-addr": n.rpc, "--gossip-addr": n.gossip} {

@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"balsa/api/wire"
+	"balsa/linearizability_test/level"
 )
 
 // These tests damage a data directory, and do what the message of the node says. The remedies
@@ -124,6 +125,7 @@ func (n *node) recoverAsAdvised(t *testing.T, message string) {
 }
 
 func TestRemediesForSingleNode(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	const keys = 10
 	intact := aloneNode(t)
@@ -252,6 +254,7 @@ func TestRemediesForSingleNode(t *testing.T) {
 }
 
 func TestRemediesForMemberOfCluster(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	nodes := startCluster(t, "--stabilization-time", "600ms")
 	writeKeys(t, 0, 10, nodes...)

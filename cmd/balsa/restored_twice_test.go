@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"balsa/api/client"
+	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
 
@@ -46,6 +47,7 @@ func (n *node) wantRefusedAsSecondRestore(t *testing.T) {
 }
 
 func TestRestoresThatStartTogetherDoNotServe(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	nodes := restoredNodes(t)
 	for _, n := range nodes {
@@ -95,6 +97,7 @@ func TestRestoresThatStartTogetherDoNotServe(t *testing.T) {
 }
 
 func TestOnlyFreshRestoreStopsForAnother(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	nodes := restoredNodes(t)
 	first, second, third := nodes[0], nodes[1], nodes[2]
@@ -126,6 +129,7 @@ func TestOnlyFreshRestoreStopsForAnother(t *testing.T) {
 
 // A program that runs for months needs no new client after a restore, even if a node stays down.
 func TestGoClientContinuesAfterRestore(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	ctx, key, n := t.Context(), []byte("k"), aloneNode(t)
 	c, err := client.New(client.Config{Addresses: append(testcluster.FreeAddresses(t, 1), n.api), Timeout: testTimeout})

@@ -15,6 +15,7 @@ import (
 	"balsa/api/client"
 	"balsa/api/wire"
 	"balsa/kv"
+	"balsa/linearizability_test/level"
 )
 
 // agedFile is a file that was written so many days ago.
@@ -59,6 +60,7 @@ func (n *node) nextBackup(t *testing.T) string {
 }
 
 func TestRotationFreesFullDisk(t *testing.T) {
+	level.CI(t)
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows has another error for a full disk")
 	}
@@ -119,6 +121,7 @@ func TestRotationFreesFullDisk(t *testing.T) {
 }
 
 func TestBackupRotates(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := aloneNode(t)
 	dir := directoryWith(t, agedFile{"expired.backup", n.nextBackup(t), 31}, agedFile{"recent.backup", n.nextBackup(t), 29})

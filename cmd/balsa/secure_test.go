@@ -15,6 +15,7 @@ import (
 
 	"balsa/api/access"
 	"balsa/api/client"
+	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 	"balsa/rpc/certs"
 )
@@ -115,6 +116,7 @@ func waitForLog(t *testing.T, n *node, after int, text string) {
 }
 
 func TestSecureCluster(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	c := startSecureCluster(t)
 	put(t, c.client(), "hello", "world")

@@ -8,9 +8,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 func TestRegisterCommand(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := aloneNode(t)
 	first := start(t, "register", "web", "--address", "10.0.0.5:8080", "--endpoints", n.api, "--", "sh", "-c", "trap 'exit 7' TERM; echo ready; while :; do sleep 0.01; done")
@@ -44,6 +47,7 @@ func TestRegisterCommand(t *testing.T) {
 }
 
 func TestServiceIsRegisteredInClusterThatReplacesFirst(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := aloneNode(t)
 	service := start(t, "register", "web", "--address", "a:1", "--ttl", "2s", "--endpoints", n.api)
@@ -58,6 +62,7 @@ func TestServiceIsRegisteredInClusterThatReplacesFirst(t *testing.T) {
 }
 
 func TestServiceIsUnlistedBeforeItStops(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := aloneNode(t)
 	service := start(t, "register", "web", "--address", "a:1", "--endpoints", n.api, "--", "sh", "-c", "trap 'exec balsa get services/web/a:1' TERM; echo ready; sleep 1000 & wait")

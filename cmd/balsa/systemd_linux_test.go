@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
 
@@ -54,6 +55,7 @@ func socketPath(t *testing.T) string {
 }
 
 func TestNodeReportsStartAndStopToSystemd(t *testing.T) {
+	level.CI(t)
 	sockets := map[string]string{"path": socketPath(t), "abstract": "@balsa-test-" + strconv.Itoa(syscall.Getpid())}
 	for kind, name := range sockets {
 		t.Run(kind, func(t *testing.T) {
@@ -74,6 +76,7 @@ func TestNodeReportsStartAndStopToSystemd(t *testing.T) {
 // Otherwise, "systemctl start" on the first machine would wait for the machines that the operator
 // starts after it.
 func TestNodeThatWaitsForOthersReportsItsStart(t *testing.T) {
+	level.CI(t)
 	receive := expectNotifications(t, socketPath(t))
 	n := startNode(t, 1, t.TempDir(), "--bootstrap-expect", "2")
 	receive("READY=1\nSTATUS=waiting: .+")
@@ -84,6 +87,7 @@ func TestNodeThatWaitsForOthersReportsItsStart(t *testing.T) {
 
 // Go ends a program that crashes with exit code 2, after which the unit does not restart it.
 func TestSystemdRestartsNodeThatCrashes(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	unit, err := os.ReadFile("../../docs/deploy/balsa.service")
 	if err != nil {

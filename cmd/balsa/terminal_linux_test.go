@@ -14,13 +14,14 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"balsa/linearizability_test/level"
 )
 
 // startOneNodeDemo starts a demo of one node and waits until it is ready. It reads nothing more
 // from the reader of its output.
 func startOneNodeDemo(t *testing.T, reader io.Reader, out *os.File, attributes *syscall.SysProcAttr) (p *process, dir string) {
 	t.Helper()
-	skipIfShort(t)
 	cmd := exec.Command("balsa", append([]string{"demo", "--nodes", "1"}, freePorts...)...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = out, out, out, attributes
 	p = startCommand(t, cmd)
@@ -48,6 +49,7 @@ func wantCleanEnd(t *testing.T, p *process, dir string) {
 }
 
 func TestDemoStopsWhileOutputIsNotRead(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	reader, writer, err := os.Pipe()
 	if err != nil {
@@ -105,6 +107,7 @@ func openTerminal(t *testing.T) (user, terminal *os.File) {
 
 // Both a demo and a node get SIGHUP when their terminal is closed.
 func TestClosedTerminalStopsDemo(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	// If this test ignores SIGHUP, for example because nohup has started it, the demo would
 	// inherit that. It does not inherit a handler.
@@ -120,6 +123,7 @@ func TestClosedTerminalStopsDemo(t *testing.T) {
 
 // While a terminal is paused with Ctrl-S, balsa torture must still stop its workload in time.
 func TestPausedTerminalDoesNotDelayCommand(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	_, terminal := openTerminal(t)
 	fill(t, terminal)
@@ -139,6 +143,7 @@ func TestPausedTerminalDoesNotDelayCommand(t *testing.T) {
 
 // A command under a lock can ask questions, although it has a process group of its own.
 func TestCommandUnderLockReadsTerminal(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := aloneNode(t)
 	user, terminal := openTerminal(t)

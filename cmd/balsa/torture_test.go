@@ -15,11 +15,13 @@ import (
 	"time"
 
 	"balsa/kv/history"
+	"balsa/linearizability_test/level"
 )
 
 // The history stays linearizable if the leader crashes during the run, and the command does not
 // change other keys.
 func TestTortureSurvivesLeaderCrash(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	nodes := startCluster(t)
 	put(t, clientOf(t, nodes[0]), "hello", "world")
@@ -71,6 +73,7 @@ func tortureWithCrash(t *testing.T, nodes []*node, duration time.Duration) histo
 }
 
 func TestTortureStopsAtViolation(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := startNode(t, 1, t.TempDir())
 	n.ready(t)

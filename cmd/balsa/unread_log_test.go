@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"balsa/api/wire"
+	"balsa/linearizability_test/level"
 )
 
 // logPipe is the reading end of the pipe that a node logs to.
@@ -43,7 +44,6 @@ func (p logPipe) next(t *testing.T, message string) (line struct {
 // startLogging starts a node of a single-node cluster, whose log is read only by the test.
 func startLogging(t *testing.T) (*node, logPipe) {
 	t.Helper()
-	skipIfShort(t)
 	reader, writer, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -76,6 +76,7 @@ func (n *node) fillLog(t *testing.T) {
 
 // A node whose log is not read continues to work, and can be stopped.
 func TestNodeWorksWhileLogIsNotRead(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n, log := startLogging(t)
 	n.fillLog(t)
@@ -103,6 +104,7 @@ func TestNodeWorksWhileLogIsNotRead(t *testing.T) {
 // Signals whose default is to end a process, or that a node gets when the reader of its log
 // ends, do not end it.
 func TestNodeSurvivesEndOfLogReaderAndSignals(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n, log := startLogging(t)
 	for _, s := range []syscall.Signal{syscall.SIGHUP, syscall.SIGPIPE, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGALRM} {

@@ -12,6 +12,7 @@ import (
 
 	"balsa/api/client"
 	"balsa/api/wire"
+	"balsa/linearizability_test/level"
 )
 
 // waitForStateVersion waits until a node reports a state version, and a text that explains it.
@@ -53,6 +54,7 @@ func startPrograms(t *testing.T, programs ...string) []*node {
 //
 // Fault 60.
 func TestNewCommandsWaitForLastUpgradedNode(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	nodes := startPrograms(t, "balsa-old", "balsa-old", "balsa-old")
 	stop, written := make(chan struct{}), make(chan int)
@@ -105,6 +107,7 @@ func TestNewCommandsWaitForLastUpgradedNode(t *testing.T) {
 
 // Transactions must not wait for a version that only the leader knows.
 func TestVersionRisesToHighestThatAllKnow(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	nodes := startPrograms(t, "balsa", "balsa-previous", "balsa-old")
 	eventually(t, "node 1 leads", func(ctx context.Context) error {
@@ -126,6 +129,7 @@ func TestVersionRisesToHighestThatAllKnow(t *testing.T) {
 //
 // Pitfall 77.
 func TestRemovingLastOldNodeRaisesVersion(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	nodes := startPrograms(t, "balsa", "balsa", "balsa-old")
 	first := nodes[0]
@@ -143,6 +147,7 @@ func TestRemovingLastOldNodeRaisesVersion(t *testing.T) {
 //
 // Rules: version.join.
 func TestOldProgramDoesNotJoin(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	dir := t.TempDir()
 	first := startNode(t, 1, filepath.Join(dir, "1"))

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 var revisions = regexp.MustCompile("[0-9]+")
@@ -14,6 +16,7 @@ var revisions = regexp.MustCompile("[0-9]+")
 // A watch through all nodes must print every change once, although one node after the other is
 // killed, among them the one that serves the watch.
 func TestWatchSurvivesNodeFailures(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	nodes := startCluster(t)
 	c := clientOf(t, nodes...)
@@ -56,6 +59,7 @@ func TestWatchSurvivesNodeFailures(t *testing.T) {
 }
 
 func TestWatchRunsCommandForEachRevision(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := aloneNode(t)
 	first := n.write(t, "", "put", "app/a", "one")

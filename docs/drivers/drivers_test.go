@@ -2,13 +2,12 @@
 // killed. Debian's packages are redis-server, etcd-server, postgresql and python3-psycopg2.
 //
 // Only Redis is tested by default, because it starts quickly. To test all servers, run
-// go test ./docs/drivers -full.
+// TEST_LEVEL=night go test ./docs/drivers.
 package drivers_test
 
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -22,11 +21,10 @@ import (
 
 	"balsa/api/load"
 	"balsa/api/torture"
+	"balsa/linearizability_test/level"
 	"balsa/rpc/ports"
 	"balsa/rpc/ports/portstest"
 )
-
-var full = flag.Bool("full", false, "test all servers, for a longer time")
 
 // python is the interpreter that can use Debian's packages.
 const python = "/usr/bin/python3"
@@ -132,7 +130,7 @@ func wantLinearizable(t *testing.T, driver, id string) {
 	t.Helper()
 	waitFor(t, driver)
 	faults, interval := 2, time.Second
-	if *full {
+	if level.Pick(false, false, true) {
 		faults, interval = 6, 5*time.Second // etcd needs more than a second to elect a leader
 	}
 	cfg := torture.Config{
@@ -148,6 +146,7 @@ func wantLinearizable(t *testing.T, driver, id string) {
 }
 
 func TestRedisIsLinearizable(t *testing.T) {
+	level.CI(t)
 	need(t, "redis-server")
 	address, id := startRedis(t)
 	wantLinearizable(t, python+" redis_driver.py "+address, id)
@@ -155,6 +154,7 @@ func TestRedisIsLinearizable(t *testing.T) {
 
 // Redis replicates asynchronously, so a replica may return old values.
 func TestRedisReplicaReturnsStaleReads(t *testing.T) {
+	level.CI(t)
 	need(t, "redis-server")
 	primary, _ := startRedis(t, "--repl-diskless-sync-delay", "0")
 	replica, _ := startRedis(t, "--replicaof", strings.Replace(primary, ":", " ", 1))
@@ -187,9 +187,7 @@ func TestSentinelLosesWritesInEarlyPartition(t *testing.T) {
 
 func wantSentinelToLoseWrites(t *testing.T, server string, cfg torture.Config) {
 	t.Helper()
-	if !*full {
-		t.Skip("this test needs -full, because it takes longer")
-	}
+	level.Night(t)
 	need(t, "redis-server")
 	node := "sh sentinel_node.sh " + server + " {id} {dir} {api.port} {proxy.port} {gossip.port} {gossip-proxy.port} {proxy1.port}"
 	driver := python + " sentinel_driver.py"
@@ -207,9 +205,7 @@ func wantSentinelToLoseWrites(t *testing.T, server string, cfg torture.Config) {
 }
 
 func TestEtcdIsLinearizable(t *testing.T) {
-	if !*full {
-		t.Skip("this test needs -full, because it takes longer")
-	}
+	level.Night(t)
 	need(t, "etcd")
 	address, peers := freeAddress(t), "http://"+freeAddress(t)
 	id := startServer(t, "etcd", "--data-dir", t.TempDir(), "--listen-client-urls", "http://"+address,
@@ -219,9 +215,7 @@ func TestEtcdIsLinearizable(t *testing.T) {
 }
 
 func TestPostgreSQLIsLinearizable(t *testing.T) {
-	if !*full {
-		t.Skip("this test needs -full, because it takes longer")
-	}
+	level.Night(t)
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin")
 	if len(found) == 0 {
 		t.Skip("this test needs Debian's package postgresql")

@@ -43,8 +43,8 @@ func isolated(t *testing.T) bool {
 	if os.Getenv(programVariable) != "" {
 		return true
 	}
-	if _, err := exec.LookPath("ip"); err != nil || os.Getuid() != 0 || testing.Short() {
-		t.Skip("starts pods: needs root and ip, and no -short")
+	if _, err := exec.LookPath("ip"); err != nil || os.Getuid() != 0 {
+		t.Skip("starts pods: needs root and ip")
 	}
 	program := filepath.Join(t.TempDir(), "balsa")
 	run(t, "go", "build", "-C", "../..", "-o", program, "./cmd/balsa")

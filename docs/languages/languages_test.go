@@ -20,6 +20,7 @@ import (
 
 	"balsa/api"
 	"balsa/api/client"
+	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
 
@@ -39,9 +40,6 @@ func python(t *testing.T) language {
 
 // typeScript generates the client from the OpenAPI document, and compiles the programs with it.
 func typeScript(t *testing.T) language {
-	if testing.Short() {
-		t.Skip("runs the compiler of TypeScript")
-	}
 	if _, err := exec.LookPath("node"); err != nil {
 		t.Skip("this test needs node")
 	}
@@ -92,12 +90,14 @@ func (c *cluster) with(urls []string, cmd *exec.Cmd) *exec.Cmd {
 }
 
 func TestPython(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	run := python(t)
 	checkPrograms(t, startCluster(t), run)
 }
 
 func TestTypeScript(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	run := typeScript(t)
 	t.Run("timeout", func(t *testing.T) {

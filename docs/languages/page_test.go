@@ -10,11 +10,13 @@ import (
 	"testing"
 
 	"balsa/docs/browser"
+	"balsa/linearizability_test/level"
 
 	"github.com/chromedp/chromedp"
 )
 
 func TestPageOfAnotherOrigin(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	site := http.NewServeMux()
 	site.Handle("/page.js", http.FileServer(http.Dir(".")))

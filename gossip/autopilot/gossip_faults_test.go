@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"balsa/gossip"
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 )
 
@@ -81,9 +82,7 @@ func anything(c *cluster, viewer raft.NodeID, second int, members []gossip.Membe
 //
 // Fault 59.
 func TestFalseGossipCannotBreakQuorum(t *testing.T) {
-	if testing.Short() {
-		t.Skip("simulates 48 clusters")
-	}
+	level.CI(t)
 	cfg := Config{StabilizationTime: 2 * time.Second, RemoveDeadAfter: 4 * time.Second, Interval: 200 * time.Millisecond}
 	const seeds, duration = 6, 60 * time.Second
 	for _, state := range []struct {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"balsa/gossip"
+	"balsa/linearizability_test/level"
 )
 
 // scenario defines the number of nodes and the faults that may occur.
@@ -27,10 +28,7 @@ type scenario struct {
 // Pitfall 52.
 // Fault 58.
 func TestNoScheduleBootstrapsOverlappingClusters(t *testing.T) {
-	seeds := uint64(200)
-	if testing.Short() {
-		seeds = 20
-	}
+	seeds := level.Pick[uint64](20, 200, 200)
 	for _, sc := range []scenario{
 		{servers: 3, expect: 3},
 		{servers: 3, expect: 3, crashes: true},

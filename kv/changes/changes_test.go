@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+
+	"balsa/linearizability_test/level"
 )
 
 func open(t *testing.T, applied uint64, limit int) *History {
@@ -377,6 +379,7 @@ func liveHeap() int {
 }
 
 func TestHistoryOfShortChangesStaysWithinItsLimit(t *testing.T) {
+	level.Alone(t)
 	for _, limit := range []int{2 << 20, 3 << 20, 4 << 20} { // the index grows in steps
 		before, h := liveHeap(), open(t, 0, limit)
 		for revision := range uint64(200) {
@@ -395,6 +398,7 @@ func TestHistoryOfShortChangesStaysWithinItsLimit(t *testing.T) {
 }
 
 func TestWatchedKeysNeedLittleMemory(t *testing.T) {
+	level.Alone(t)
 	const watchers, keys = 100, 100
 	before, h := liveHeap(), open(t, 0, 1<<20)
 	for w := range watchers {

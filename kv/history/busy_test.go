@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 // busy returns a linearizable history of clients that share one key of a store without
@@ -47,8 +49,9 @@ func busy(seed uint64, clients, operations, values int) History {
 // If many clients share a key, the operations have astronomically many orders. If each write
 // has its own value, the search must still find a linearization soon.
 func TestBusyKeyIsCheckedFast(t *testing.T) {
+	level.Alone(t)
 	for _, clients := range []int{10, 30} {
-		for seed := range uint64(seedCount(2, 10, 10)) {
+		for seed := range uint64(level.Pick(2, 10, 10)) {
 			h := busy(seed, clients, 2000, 1_000_000)
 			whole := search{store: h.store(), operations: perKey(h.Operations)["k"], memory: 100_000 * bytesPerSet(2000)}
 			if got := whole.run(t.Context()); got != Linearizable {

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"balsa/linearizability_test/level"
 )
 
 func TestVerdicts(t *testing.T) {
@@ -289,11 +291,8 @@ func TestStaleReadAmongUnknownOutcomesIsProved(t *testing.T) {
 // After an acknowledged write was lost, a read finds no key. Every deletion of unknown
 // outcome might explain that.
 func TestLostKeyAmongUnknownOutcomesIsProved(t *testing.T) {
-	if testing.Short() {
-		t.Skip("searches long histories")
-	}
 	for _, model := range []Model{Revisions, Values} {
-		for _, seed := range []uint64{0, 5, 6}[:seedCount(1, 1, 3)] {
+		for _, seed := range []uint64{0, 5, 6}[:level.Pick(1, 1, 3)] {
 			h := simulate(seed, 10, 10_000, 3)
 			for i := range h.Operations {
 				o := &h.Operations[i]

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"balsa/linearizability_test/level"
 )
 
 // world is the plain state of an object: a number, a list, or a text for each key.
@@ -145,10 +147,7 @@ func randomRequest(rng *rand.Rand, m Model) Input {
 
 // Each specification must accept what a correct store does, and nothing else.
 func TestObjectsMatchSpecification(t *testing.T) {
-	if testing.Short() {
-		t.Skip("compares thousands of histories")
-	}
-	seeds := seedCount(1000, 1000, 5000)
+	seeds := level.Pick(1000, 1000, 5000)
 	for _, m := range []Model{Counters, Sets, Lists, Locks, Transactions, Bank} {
 		counts := map[Result]int{}
 		for seed := range uint64(seeds) {

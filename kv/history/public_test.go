@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"balsa/linearizability_test/level"
 )
 
 var publicHistories = flag.String("histories", "../../../shared/data/histories",
@@ -102,6 +104,7 @@ func readPublic(t testing.TB, p publicHistory) History {
 }
 
 func TestPublicHistoriesHaveKnownResults(t *testing.T) {
+	level.CI(t)
 	t.Run("Porcupine", func(t *testing.T) {
 		checkPublic(t, porcupineHistories(t), map[Result]int{Linearizable: 26, NotLinearizable: 82})
 	})

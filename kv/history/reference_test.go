@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"balsa/linearizability_test/level"
 )
 
 // specification is the plain sequential specification of a register with revisions,
@@ -184,7 +186,7 @@ func random(seed uint64, m Model) History {
 // The search excludes many orders and must not miss a linearization. This test compares it
 // with the plain specifications and an exhaustive search, on thousands of short histories.
 func TestResultMatchesSpecification(t *testing.T) {
-	seeds := seedCount(2000, 10_000, 10_000)
+	seeds := level.Pick(2000, 10_000, 10_000)
 	for _, model := range []Model{Revisions, Values} {
 		counts := map[Result]int{}
 		for seed := range uint64(seeds) {

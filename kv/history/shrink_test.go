@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"balsa/linearizability_test/level"
 )
 
 func contradiction(t *testing.T, h History) Contradiction {
@@ -51,7 +53,7 @@ func TestPossibleReadsIncludeConcurrentWrites(t *testing.T) {
 // history: they must contradict each other even if everything that was left out may
 // have happened. And none of them can be left out.
 func TestContradictionIsMinimal(t *testing.T) {
-	seeds := seedCount(500, 3000, 3000)
+	seeds := level.Pick(500, 3000, 3000)
 	for _, model := range []Model{Revisions, Values} {
 		checked := 0
 		for seed := range uint64(seeds) {
@@ -91,7 +93,7 @@ func TestContradictionIsMinimal(t *testing.T) {
 
 // Without any one of its operations, a contradiction is none.
 func TestNoOperationOfContradictionCanBeLeftOut(t *testing.T) {
-	seeds := seedCount(400, 2000, 2000)
+	seeds := level.Pick(400, 2000, 2000)
 	for model := range shapes {
 		checked := 0
 		for seed := range uint64(seeds) {
@@ -169,6 +171,7 @@ func allocations() uint64 {
 
 // The number of allocations stands for the work, because unlike time it does not depend on the load.
 func TestExplanationStopsWhenCancelledMidway(t *testing.T) {
+	level.Alone(t)
 	h := simulate(1, 10, 600, 1)
 	staleRead(t, h)
 	v := Check(t.Context(), h, time.Minute)

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"balsa/linearizability_test/level"
 )
 
 // spread moves operations apart, so that there are moments at which none is open.
@@ -36,7 +38,7 @@ func exhaustive(h History) Result {
 // The histories are split wherever that is possible, and compared with an exhaustive search.
 func TestSplittingMatchesSpecification(t *testing.T) {
 	for model := range shapes {
-		seeds := seedCount(300, 1500, 40_000)
+		seeds := level.Pick(300, 1500, 40_000)
 		if model == Revisions || model == Values {
 			seeds *= 4
 		}
@@ -135,6 +137,7 @@ func calm(m Model, operations int) History {
 
 // Without splitting, these histories would need several times the memory that they get.
 func TestLongHistoryNeedsLittleMemory(t *testing.T) {
+	level.Alone(t)
 	defer func(before int64) { maxMemory = before }(maxMemory)
 	maxMemory = 2 << 20
 	for _, m := range []Model{Revisions, Values, Counters, Sets, Locks, Transactions, Bank} {
@@ -199,7 +202,7 @@ func TestTransactionsJoinKeys(t *testing.T) {
 // keeps the requests of each client in their order, whether the history is split or not.
 func TestRequestsOfClientFollowEachOther(t *testing.T) {
 	decisive := 0
-	for seed := range uint64(seedCount(1000, 4000, 100_000)) {
+	for seed := range uint64(level.Pick(1000, 4000, 100_000)) {
 		rng := rand.New(rand.NewPCG(seed, 10))
 		h := random(seed, []Model{Revisions, Values}[seed%2])
 		if m := []Model{Counters, Lists, Transactions, Sets}[seed/3%4]; seed%3 == 0 {

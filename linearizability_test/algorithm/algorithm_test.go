@@ -1,6 +1,7 @@
 package algorithm_test
 
 import (
+	"cmp"
 	"flag"
 	"math/rand/v2"
 	"runtime"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"balsa/kv/history"
+	"balsa/linearizability_test/level"
 	"balsa/raft/sim"
 )
 
@@ -56,12 +58,9 @@ func seen(r sim.Result) history.History {
 // The responses to clients must be linearizable, whatever faults occur, and however
 // often clients repeat their requests.
 func TestStoreIsLinearizable(t *testing.T) {
-	first, count := uint64(1), 60
-	switch {
-	case *seeds > 0:
-		first, count = rand.Uint64()>>1, *seeds
-	case testing.Short():
-		count = 10
+	first, count := uint64(1), cmp.Or(*seeds, level.Pick(10, 60, 200))
+	if *seeds > 0 || level.Pick(false, false, true) {
+		first = rand.Uint64() >> 1
 	}
 	t.Logf("seeds %d to %d", first, first+uint64(count)-1)
 	var (

@@ -5,13 +5,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 // apidiff is not in go.mod, so that users of the module do not depend on it.
 const apidiff = "golang.org/x/exp/cmd/apidiff@v0.0.0-20261121134650-e1094eeca1b5"
 
 func TestExportedNamesRemain(t *testing.T) {
-	needReleases(t)
+	level.CI(t)
 	today := exportData(t, repository)
 	forEachRelease(t, func(t *testing.T, r release) {
 		compareWithAccepted(t, incompatible(t, exportData(t, r.source(t)), today), r.file("accepted-api.txt"))
@@ -19,7 +21,7 @@ func TestExportedNamesRemain(t *testing.T) {
 }
 
 func TestRemovalOfExportedNameIsNoticed(t *testing.T) {
-	needReleases(t)
+	level.CI(t)
 	module := func(declarations string) string {
 		dir := t.TempDir()
 		writeFile(t, filepath.Join(dir, "go.mod"), "module balsa\n")

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
 
@@ -18,12 +19,14 @@ func runUserProgram(t *testing.T, module string, n *testcluster.Node) {
 }
 
 func TestProgramOfUserWorks(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	runUserProgram(t, repository, startCluster(t, "", 1)[0])
 }
 
 // Clients can be upgraded before the nodes.
 func TestClientWorksWithReleasedNodes(t *testing.T) {
+	level.CI(t)
 	forEachRelease(t, func(t *testing.T, r release) {
 		n := startCluster(t, r.program(t), 1)[0]
 		if r == releases[0] {
@@ -36,6 +39,7 @@ func TestClientWorksWithReleasedNodes(t *testing.T) {
 }
 
 func TestReleasedCommandsWorkWithNode(t *testing.T) {
+	level.CI(t)
 	forEachRelease(t, func(t *testing.T, r release) {
 		program, n := r.program(t), startCluster(t, "", 1)[0]
 		useKey(t, program, n)

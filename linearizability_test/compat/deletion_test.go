@@ -13,6 +13,7 @@ import (
 	"balsa/api/client"
 	"balsa/api/wire"
 	"balsa/kv"
+	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
 
@@ -112,6 +113,7 @@ func deletesInTurns(t *testing.T, nodes []*testcluster.Node) bool {
 // Sessions take turns only after the last node was upgraded. The release can then restore a backup,
 // but neither open a data directory nor join.
 func TestKeysAreDeletedAlikeDuringUpgrade(t *testing.T) {
+	level.CI(t)
 	forEachOldDeletion(t, func(t *testing.T, old string, version kv.StateVersion) {
 		all := testcluster.New(t, 4)
 		nodes, joining := all[:3], all[3]
@@ -167,6 +169,7 @@ func TestKeysAreDeletedAlikeDuringUpgrade(t *testing.T) {
 
 // A node of the release stops in the middle of a deletion. Today's program raises the version, and finishes.
 func TestUpgradeFinishesPendingDeletion(t *testing.T) {
+	level.CI(t)
 	forEachOldDeletion(t, func(t *testing.T, old string, version kv.StateVersion) {
 		n := startCluster(t, old, 1)[0]
 		waitForStateVersion(t, n, version)

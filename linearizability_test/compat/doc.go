@@ -3,7 +3,7 @@
 // later version.
 //
 // Plain go test uses the files in testdata/COMMIT, which the released programs wrote. With
-// -releases, further tests build each release from the git history; .ci/compat runs them.
+// TEST_LEVEL=ci, further tests build each release from the git history.
 //
 // The files accepted-*.txt list the incompatible changes that docs/upgrading.md describes. Any other
 // one fails a test. An exported Go name stays for good, so testdata/added-api.txt must give the

@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 // exercisesArchive has the folder of a reader who has passed the course, and has seen one hint
@@ -22,10 +24,8 @@ func recordExercises(t *testing.T, program, module, archive string) {
 }
 
 func TestProgressOfReadersRemains(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("builds a program: run without -short")
-	}
 	forEachArchive(t, exercisesArchive, func(t *testing.T, dir string) {
 		for line, want := range map[string]string{"list": "✓ your-raft            Write your own Raft (5 of 5 stages passed)", "hint vote.once": "\n2. "} {
 			// Unlike "balsa exercise", "go run" does not link this program each time.

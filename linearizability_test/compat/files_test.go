@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"balsa/api/client"
+	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
 
@@ -36,6 +37,7 @@ func TestDataDirectoriesOpen(t *testing.T) {
 }
 
 func TestLossOfDataIsNoticed(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	n := startCluster(t, "", 1)[0]
 	var c contents
@@ -85,6 +87,7 @@ func TestBackupsAreRestored(t *testing.T) {
 }
 
 func TestExportsAreImported(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	forEachFile(t, "export.jsonl", func(t *testing.T, path string, c contents) {
 		n := startCluster(t, "", 1)[0]
@@ -114,6 +117,7 @@ func TestHistoriesHaveTheSameResult(t *testing.T) {
 // The last line of a scenario has a hash of the final state. Any change to Raft changes it, so the
 // test omits that line.
 func TestScenariosAreReplayed(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	forEachFile(t, "scenario-*.txt", func(t *testing.T, path string, _ contents) {
 		actions, _, _ := strings.Cut(readFile(t, path), "\nend ")

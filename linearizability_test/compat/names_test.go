@@ -10,10 +10,12 @@ import (
 	"testing"
 
 	"balsa/api/wire"
+	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
 
 func TestNamesOfReleasesRemain(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	program := testcluster.Program(t)
 	today := collectNames(t, program)

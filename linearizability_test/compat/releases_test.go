@@ -22,10 +22,11 @@ type release struct {
 	stopAll bool
 }
 
-var (
-	withReleases = flag.Bool("releases", false, "also run the tests that build the releases from the git history")
-	record       = flag.String("record", "", "write testdata/`COMMIT` again, with the program of that release")
-)
+var record = flag.String("record", "", "write testdata/`COMMIT` again, with the program of that release")
+
+func init() {
+	flag.BoolFunc("releases", "the same as TEST_LEVEL=ci", func(string) error { return os.Setenv("TEST_LEVEL", "ci") })
+}
 
 // repository is the root of the module.
 const repository = "../.."
@@ -58,19 +59,10 @@ func forEachArchive(t *testing.T, name string, test func(t *testing.T, dir strin
 	}
 }
 
-// needReleases skips a test that needs the git history or the network.
-func needReleases(t *testing.T) {
-	t.Helper()
-	if !*withReleases && *record == "" {
-		t.Skip("builds a release from the git history: add -releases, or run .ci/compat")
-	}
-}
-
 // source returns a directory with the source code of the release. It is the same in every run, so
 // that Go's build cache applies.
 func (r release) source(t *testing.T) string {
 	t.Helper()
-	needReleases(t)
 	if err := exec.Command("git", "cat-file", "-e", r.commit+"^{commit}").Run(); err != nil {
 		t.Skipf("commit %s is not in the git history (%v): use a full clone, or run git fetch --unshallow", r, err)
 	}

@@ -18,6 +18,7 @@ import (
 
 	"balsa/gossip/autopilot"
 	"balsa/gossip/cluster"
+	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 	"balsa/raft"
 	"balsa/raft/platform"
@@ -81,10 +82,8 @@ func recordReplica(t *testing.T, module, archive string) {
 }
 
 func TestDirectoriesOfReplicasOpen(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("builds and starts a program: run without -short")
-	}
 	forEachArchive(t, replicaArchive, func(t *testing.T, dir string) {
 		start, address := counter(t, repository, dir)
 		for i := range 2 { // the second time, today's program has written to the directory
@@ -133,6 +132,7 @@ func TestDirectoriesOfReplicasAreRestored(t *testing.T) {
 
 // Today's replicas replace those of the release. The first one finds only old voters, so it cannot lead.
 func TestReplicasOfReleaseAreReplaced(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	program := buildCounter(t, newestRelease().source(t))
 	startOld := func(id int, seed string, flags ...string) (web, gossip string) {
@@ -185,6 +185,7 @@ func TestReplicasOfReleaseAreReplaced(t *testing.T) {
 
 // The safeguards ask other nodes for facts. So their tests also run with nodes of the release.
 func TestSafeguardsInMixedClusters(t *testing.T) {
+	level.CI(t)
 	source, programs := newestRelease().source(t), t.TempDir()
 	mustRun(t, source, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", programs, "./cmd/balsa", "./docs/example/counter")
 	mustRun(t, repository, "go", "test", "./linearizability_test/safeguards", "-count=1", "-timeout=10m", "-older", programs)

@@ -16,6 +16,7 @@ import (
 	"balsa/api/access"
 	"balsa/api/client"
 	"balsa/kv"
+	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 	"balsa/rpc/certs"
 )
@@ -40,6 +41,7 @@ func tokensOf(ca string, n *testcluster.Node) string {
 }
 
 func TestReleaseNeverTakesLimitedClientForUnlimited(t *testing.T) {
+	level.CI(t)
 	old := withVersion2.program(t)
 	nodes, ca := secure(t, 1)
 	n, tokens := nodes[0], tokensOf(ca, nodes[0])
@@ -93,6 +95,7 @@ func TestReleaseNeverTakesLimitedClientForUnlimited(t *testing.T) {
 }
 
 func TestSessionsOfLimitedClientsWaitForUpgrade(t *testing.T) {
+	level.CI(t)
 	old := withVersion2.program(t)
 	nodes, ca := secure(t, 3)
 	nodes[2].Program = old

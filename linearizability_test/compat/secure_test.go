@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"balsa/api/client"
+	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 	"balsa/rpc/certs"
 )
@@ -60,6 +61,7 @@ func tokenIn(t *testing.T, dir, name string) string {
 
 // The recorded certificates expire, so this test uses new ones with the same names.
 func TestClientsKeepTheirRights(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	forEachSecureArchive(t, func(t *testing.T, dir string) {
 		fresh, n := t.TempDir(), testcluster.New(t, 1)[0]

@@ -15,6 +15,7 @@ import (
 
 	"balsa/api/wire"
 	"balsa/kv"
+	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
 
@@ -70,6 +71,7 @@ func survivesUnusedSessions(t *testing.T, nodes []*testcluster.Node) bool {
 // The new policy begins only when all nodes know it, and a node that replays older entries follows
 // the old one.
 func TestSessionsAreEvictedAlikeDuringUpgrade(t *testing.T) {
+	level.CI(t)
 	old := withVersion2.program(t)
 	nodes := testcluster.New(t, 3)
 	nodes[2].Program = old
@@ -102,6 +104,7 @@ func TestSessionsAreEvictedAlikeDuringUpgrade(t *testing.T) {
 
 // A job fails if another one runs, because it cannot create the directory.
 func TestOldAndNewLocksExcludeEachOther(t *testing.T) {
+	level.CI(t)
 	programs := []string{withVersion2.program(t), testcluster.Program(t)}
 	for _, server := range programs {
 		n := startCluster(t, server, 1)[0]

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"balsa/gossip/cluster"
+	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 	"balsa/raft"
 	"balsa/raft/platform"
@@ -65,6 +66,7 @@ func (l *logLines) await(t *testing.T, text string) {
 
 // Node 2 is of fe347baa, the first release with replicas. It does not report what it has applied.
 func TestSlowMachinesInClusterWithOldReplica(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), platform.Program("counter"))
 	mustRun(t, releases[2].source(t), "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, "./docs/example/counter")

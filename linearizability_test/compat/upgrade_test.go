@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"balsa/kv/backup"
+	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
 
@@ -22,6 +23,7 @@ import (
 //
 // Fault 60.
 func TestRollingUpgrade(t *testing.T) {
+	level.CI(t)
 	for _, r := range releases {
 		if !r.stopAll {
 			t.Run(r.String(), r.testRollingUpgrade)
@@ -71,6 +73,7 @@ func (r release) testRollingUpgrade(t *testing.T) {
 
 // All nodes stop, each in another state, and start with today's program.
 func TestUpgradeOfStoppedCluster(t *testing.T) {
+	level.CI(t)
 	forEachRelease(t, func(t *testing.T, r release) {
 		program := r.program(t)
 		nodes := startCluster(t, program, 3, shortLog(t, program)...)

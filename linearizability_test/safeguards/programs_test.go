@@ -16,7 +16,6 @@ import (
 var older = flag.String("older", "", "`directory` with the programs balsa and counter of a release")
 
 func TestMain(m *testing.M) {
-	_ = flag.Set("test.parallel", "8") // the tests mostly wait; the flag exists, and the value is valid
 	os.Exit(testcluster.Main(m))
 }
 

@@ -24,6 +24,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"balsa/linearizability_test/level"
 )
 
 var faults = []struct {
@@ -46,9 +48,7 @@ var faults = []struct {
 }
 
 func TestSafeguards(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes: run without -short")
-	}
+	level.CI(t)
 	for _, p := range programs {
 		path := p.build(t)
 		for _, fault := range faults {

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 // planted maps bugs to patterns that the output of a failed run must match.
@@ -38,9 +40,7 @@ const plantedVariable = "BALSA_TEST_PLANTED"
 // the first 30 runs, for an expected reason. The runs are in a separate process,
 // because an invariant check of the core may end it.
 func TestSimulationFindsPlantedBugs(t *testing.T) {
-	if !*full {
-		t.Skip("takes longer: see the flag -full")
-	}
+	level.Night(t)
 	for name, bug := range planted {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

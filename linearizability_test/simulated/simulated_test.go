@@ -14,13 +14,17 @@ import (
 	"time"
 
 	"balsa/kv/history"
+	"balsa/linearizability_test/level"
 )
 
 var (
 	hostSeeds = flag.Int("hostseeds", 0, "number of random seeds to run; 0: a few fixed ones")
 	hostSeed  = flag.Uint64("hostseed", 0, "run only this seed, -hostseeds times; 0: use different seeds")
-	full      = flag.Bool("full", false, "run as CI does: more fixed seeds, the planted bugs, and damage after every way of stopping")
 )
+
+func init() {
+	flag.BoolFunc("full", "the same as TEST_LEVEL=night", func(string) error { return os.Setenv("TEST_LEVEL", "night") })
+}
 
 // outcome is the result of a run.
 type outcome struct {
@@ -81,12 +85,8 @@ func TestServers(t *testing.T) {
 	switch {
 	case n == 0 && *hostSeed != 0:
 		n = 1
-	case n == 0 && *full:
-		n = 60
-	case n == 0 && testing.Short():
-		n = 2
 	case n == 0:
-		n = 5
+		n = level.Pick(3, 10, 60)
 	}
 	b := &batch{}
 	b.run(t, n)

@@ -1,7 +1,6 @@
 package lab
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,14 +13,12 @@ import (
 	"balsa/raft/view"
 )
 
-var instrumentedFlag = flag.Bool("instrumented", false, "fail if the core is not instrumented")
-
 // instrumented skips a test unless the core is instrumented. Package instrument runs the
 // tests of this package with such a core.
 func instrumented(t *testing.T) {
 	t.Helper()
-	if len(probe.Mutants()) == 0 && !*instrumentedFlag {
-		t.Skip("needs the instrumented core: run go test ./raft/lab/instrument")
+	if len(probe.Mutants()) == 0 {
+		t.Skip("needs the instrumented core: TestInstrumentedCore in raft/lab/instrument runs it")
 	}
 }
 

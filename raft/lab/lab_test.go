@@ -16,6 +16,7 @@ import (
 	"strings"
 	"testing"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft/view"
 )
 
@@ -230,9 +231,7 @@ func do(t *testing.T, l *Lab, line string) view.View {
 
 // The renderer must draw every view of every script, in a narrow and in a wide page.
 func TestDiagramsAreValid(t *testing.T) {
-	if testing.Short() {
-		t.Skip("renders every step with Node.js")
-	}
+	level.CI(t)
 	node, err := exec.LookPath("node")
 	if err != nil {
 		t.Skip("install Node.js (apt-get install nodejs) to test the renderer")

@@ -1,18 +1,16 @@
 package lab
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft/sim"
 	"balsa/raft/view"
 )
-
-var full = flag.Bool("full", false, "search much longer for the wrong answers of the lessons")
 
 // wrongAnswer says why an answer is wrong, in terms of what a reader can do from its question on.
 type wrongAnswer struct {
@@ -111,10 +109,7 @@ func TestReaderCannotProduceWrongAnswers(t *testing.T) {
 
 // check tries the answer to the question before a step.
 func (w wrongAnswer) check(t *testing.T, run Run, step int) {
-	walks := 10
-	if *full {
-		walks = 500
-	}
+	walks := level.Pick(10, 10, 500)
 	switch {
 	case w.never != nil:
 		if way := w.search(t, run, step, w.never, walks); way != nil {

@@ -28,7 +28,6 @@ import (
 // Rules: vote.persist.
 // Faults 1, 3, 8 and 11.
 func TestPowerFailureAtEveryWrite(t *testing.T) {
-	skipIfShort(t, "opens thousands of stores")
 	seeds := uint64(2)
 	if raceDetector() {
 		seeds = 1

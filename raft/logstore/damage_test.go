@@ -321,7 +321,6 @@ func TestDamageInsideNewestWALIsReported(t *testing.T) {
 // Pitfall 63.
 // Fault 16.
 func TestAnyDamageIsDetected(t *testing.T) {
-	skipIfShort(t, "opens hundreds of stores")
 	entries := append(commands(1, 1, 300), commands(2, 301, 600)...)
 	disk := vfs.NewCrashableMem()
 	s := openForTest(t, disk)

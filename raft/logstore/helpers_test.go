@@ -12,13 +12,6 @@ import (
 
 const testDir = "data/n1/log"
 
-func skipIfShort(t *testing.T, reason string) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip(reason)
-	}
-}
-
 // mustOpen opens the store of node 1 on fs. The caller closes it.
 func mustOpen(t testing.TB, fs vfs.FS) *Store {
 	t.Helper()

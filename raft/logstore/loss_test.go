@@ -2,7 +2,6 @@ package logstore
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"io/fs"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 )
 
@@ -200,17 +200,12 @@ func (r *lossyRun) checkAll(t *testing.T, n int, make func(i int) diskImage) map
 	return outcomes
 }
 
-var everyByte = flag.Bool("every-byte", false, "damage the write-ahead log at every byte, not at a sample of them")
-
 // everyNth is the distance between the positions in a file that the tests damage.
 func everyNth() int {
-	switch {
-	case *everyByte:
-		return 1
-	case testing.Short() || raceDetector():
+	if raceDetector() {
 		return 71
 	}
-	return 23
+	return level.Pick(71, 23, 1)
 }
 
 // Pebble takes damage in the newest write-ahead log for the end that a crash has left.
@@ -270,7 +265,6 @@ func TestOldCopyOfLogIsDetected(t *testing.T) {
 // never reports a loss that did not happen, and term and vote are as safe as with a strict one.
 // After the process was killed, it detects every loss.
 func TestLazyMarkerMissesOnlyEntries(t *testing.T) {
-	skipIfShort(t, "opens hundreds of stores")
 	r := newLossyRun(t, true)
 	last := r.images[len(r.images)-1]
 	path := last.newestLog()

@@ -20,7 +20,6 @@ import (
 //
 // Rules: vote.persist.
 func TestRandomWritesMatchModel(t *testing.T) {
-	skipIfShort(t, "opens hundreds of stores")
 	crashes, lost := 0, 0
 	for seed := range uint64(40) {
 		synctest.Test(t, func(t *testing.T) {

@@ -52,7 +52,6 @@ func fill(t testing.TB, s *Store, next raft.Index, bytes int) raft.Index {
 
 // This test checks that compaction frees space even if nothing is appended afterwards.
 func TestCompactionFreesSpaceWithoutWrites(t *testing.T) {
-	skipIfShort(t, "writes 60 MiB")
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMem()
 		s := mustOpen(t, fs)
@@ -151,7 +150,6 @@ func TestSaveWaitsUntilLargeBatchIsFlushed(t *testing.T) {
 
 // This test appends twice the maximum size of the log.
 func TestRepeatedlyCompactedLogStaysSmall(t *testing.T) {
-	skipIfShort(t, "writes 300 MiB")
 	const (
 		tail   = 8 << 20
 		rounds = 75

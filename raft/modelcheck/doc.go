@@ -87,9 +87,9 @@
 //
 // # How to run it
 //
-//	go test ./raft/modelcheck                                            the quick scopes
+//	go test ./raft/modelcheck -effort=quick                              the quick scopes
 //	go test ./raft/modelcheck -run TestScope -v -effort=thorough -timeout 30m
 //	go test ./raft/modelcheck -run TestScope -v -effort=nightly -minutes=60 -parallel 1 -timeout 0
-//	go test ./raft/mutants -all -by 'model checker'                      bugs that must be found
+//	TEST_LEVEL=night go test ./raft/mutants -run Killed//model           bugs that must be found
 //	go test ./raft/modelcheck -run NONE -bench .                         states per second
 package modelcheck

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 	"balsa/raft/check"
 )
@@ -46,15 +47,16 @@ func TestReductionsPreserveStates(t *testing.T) {
 		{Name: "snapshots", Voters: 3, Terms: 1, Compactions: 1, Window: 1},
 		{Name: "reads", Voters: 3, Terms: 1, Reads: 1, Window: 1},
 		{Name: "disks", Voters: 3, Terms: 1, Writes: 1, Window: 1},
-		{Name: "pre-votes", Voters: 3, Terms: 1, PreVotes: true, Window: 1, Effort: Thorough},
+		{Name: "pre-votes", Voters: 3, Terms: 1, PreVotes: true, Window: 1},
 		{Name: "members", Voters: 2, Learners: 1, Terms: 1, Changes: []Change{Promote}, MaxChanges: 1, Window: 1},
 	} {
 		t.Run(scope.Name, func(t *testing.T) {
-			if scope.Effort == Thorough && *effort == "quick" || testing.Short() && scope.Name != "disks" {
-				t.Skip("takes longer: see the flag -effort")
-			}
-			if !*full && slices.Contains([]string{"elections", "log", "heartbeats", "reads", "members"}, scope.Name) {
-				t.Skip("takes longer: see the flag -full")
+			switch scope.Name {
+			case "disks":
+			case "answers", "copies", "snapshots":
+				level.CI(t)
+			default:
+				level.Night(t)
 			}
 			t.Parallel()
 			tuples := func(scope Scope) (map[uint64]bool, Result) {
@@ -118,8 +120,8 @@ func TestEqualEncodingsMeanEqualServers(t *testing.T) {
 		{Name: "members", Voters: 3, Terms: 1, Changes: []Change{Demote, Remove}, MaxChanges: 1, Transfers: 1, Window: 1},
 	} {
 		t.Run(scope.Name, func(t *testing.T) {
-			if testing.Short() && scope.Name != "snapshots" {
-				t.Skip("takes longer")
+			if scope.Name != "snapshots" {
+				level.CI(t)
 			}
 			t.Parallel()
 			c, err := New(scope)

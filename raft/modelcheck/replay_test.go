@@ -8,9 +8,6 @@ import (
 // TestReplayFollowsCounterexample replays the path to the last visited state, which is
 // one of the most distant ones, and checks that it leads to the same state.
 func TestReplayFollowsCounterexample(t *testing.T) {
-	if testing.Short() {
-		t.Skip("explores several scopes")
-	}
 	for _, name := range []string{"elections", "copies", "snapshots", "growing"} {
 		scope := scopeNamed(t, name)
 		c, err := New(scope)

@@ -1,41 +1,46 @@
 package modelcheck
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"slices"
 	"testing"
 	"time"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft/sim"
 )
 
 var (
-	effort  = flag.String("effort", "quick", "explore scopes up to this effort: quick, thorough or nightly")
+	effort  = flag.String("effort", "", "explore scopes up to this effort, whatever the level is: quick, thorough or nightly")
 	minutes = flag.Float64("minutes", 0, "time limit for each scope, in minutes; 0: none")
-	full    = flag.Bool("full", false, "check the reductions on as many scopes as CI does")
 )
 
 // TestScope explores every scope up to the given effort. Reaching the time limit is not a
 // failure. Package mutants runs this test on cores with bugs.
 //
-//	go test ./raft/modelcheck -run TestScope/figure-8 -v
+//	go test ./raft/modelcheck -run TestScope/figure-8 -v -effort=quick
 //	go test ./raft/modelcheck -run TestScope -v -effort=thorough -timeout 30m
 //
 // Fault 38.
 func TestScope(t *testing.T) {
 	efforts := map[string]Effort{"quick": Quick, "thorough": Thorough, "nightly": Nightly}
-	most, known := efforts[*effort]
+	most, known := efforts[cmp.Or(*effort, "thorough")]
 	if !known {
 		t.Fatalf("unknown effort %q", *effort)
 	}
 	for _, scope := range Scopes() {
 		t.Run(scope.Name, func(t *testing.T) {
 			if scope.Effort > most {
-				t.Skip("takes longer: see the flag -effort")
+				t.Skipf("run it with: go test ./raft/modelcheck -run '%s$' -effort=nightly -timeout 0", t.Name())
 			}
-			if testing.Short() && !slices.Contains([]string{"elections", "snapshots", "reads"}, scope.Name) {
-				t.Skip("takes longer")
+			switch {
+			case *effort != "":
+			case scope.Effort == Thorough:
+				level.Night(t)
+			case !slices.Contains([]string{"elections", "snapshots", "reads"}, scope.Name):
+				level.CI(t)
 			}
 			t.Parallel()
 			c, err := New(scope)

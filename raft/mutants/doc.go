@@ -26,12 +26,12 @@
 //
 // # Usage
 //
-//	go test ./raft/mutants                             check that all apply; kill a few
-//	go test ./raft/mutants -all -timeout 20m           kill all
-//	go test ./raft/mutants -all -only 'figure-8' -v    kill one, and show the violation
-//	go test ./raft/mutants -all -by 'model checker'    kill all that the model checker detects
-//	go test ./raft/mutants -all -by scenario           prove the exercises
-//	go test ./raft/mutants -rewrite                    write docs/mutants.md
+//	go test ./raft/mutants                                          check that all apply
+//	go test ./raft/mutants -rewrite                                 write docs/mutants.md
+//	TEST_LEVEL=ci go test ./raft/mutants                            kill a few
+//	TEST_LEVEL=night go test ./raft/mutants -timeout 0              kill all
+//	TEST_LEVEL=night go test ./raft/mutants -run Killed/figure-8 -v kill one, and show the violation
+//	TEST_LEVEL=night go test ./raft/mutants -run Killed//scenario   prove the exercises
 //	go run ./cmd/balsa-mutants/matrix                  write docs/fault-matrix.md
 //	go run ./cmd/balsa-mutants/run figure-8 ./cmd/balsa sim --trace
 //

@@ -6,20 +6,14 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
-	"time"
+
+	"balsa/linearizability_test/level"
 )
 
-var (
-	allFlag     = flag.Bool("all", false, "kill all mutants, not only a few, and run the same checks on the real code")
-	onlyFlag    = flag.String("only", "", "with -all: only the mutants whose name matches this regular expression")
-	byFlag      = flag.String("by", "", "run only checks whose kind matches this regular expression: scenario, simulator, model checker, test, script")
-	rewriteFlag = flag.Bool("rewrite", false, "write docs/mutants.md")
-)
+var rewriteFlag = flag.Bool("rewrite", false, "write docs/mutants.md")
 
 const root = "../.."
 
@@ -104,85 +98,42 @@ func TestMutantsPageIsCurrent(t *testing.T) {
 	}
 }
 
-// few are the mutants that every test run kills: fast ones, of each kind.
-var few = []string{"one-vote-too-few", "longest-log-wins", "vote-ignores-log", "deposed-leader-resets-election-timer", "campaigns-during-snapshot-install"}
-
-// chosen returns the mutants that the flags select, with the selected checks.
-func chosen(t *testing.T) []Mutant {
-	only, err := regexp.Compile(*onlyFlag)
-	if err != nil {
-		t.Fatal(err)
-	}
-	by, err := regexp.Compile(*byFlag)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !*allFlag && testing.Short() {
-		t.Skip("builds programs")
-	}
-	var list []Mutant
-	for _, m := range All() {
-		m.KilledBy = slices.DeleteFunc(slices.Clone(m.KilledBy), func(c Check) bool { return !by.MatchString(string(c.Kind())) })
-		if len(m.KilledBy) > 0 && (*allFlag && only.MatchString(m.Name) || !*allFlag && slices.Contains(few, m.Name)) {
-			list = append(list, m)
-		}
-	}
-	return list
-}
+// sample are the mutants that are killed for every change: fast ones, of each kind.
+var sample = []string{"one-vote-too-few", "longest-log-wins", "vote-ignores-log", "deposed-leader-resets-election-timer", "campaigns-during-snapshot-install"}
 
 func TestMutantsAreKilled(t *testing.T) {
-	r := &Runner{Root: absolute(t, root), Dir: t.TempDir(), Timeout: CheckTimeout}
-	work := make(chan Mutant)
-	var wg sync.WaitGroup
-	var mu sync.Mutex
-	slowest, killed, began := time.Duration(0), 0, time.Now()
-	for range runtime.GOMAXPROCS(0) {
-		wg.Go(func() {
-			for m := range work {
-				for _, c := range m.KilledBy {
-					o, err := r.Kill(m, c)
-					mu.Lock()
-					if report(t, m, c, o, err) {
-						killed++
+	level.CI(t)
+	for _, m := range All() {
+		t.Run(m.Name, func(t *testing.T) {
+			if !slices.Contains(sample, m.Name) {
+				level.Night(t)
+			}
+			t.Parallel()
+			r := &Runner{Root: absolute(t, root), Dir: t.TempDir(), Timeout: CheckTimeout}
+			for _, c := range m.KilledBy {
+				t.Run(string(c.Kind()), func(t *testing.T) {
+					switch o, err := r.Kill(m, c); {
+					case err != nil:
+						t.Error(err)
+					case o.Passed:
+						t.Errorf("it SURVIVED %s. The bug: %s", c.Command(), m.Why)
+					case !o.Killed():
+						t.Errorf("it fails %s, but not with %q:\n%s", c.Command(), c.Expect, o.Output)
+					default:
+						t.Logf("built in %.1f s, killed in %.1f s: %s", o.Built.Seconds(), o.Ran.Seconds(), o.Finding)
 					}
-					slowest = max(slowest, o.Built+o.Ran)
-					mu.Unlock()
-				}
+				})
 			}
 		})
 	}
-	mutants := chosen(t)
-	for _, m := range mutants {
-		work <- m
-	}
-	close(work)
-	wg.Wait()
-	t.Logf("%d mutants killed %d times in %.0f s, the slowest in %.0f s", len(mutants), killed, time.Since(began).Seconds(), slowest.Seconds())
-}
-
-// report reports the outcome of a check and returns whether it has killed the mutant.
-func report(t *testing.T, m Mutant, c Check, o Outcome, err error) bool {
-	switch {
-	case err != nil:
-		t.Errorf("%s: %v", m.Name, err)
-	case o.Passed:
-		t.Errorf("%s SURVIVED %s. The bug: %s", m.Name, c.Command(), m.Why)
-	case !o.Killed():
-		t.Errorf("%s fails %s, but not with %q:\n%s", m.Name, c.Command(), c.Expect, o.Output)
-	default:
-		t.Logf("%s (built in %.1f s, killed in %.1f s): %s", m.Name, o.Built.Seconds(), o.Ran.Seconds(), o.Finding)
-	}
-	return err == nil && o.Killed()
 }
 
 // The checks that kill the mutants must pass on the real code.
 func TestRealCodePassesChecks(t *testing.T) {
-	if !*allFlag {
-		t.Skip("with -all")
-	}
+	level.Night(t)
 	r := &Runner{Root: absolute(t, root), Dir: t.TempDir(), Timeout: CheckTimeout}
 	checks := map[string][]Check{} // by package
-	for _, c := range ChecksOf(chosen(t)) {
+	for _, c := range ChecksOf(All()) {
 		checks[c.Package] = append(checks[c.Package], c)
 	}
 	for pkg, list := range checks {

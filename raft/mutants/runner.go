@@ -124,7 +124,7 @@ func (p *Program) Run(c Check) (Outcome, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), p.runner.timeout())
 	defer cancel()
 	command := exec.CommandContext(ctx, p.path, c.arguments()...)
-	command.Dir = p.runner.Root
+	command.Dir, command.Env = p.runner.Root, append(os.Environ(), "TEST_LEVEL=ci") // or a long test would be skipped
 	if p.pkg != HuntPackage {
 		command.Dir = filepath.Join(p.runner.Root, filepath.FromSlash(p.pkg)) // where a test expects its files
 	}

@@ -6,11 +6,14 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"balsa/linearizability_test/level"
 )
 
 // A node at rest spends nearly all of its CPU time on waking up. Between two heartbeats, no
 // node has anything to do.
 func TestNodesAtRestWakeUpOnlyForHeartbeats(t *testing.T) {
+	level.Alone(t)
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 3).start(nil)
 		c.propose(c.leader(), 10, "x")

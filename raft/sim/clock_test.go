@@ -3,6 +3,7 @@ package sim
 import (
 	"testing"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 )
 
@@ -13,7 +14,7 @@ import (
 //
 // Fault 37.
 func TestClocksMayRunAtAnySpeed(t *testing.T) {
-	seeds := uint64(seedCount(3, 10, 80))
+	seeds := uint64(level.Pick(3, 10, 80))
 	var total Statistics
 	for seed := uint64(1); seed <= seeds; seed++ {
 		result, err := Run(Options{

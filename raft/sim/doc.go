@@ -153,9 +153,9 @@
 // # How to run it
 //
 //	go test ./raft/sim                                      some fixed seeds
-//	go test ./raft/sim -run TestSeeds -fresh -seeds=5000    new seeds
+//	go test ./raft/sim -run TestSeeds -seeds=5000           new seeds
 //	go test ./raft/sim -run 'TestSeed$' -seed=17 -v         one seed, with its whole trace
 //	go test ./raft/sim -run Slowness -v                     slow disks and links
-//	go test ./raft/sim -run Browser -browser                the same runs under js/wasm
+//	TEST_LEVEL=ci go test ./raft/sim -run Browser           the same runs under js/wasm
 //	balsa sim --help                                        the simulator's command line
 package sim

@@ -157,9 +157,6 @@ func TestOpenedWorldEndsAtFirstViolation(t *testing.T) {
 //
 //	go test -overlay ... ./raft/sim -run RandomExploration -seeds 1000 -v
 func TestRandomExplorationContinues(t *testing.T) {
-	if testing.Short() {
-		t.Skip("explores a hundred seeds")
-	}
 	seeds := uint64(100)
 	if *seedsFlag > 0 {
 		seeds = uint64(*seedsFlag)

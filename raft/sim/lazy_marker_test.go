@@ -8,9 +8,6 @@ import (
 // Both modes of the tail marker survive power failures and disks that lose entries. Only a lazy
 // marker ever goes back.
 func TestBothModesOfTailMarker(t *testing.T) {
-	if testing.Short() {
-		t.Skip("traces twelve long runs")
-	}
 	for _, mode := range []string{"strict", "lazy"} {
 		kinds, err := ParseKinds("crash,power-failure,lost-writes,partition")
 		if err != nil {

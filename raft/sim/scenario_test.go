@@ -8,11 +8,13 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 // The replay of a recorded run equals the run, event by event.
 func TestReplayMatchesRecording(t *testing.T) {
-	seeds := uint64(seedCount(3, 10, 40))
+	seeds := uint64(level.Pick(3, 10, 40))
 	for seed := uint64(1); seed <= seeds; seed++ {
 		plain, err := Run(Options{Seed: seed, Ticks: 400})
 		if err != nil {

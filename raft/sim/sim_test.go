@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"math/rand/v2"
@@ -12,23 +13,20 @@ import (
 	"sync"
 	"testing"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 )
 
 var (
 	seedFlag  = flag.Uint64("seed", 0, "TestSeed: simulate this seed and, with -v, print the whole trace; TestSlownessDoesNotStopWrites: use this seed")
-	nodesFlag = flag.Int("nodes", 0, "TestSeed and TestSeeds: number of nodes; 0: each seed decides")
-	poolFlag  = flag.Int("pool", 0, "TestSeed and TestSeeds: number of servers, including those that can join later; 0: each seed decides")
-	ticksFlag = flag.Int("ticks", 0, "TestSeed and TestSeeds: ticks with faults; 0: the default")
-	seedsFlag = flag.Int("seeds", 0, "TestSeeds: number of seeds; 0: as many as fit into a short test")
-	freshFlag = flag.Bool("fresh", false, "TestSeeds: begin with a random seed, which is printed, instead of seed 1")
+	seedsFlag = flag.Int("seeds", 0, "TestSeeds: that many seeds, beginning with a random one")
 )
 
 func TestSeed(t *testing.T) {
 	if *seedFlag == 0 {
 		t.Skip("simulates the seed given with -seed")
 	}
-	o := Options{Seed: *seedFlag, Nodes: *nodesFlag, Servers: *poolFlag, Ticks: *ticksFlag}
+	o := Options{Seed: *seedFlag}
 	if testing.Verbose() {
 		o.Trace = os.Stdout
 	}
@@ -41,25 +39,24 @@ func TestSeed(t *testing.T) {
 
 // Faults 13, 38 and 57.
 func TestSeeds(t *testing.T) {
-	first, count := uint64(1), *seedsFlag
-	if *freshFlag {
+	first, count := uint64(1), cmp.Or(*seedsFlag, level.Pick(10, 200, 5000))
+	if *seedsFlag > 0 || level.Pick(false, false, true) {
 		first = rand.Uint64() >> 1
 	}
-	if count == 0 {
-		count = seedCount(10, 100, 200)
-	}
 	t.Logf("seeds %d to %d", first, first+uint64(count)-1)
-	total := simulate(t, first, count)
+	total := simulate(t, first, count, 0)
 	t.Logf("in all: %s", total)
 	// Some faults are rare: a few seeds chosen at random may lack them.
-	if !t.Failed() && count >= 60 && *nodesFlag == 0 && !*freshFlag {
+	if !t.Failed() && count >= 60 && first == 1 {
 		everythingHappened(t, total)
 	}
+	t.Logf("with five nodes: %s", simulate(t, first, count, 5))
 }
 
 // simulate runs one seed per processor at a time until one fails. Each run uses a single
 // goroutine.
-func simulate(t *testing.T, first uint64, count int) Statistics {
+// If nodes is 0, each seed decides.
+func simulate(t *testing.T, first uint64, count, nodes int) Statistics {
 	var (
 		mu    sync.Mutex
 		total Statistics
@@ -69,7 +66,7 @@ func simulate(t *testing.T, first uint64, count int) Statistics {
 	for range runtime.GOMAXPROCS(0) {
 		wg.Go(func() {
 			for seed := range seeds {
-				result, err := Run(Options{Seed: seed, Nodes: *nodesFlag, Servers: *poolFlag, Ticks: *ticksFlag})
+				result, err := Run(Options{Seed: seed, Nodes: nodes})
 				mu.Lock()
 				total.Add(result.Statistics)
 				if err != nil {
@@ -125,7 +122,7 @@ func everythingHappened(t *testing.T, total Statistics) {
 
 func TestRunsAreDeterministic(t *testing.T) {
 	hashes := map[uint64]uint64{}
-	for seed := uint64(1); seed <= uint64(seedCount(2, 10, 10)); seed++ {
+	for seed := uint64(1); seed <= uint64(level.Pick(2, 10, 10)); seed++ {
 		var traces [2]strings.Builder
 		var results [2]Result
 		for i := range results {
@@ -154,10 +151,7 @@ func quiet(nodes, ticks int) Options {
 }
 
 func TestOneElectionWithoutFaults(t *testing.T) {
-	length := 10_000
-	if *fullFlag {
-		length = 40_000
-	}
+	length := level.Pick(10_000, 10_000, 40_000)
 	for _, nodes := range []int{1, 2, 3, 5, 7} {
 		t.Run(raft.NodeID(nodes).String(), func(t *testing.T) {
 			t.Parallel()
@@ -207,7 +201,7 @@ func TestAllReadsSucceedWithoutFaults(t *testing.T) {
 // Another package checks whether the history is linearizable. This test only checks that
 // it is well-formed.
 func TestHistoryIsOrdered(t *testing.T) {
-	for seed := uint64(1); seed <= uint64(seedCount(5, 30, 30)); seed++ {
+	for seed := uint64(1); seed <= uint64(level.Pick(5, 30, 30)); seed++ {
 		result, err := Run(Options{Seed: seed, Ticks: 500})
 		if err != nil {
 			t.Fatal(err)

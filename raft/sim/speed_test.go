@@ -86,9 +86,6 @@ func throttled(bytes int, ids ...raft.NodeID) []string {
 
 // Faults 28, 29, 30 and 65.
 func TestSlownessDoesNotStopWrites(t *testing.T) {
-	if testing.Short() {
-		t.Skip("simulates long runs under load")
-	}
 	table := "| | writes/s | failed | longest pause, ms | elections |\n|---|---|---|---|---|\n"
 	for _, c := range speedCases {
 		t.Run(c.name, func(t *testing.T) {

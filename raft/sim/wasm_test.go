@@ -1,19 +1,15 @@
 package sim
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
-
-var hashesFlag = flag.Bool("hashes", false, "TestPrintHashes: print the hashes of some runs")
-
-var browserFlag = flag.Bool("browser", false, "TestBrowserRunIsIdentical: compile for js/wasm and compare, which takes a while")
 
 // hashes returns the hashes of some runs and of their replays.
 func hashes() (string, error) {
@@ -39,21 +35,18 @@ func hashes() (string, error) {
 
 // TestBrowserRunIsIdentical runs this test under js/wasm.
 func TestPrintHashes(t *testing.T) {
-	if !*hashesFlag {
-		t.Skip("prints hashes if run with -hashes")
-	}
 	text, err := hashes()
 	if err != nil {
 		t.Fatal(err)
 	}
-	fmt.Print(text)
+	if testing.Verbose() {
+		fmt.Print(text)
+	}
 }
 
 // A seed gives the same run on every platform, including browsers.
 func TestBrowserRunIsIdentical(t *testing.T) {
-	if !*browserFlag || runtime.GOOS == "js" {
-		t.Skip("compiles for js/wasm if run with -browser")
-	}
+	level.CI(t)
 	node, err := exec.LookPath("node")
 	if err != nil {
 		t.Skip("Node.js is missing, which runs the js/wasm program: install nodejs")
@@ -69,7 +62,7 @@ func TestBrowserRunIsIdentical(t *testing.T) {
 		t.Fatalf("go test -c for js/wasm: %v\n%s", err, out)
 	}
 	run := exec.Command(node, "--stack-size=8192", filepath.Join(strings.TrimSpace(string(goroot)), "lib", "wasm", "wasm_exec_node.js"),
-		program, "-test.run=^TestPrintHashes$", "-hashes")
+		program, "-test.run=^TestPrintHashes$", "-test.v")
 	run.Env = []string{"PATH=" + os.Getenv("PATH")} // wasm_exec limits the size of the environment
 	out, err := run.CombinedOutput()
 	if err != nil {

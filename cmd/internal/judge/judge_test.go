@@ -4,7 +4,6 @@ import (
 	"compress/flate"
 	"encoding/base64"
 	"encoding/json"
-	"flag"
 	"io"
 	"reflect"
 	"strings"
@@ -14,12 +13,11 @@ import (
 	figure2 "balsa/cmd/internal/judge/testdata/figure2"
 	"balsa/cmd/internal/judge/testdata/frugal"
 	"balsa/cmd/internal/yourraft"
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 	"balsa/raft/course"
 	"balsa/raft/sim"
 )
-
-var full = flag.Bool("full", false, "check the correct servers with 1,000 seeds")
 
 type constructor = func(*course.State, course.Host) course.Server
 
@@ -40,10 +38,7 @@ func show(r Report) string {
 }
 
 func seedsForCorrect() uint64 {
-	if *full {
-		return 1000
-	}
-	return 15
+	return level.Pick[uint64](5, 15, 1000)
 }
 
 // lax is a correct server whose NextIndex is 0 until the follower has accepted entries. It

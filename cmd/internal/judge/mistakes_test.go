@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft/lab/instrument"
 	"balsa/raft/platform"
 )
@@ -91,7 +92,7 @@ var reportedMistakes = map[string]edit{
 	"next-decremented-twice": {replace(backsUp, "else {\ns.NextIndex[p]--"), verdict{2, nextInRange, "s.NextIndex[p]--", ""}},
 }
 
-// moreMistakes are of the same kinds. They run with -full.
+// moreMistakes are of the same kinds. They run at night.
 var moreMistakes = map[string]edit{
 	"timer-on-old-candidate": {replace("s.Send(m.From, &raft.RequestVoteReply{})", "s.ResetElectionTimer() // old\ns.Send(m.From, &raft.RequestVoteReply{})"), verdict{1, keepsTimer, "// old", ""}},
 	"timer-on-reply":         {replace("s.ballots[m.From] = true", "s.ballots[m.From] = true\ns.ResetElectionTimer() // reply"), verdict{1, keepsTimer, "// reply", ""}},
@@ -165,11 +166,9 @@ func writeServers(t *testing.T, edits map[string]edit) (dir string) {
 }
 
 func TestMistakesAreFoundAtTheirLine(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds a program")
-	}
+	level.CI(t)
 	edits, verdicts := maps.Clone(reportedMistakes), maps.Clone(switchedMistakes)
-	if *full {
+	if level.Pick(false, false, true) {
 		maps.Copy(edits, moreMistakes)
 	}
 	for name, e := range edits {

@@ -10,6 +10,7 @@ import (
 
 	figure2 "balsa/cmd/internal/judge/testdata/figure2"
 	"balsa/cmd/internal/judge/testdata/frugal"
+	"balsa/linearizability_test/level"
 	"balsa/raft/course"
 	"balsa/raft/sim"
 )
@@ -30,10 +31,7 @@ func storeSolution(stage int) func(*course.State, course.StoreHost) course.Store
 }
 
 func TestCorrectStoresPass(t *testing.T) {
-	seeds := uint64(5)
-	if *full {
-		seeds = 150
-	}
+	seeds := level.Pick[uint64](2, 5, 150)
 	if r := checkStore(storeSolution(snapshotStage), seeds); r.Passed != 2 || strings.Contains(show(r), "call Fail") {
 		t.Errorf("the store of the book: %s", show(r))
 	}
@@ -146,9 +144,7 @@ var storeMistakes = map[string]struct {
 }
 
 func TestMistakesOfStoresAreFoundAtTheirLine(t *testing.T) {
-	if !*full {
-		t.Skip("builds a program: run with -full")
-	}
+	level.CI(t)
 	source, err := os.ReadFile("testdata/figure2/store.go")
 	if err != nil {
 		t.Fatal(err)

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"balsa/linearizability_test/level"
 )
 
 const greets = `echo '{"Protocol":1}'; `
@@ -38,6 +40,7 @@ func withChild(t *testing.T, script string) (p Program, awaitEnd func()) {
 }
 
 func TestBrokenProgramIsExplainedAndEnded(t *testing.T) {
+	level.CI(t)
 	for script, want := range map[string]string{
 		"echo hello; sleep 600":                     "Its first line must be {\"Protocol\":1}, but is `hello`",
 		`echo '{"Protocol":2}'; sleep 600`:          "It has version 2",

@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
 
@@ -128,8 +129,9 @@ func increments(ctx context.Context, t *testing.T, p *process, path string, ackn
 }
 
 func TestSignalClosesTheReplica(t *testing.T) {
-	if testing.Short() || runtime.GOOS == "windows" {
-		t.Skip("starts a process, and needs signals")
+	level.CI(t)
+	if runtime.GOOS == "windows" {
+		t.Skip("needs signals")
 	}
 	t.Parallel()
 	p := newProcess(t, 1)
@@ -144,9 +146,7 @@ func TestSignalClosesTheReplica(t *testing.T) {
 }
 
 func TestIncrementsSurviveKills(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	level.CI(t)
 	t.Parallel()
 	nodes := []*process{newProcess(t, 1, "-expect", "3")}
 	for id := 2; id <= 3; id++ {

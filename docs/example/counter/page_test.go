@@ -1,7 +1,6 @@
 package main
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,9 +9,9 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-)
 
-var full = flag.Bool("full", false, "run the torture command of the page at its full length, also with stale reads")
+	"balsa/linearizability_test/level"
+)
 
 func readText(t *testing.T, file string) string {
 	t.Helper()
@@ -46,8 +45,8 @@ func TestPageShowsTheSource(t *testing.T) {
 
 // torture runs the last two commands of the page, each with additional arguments.
 func torture(t *testing.T, buildFlags, tortureFlags string) (output string, exitCode int) {
-	if testing.Short() || runtime.GOOS == "windows" {
-		t.Skip("builds and starts programs, and needs a Unix system")
+	if runtime.GOOS == "windows" {
+		t.Skip("needs a Unix system")
 	}
 	console, dir := blocks(t, "console"), t.TempDir()
 	commands := strings.Split(console[len(console)-1], "$ ")
@@ -67,20 +66,16 @@ func torture(t *testing.T, buildFlags, tortureFlags string) (output string, exit
 }
 
 func TestCounterPassesTorture(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
-	shorter := "--duration 5s --fault-interval 1s --faults kill --clients 6"
-	if *full {
-		shorter = ""
-	}
+	shorter := level.Pick("", "--duration 5s --fault-interval 1s --faults kill --clients 6", "")
 	if out, code := torture(t, "", shorter); code != 0 || !strings.Contains(out, "linearizable") {
 		t.Errorf("the exit code is %d, want 0", code)
 	}
 }
 
 func TestTortureFindsLocalReads(t *testing.T) {
-	if !*full {
-		t.Skip("needs -full")
-	}
+	level.Night(t)
 	replacement := regexp.MustCompile("replace `(.*?)`\\swith `(.*?)`").FindStringSubmatch(readText(t, "../../embedding.md"))
 	if replacement == nil {
 		t.Fatal("the page does not show how to read locally")

@@ -6,6 +6,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"balsa/docs/browser"
+	"balsa/linearizability_test/level"
 )
 
 // layout is what a reader sees without scrolling.
@@ -29,6 +30,7 @@ const measure = `(() => {
 })()`
 
 func TestPageInBrowser(t *testing.T) {
+	level.CI(t)
 	for _, c := range []struct {
 		name  string
 		steps int // for each of 4 clients

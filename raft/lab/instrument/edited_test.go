@@ -9,9 +9,6 @@ import (
 
 // A reader removes the rule of Figure 8, and renames a function that another mutant calls.
 func TestMutantsThatDoNotFitAreOmitted(t *testing.T) {
-	if testing.Short() {
-		t.Skip("needs the compiler for the types of imports")
-	}
 	edited := filepath.Join(t.TempDir(), "balsa [copy]") // a path is no pattern
 	edit := strings.NewReplacer("term != c.currentTerm {", "term == 0 {", "truncateFrom(", "cutFrom(")
 	for _, directory := range []string{"raft", "raft/check", "raft/course", "raft/platform", "raft/sim"} {

@@ -4,35 +4,35 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 const root = "../../.."
 
-// run runs the tests of a package and returns their output.
+// run runs the tests of a package and returns their output. None may be skipped for lack of probes.
 func run(t *testing.T, pkg string, arguments ...string) string {
 	t.Helper()
-	command := exec.Command("go", append([]string{"test", "./" + pkg, "-vet=off"}, arguments...)...)
+	command := exec.Command("go", append([]string{"test", "./" + pkg, "-vet=off", "-v"}, arguments...)...)
 	command.Dir = root
 	out, err := command.CombinedOutput()
-	if err != nil {
+	if err != nil || strings.Contains(string(out), "needs the instrumented core") {
 		t.Fatalf("%s: %v\n%s", command, err, out)
 	}
 	return string(out)
 }
 
 func TestInstrumentedCore(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds programs")
-	}
+	level.CI(t)
 	overlay, err := Generate(root, t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	run(t, "raft/lab/probe", "-overlay="+overlay, "-instrumented")
-	run(t, "raft/lab", "-overlay="+overlay, "-instrumented", "-run=Decision|Mutant|Lessons")
-	run(t, "cmd/balsa-exercise", "-overlay="+overlay, "-run=Runs", "-instrumented")
+	run(t, "raft/lab/probe", "-overlay="+overlay)
+	run(t, "raft/lab", "-overlay="+overlay, "-run=Decision|Mutant|Lessons")
+	run(t, "cmd/balsa-exercise", "-overlay="+overlay, "-run=Runs")
 	hashes := func(flags ...string) (hashes []string) {
-		for line := range strings.Lines(run(t, "raft/sim", append(flags, "-run=^TestPrintHashes$", "-hashes", "-v")...)) {
+		for line := range strings.Lines(run(t, "raft/sim", append(flags, "-run=^TestPrintHashes$")...)) {
 			if strings.HasPrefix(line, "hash: ") {
 				hashes = append(hashes, line)
 			}

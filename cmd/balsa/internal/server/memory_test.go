@@ -15,6 +15,7 @@ import (
 	"balsa/api"
 	"balsa/api/wire"
 	"balsa/kv"
+	"balsa/linearizability_test/level"
 )
 
 func TestEachShareHoldsLargestItem(t *testing.T) {
@@ -101,6 +102,7 @@ func TestDefaultBudgetKeepsLimitsForClients(t *testing.T) {
 
 // The test runs in a process of its own, because it changes the garbage collector for good.
 func TestHeapGrowsByFixedAmountOfGarbage(t *testing.T) {
+	level.Alone(t)
 	const cache = 256 * mib
 	if os.Getenv("BALSA_TEST_COLLECTOR") == "" {
 		child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")

@@ -19,13 +19,13 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"balsa/cmd/internal/logqueue"
+	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
 
 // TestMain makes this test binary available as the program "supervise". Signals and children concern a
 // whole process, so each supervisor has its own.
 func TestMain(m *testing.M) {
-	_ = flag.Set("test.parallel", "20") // the tests mostly wait
 	testscript.Main(m, map[string]func(){"supervise": func() { os.Exit(supervise()) }})
 }
 
@@ -198,6 +198,7 @@ func TestJobInheritsWhatItWouldAlone(t *testing.T) {
 }
 
 func TestJobThatHandlesSIGTERMIsCutShort(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	r := start(t, "trap 'echo stopping; exit 0' TERM; sleep 1000 & :"+idle, "-ttl", "10s")
 	r.printed("ready")
@@ -206,6 +207,7 @@ func TestJobThatHandlesSIGTERMIsCutShort(t *testing.T) {
 }
 
 func TestOutputCannotDelayKilling(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	for _, readerEnds := range []bool{false, true} {
 		reader, writer, err := os.Pipe()
@@ -227,6 +229,7 @@ func TestOutputCannotDelayKilling(t *testing.T) {
 }
 
 func TestOtherSignalsReachOnlyTheCommand(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	for name, s := range map[string]syscall.Signal{"HUP": syscall.SIGHUP, "USR1": syscall.SIGUSR1, "ALRM": syscall.SIGALRM} {
 		if isIgnored(s) {
@@ -240,6 +243,7 @@ func TestOtherSignalsReachOnlyTheCommand(t *testing.T) {
 }
 
 func TestServerBehindScriptFinishesShutdown(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	r := start(t, `sh -c 'trap "echo stopping; until [ -e finish ]; do sleep 0.05; done; echo done; exit" TERM`+idle+`'; echo never`, "-announce")
 	r.printed("ready")
@@ -250,6 +254,7 @@ func TestServerBehindScriptFinishesShutdown(t *testing.T) {
 }
 
 func TestSecondSignalKillsWhatIsLeft(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	r := start(t, `sh -c 'trap "" TERM`+idle+`'; echo never`)
 	r.printed("ready")
@@ -260,6 +265,7 @@ func TestSecondSignalKillsWhatIsLeft(t *testing.T) {
 }
 
 func TestProcessesThatAJobLeavesBehind(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	const script = `sh -c 'trap "echo stopped; exit" TERM; touch started; until [ -e finish ]; do sleep 0.05; done; echo finished' &
 		until [ -e started ]; do sleep 0.01; done`
@@ -270,6 +276,7 @@ func TestProcessesThatAJobLeavesBehind(t *testing.T) {
 
 // Pitfall 141.
 func TestSignalBeforeStartPreventsProgram(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	for _, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGHUP} {
 		if isIgnored(s) {
@@ -284,6 +291,7 @@ func TestSignalBeforeStartPreventsProgram(t *testing.T) {
 
 // Pitfall 141.
 func TestProgramsEndWithBalsa(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	start(t, "sleep 1000 & kill -KILL $PPID; wait").want(-1, "")
 	t.Run("if the command begins a process group", func(t *testing.T) {
@@ -298,6 +306,7 @@ func TestProgramsEndWithBalsa(t *testing.T) {
 }
 
 func TestJobOfSuspendedSupervisorIsKilled(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	r := start(t, "mkfifo alive; kill -STOP $PPID; echo ready; sleep 1000 > alive", "-ttl", "3s")
 	r.printed("ready")

@@ -12,9 +12,12 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"balsa/linearizability_test/level"
 )
 
 func TestProcessesOutsideOfTheGroupAreKilled(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	need(t, "setsid", "timeout")
 	// The last one is a daemon: it has a session of its own, and its parent has ended.
@@ -33,6 +36,7 @@ func TestProcessesOutsideOfTheGroupAreKilled(t *testing.T) {
 
 // When the supervisor of a suspended job dies, the system ends the shell with SIGHUP.
 func TestChildOfSuspendedShellIsKilled(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	need(t, "setsid")
 	const script = "setsid sleep 1000 & echo $$ > job.pid; sleep 2; echo ready; wait"
@@ -55,6 +59,7 @@ func TestChildOfSuspendedShellIsKilled(t *testing.T) {
 
 // The list of children of a supervisor is empty for a moment before it has died.
 func TestDaemonIsRememberedUntilItEnds(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	daemon := startCommand(t, exec.Command("sleep", "1000"))
 	job := &processes{group: -1, adopter: -1}
@@ -70,6 +75,7 @@ func TestDaemonIsRememberedUntilItEnds(t *testing.T) {
 }
 
 func TestDaemonSurvivesJobThatEndsByItself(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	need(t, "setsid")
 	const job = `setsid sh -c 'touch started; until [ -e finish ]; do sleep 0.05; done; echo alive' & until [ -e started ]; do sleep 0.01; done`
@@ -93,6 +99,7 @@ func startAsInit(t *testing.T, words ...string) *run {
 }
 
 func TestSupervisorAsFirstProcess(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	path, _ := exec.LookPath("supervise")
 	// A process that has ended exists until its parent asks for it.
@@ -206,6 +213,7 @@ var commandLines = map[string]string{
 }
 
 func TestPromptSuspendAndContinue(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	for name, line := range commandLines {
 		t.Run(name, func(t *testing.T) {
@@ -228,6 +236,7 @@ func TestPromptSuspendAndContinue(t *testing.T) {
 }
 
 func TestCtrlCEndsLoop(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	for name, line := range commandLines {
 		t.Run(name, func(t *testing.T) {
@@ -245,6 +254,7 @@ func TestCtrlCEndsLoop(t *testing.T) {
 }
 
 func TestPromptBehindTimeout(t *testing.T) {
+	level.CI(t)
 	need(t, "timeout")
 	s := startShell(t)
 	s.write(`read a; echo "got $a"`)
@@ -252,6 +262,7 @@ func TestPromptBehindTimeout(t *testing.T) {
 }
 
 func TestPagerGetsTerminalBack(t *testing.T) {
+	level.CI(t)
 	s := startShell(t)
 	s.write(`read a; echo "$a"; until [ -e finish ]; do sleep 0.05; done`)
 	s.enter(`supervise sh job | sh -c 'read a; echo "got $a"; read b < /dev/tty; echo "got $b"; touch finish'`+"\none\n", "got one")
@@ -259,6 +270,7 @@ func TestPagerGetsTerminalBack(t *testing.T) {
 }
 
 func TestJobDoesNotContinueAfterItsLease(t *testing.T) {
+	level.CI(t)
 	s := startShell(t)
 	s.write("trap 'echo continued >&2' CONT; echo ready >&2; sleep 1000 & wait")
 	s.enter("set -o pipefail; supervise -ttl 3s sh job | cat\n", "ready")
