@@ -36,7 +36,8 @@ type GuardedService interface {
 }
 
 // NewFS returns the file system for the log and other stores in a data directory. Pass it to [Open] as
-// Config.Log.FS, too. It keeps a reserve of space for the time when the disk is full.
+// Config.Log.FS, too. It keeps a reserve of space for the time when the disk is full. It is an
+// [io.Closer]: close it after the stores.
 //
 // After Open, changes and syncs wait while a file of the stores is missing, so that the node
 // acknowledges no write that a restart would not find. The stores cannot be closed then. Each operation

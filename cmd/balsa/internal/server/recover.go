@@ -63,6 +63,7 @@ type Recovery struct {
 // what it found. The node must not be running. If Recover is interrupted, call it again.
 func Recover(cfg OfflineConfig, confirmed bool) (_ Recovery, err error) {
 	s := cfg.server()
+	defer s.closeDisk()
 	if err := s.checkNotReplica(); err != nil {
 		return Recovery{}, err
 	}

@@ -20,6 +20,7 @@ import (
 // written. If it is interrupted, a state without a log remains, which no node starts with.
 func Restore(cfg OfflineConfig, file io.ReadSeeker) (kv.BackupContents, gossip.UUID, error) {
 	s := cfg.server()
+	defer s.closeDisk()
 	if err := s.checkUnused(); err != nil {
 		return kv.BackupContents{}, gossip.UUID{}, err
 	}
