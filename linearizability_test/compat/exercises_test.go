@@ -1,11 +1,16 @@
 package compat
 
 import (
+	"errors"
+	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
 
 // exercisesArchive has the folder of a reader who has passed the course, and has seen one hint
@@ -33,6 +38,53 @@ func TestProgressOfReadersRemains(t *testing.T) {
 			if !strings.Contains(got, want) {
 				t.Errorf("balsa exercise %s prints no %q:\n%s", line, want, got)
 			}
+		}
+	})
+}
+
+// pythonArchive has the folder of a student whose server is in Python, and so speaks the protocol of the
+// course. It has the data of "exercise run", with one key.
+const pythonArchive = "python.zip"
+
+// runCourse starts the student's cluster, repeats a command of balsa until it succeeds, and returns its output.
+func runCourse(t *testing.T, program, module, dir string, command ...string) (output string) {
+	cmd := exec.Command(program, "exercise", "run", "--dir", dir, "--base-api-port", "0")
+	cmd.Dir, cmd.Env = module, append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1")
+	p := testcluster.Start(t, cmd)
+	eventually(t, "the cluster answers", func() error {
+		endpoints := regexp.MustCompile(`--endpoints (\S+)\s`).FindStringSubmatch(p.Output().String())
+		if endpoints == nil {
+			return errors.New("it has not started")
+		}
+		r := run(t, "", program, append(command, "--endpoints", endpoints[1])...)
+		if output = r.stdout; r.code != 0 {
+			return errors.New(r.stderr)
+		}
+		return nil
+	})
+	p.Terminate()
+	return output
+}
+
+func recordPython(t *testing.T, program, module, archive string) {
+	dir := t.TempDir()
+	mustRun(t, module, program, "exercise", "start", "your-raft", "--language", "python", "--dir", dir)
+	writeFile(t, filepath.Join(dir, "your-raft", "server.py"), readFile(t, filepath.Join(module, "cmd/balsa-exercise/testdata/python/server.py")))
+	runCourse(t, program, module, dir, "put", "key", "kept")
+	zipDir(t, dir, archive)
+}
+
+func TestServersInPythonPassAndKeepTheirData(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	if _, err := exec.LookPath("python3"); err != nil {
+		t.Skip("needs python3")
+	}
+	forEachArchive(t, pythonArchive, func(t *testing.T, dir string) {
+		program := testcluster.Program(t)
+		mustRun(t, repository, program, "exercise", "check", "your-raft", "--seeds", "1", "--dir", dir)
+		if got := runCourse(t, program, repository, dir, "get", "key"); strings.TrimSpace(got) != "kept" {
+			t.Errorf("the key has the value %q", got)
 		}
 	})
 }

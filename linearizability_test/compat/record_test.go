@@ -36,6 +36,9 @@ func TestRecord(t *testing.T) {
 	t.Run("secure", func(t *testing.T) { recordSecure(t, program, r.file(secureArchive)) })
 	t.Run("replica", func(t *testing.T) { recordReplica(t, r.source(t), r.file(replicaArchive)) })
 	t.Run("exercises", func(t *testing.T) { recordExercises(t, program, r.source(t), r.file(exercisesArchive)) })
+	if i > 2 {
+		t.Run("python", func(t *testing.T) { recordPython(t, program, r.source(t), r.file(pythonArchive)) })
+	}
 }
 
 // recordDirectory archives the data directory of node 1, the only one of its cluster. The first

@@ -14,6 +14,7 @@ var releases = []release{
 	{commit: "743903b13127fc8a23a9fbf0af0d17cb18e96173", stopAll: true},
 	{commit: "ce76c3820348d71674f90552895e8acc0298ebe5"},
 	{commit: "fe347baa965cab190991b63bb0825031c26d7f36"},
+	{commit: "e68a2cf200a4e6feaee09ad359cd80ed0062ed1a"},
 }
 
 type release struct {

@@ -130,11 +130,27 @@ func TestDirectoriesOfReplicasAreRestored(t *testing.T) {
 	})
 }
 
+// forEachReleaseWithReplicas runs a long test with the source of each such release. CI tests only the newest.
+func forEachReleaseWithReplicas(t *testing.T, test func(t *testing.T, source string)) {
+	for _, r := range releases[2:] {
+		t.Run(r.String(), func(t *testing.T) {
+			if r != newestRelease() {
+				level.Night(t)
+			}
+			test(t, r.source(t))
+		})
+	}
+}
+
 // Today's replicas replace those of the release. The first one finds only old voters, so it cannot lead.
 func TestReplicasOfReleaseAreReplaced(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
-	program := buildCounter(t, newestRelease().source(t))
+	forEachReleaseWithReplicas(t, testReplacement)
+}
+
+func testReplacement(t *testing.T, source string) {
+	program := buildCounter(t, source)
 	startOld := func(id int, seed string, flags ...string) (web, gossip string) {
 		a := testcluster.FreeAddresses(t, 3)
 		testcluster.Start(t, exec.Command(program, append(flags,
@@ -186,7 +202,9 @@ func TestReplicasOfReleaseAreReplaced(t *testing.T) {
 // The safeguards ask other nodes for facts. So their tests also run with nodes of the release.
 func TestSafeguardsInMixedClusters(t *testing.T) {
 	level.CI(t)
-	source, programs := newestRelease().source(t), t.TempDir()
-	mustRun(t, source, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", programs, "./cmd/balsa", "./docs/example/counter")
-	mustRun(t, repository, "go", "test", "./linearizability_test/safeguards", "-count=1", "-timeout=10m", "-older", programs)
+	forEachReleaseWithReplicas(t, func(t *testing.T, source string) {
+		programs := t.TempDir()
+		mustRun(t, source, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", programs, "./cmd/balsa", "./docs/example/counter")
+		mustRun(t, repository, "go", "test", "./linearizability_test/safeguards", "-count=1", "-timeout=10m", "-parallel=4", "-older", programs)
+	})
 }
