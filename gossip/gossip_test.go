@@ -167,14 +167,14 @@ func TestLeaveIsNotFailure(t *testing.T) {
 func TestIsolatedServerLearnsOfLeaveLater(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *memoryNetwork) {
 		servers := n.cluster(t, 4)
-		n.split("10.0.0.2:7000")
+		n.Split("10.0.0.2:7000")
 		if err := servers[3].Leave(t.Context()); err == nil {
 			t.Error("Leave told server 2, which is cut off")
 		}
 		servers[3].Close()
 		cutOff := servers[1]
 		await(t, cutOff, "all others dead", func() bool { return count(cutOff, StatusDead) == 3 })
-		n.heal()
+		n.Heal()
 		await(t, cutOff, "server 4 as left", func() bool { return member(cutOff, 4).Status == StatusLeft })
 		await(t, cutOff, "the others alive", func() bool { return count(cutOff, StatusAlive) == 3 })
 	})
@@ -218,7 +218,7 @@ func TestLongPartitionHeals(t *testing.T) {
 			for _, g := range servers[:half] {
 				side = append(side, g.Self().GossipAddr)
 			}
-			n.split(side...)
+			n.Split(side...)
 			for i, g := range servers {
 				want := half
 				if i >= half {
@@ -227,7 +227,7 @@ func TestLongPartitionHeals(t *testing.T) {
 				await(t, g, "its own side only", func() bool { return count(g, StatusAlive) == want })
 			}
 			pass(5 * time.Minute) // memberlist gives up on dead nodes after half a minute
-			n.heal()
+			n.Heal()
 			healed := time.Now()
 			for _, g := range servers {
 				await(t, g, "all nodes", func() bool { return count(g, StatusAlive) == len(servers) })
@@ -319,7 +319,7 @@ func TestLeaveAndCloseInAnyOrder(t *testing.T) {
 // A node can stop while another one calls it, which then stops as well.
 func TestCloseDoesNotWaitForSeedThatHasStopped(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *memoryNetwork) {
-		n.listen("10.0.0.1:7000") // nothing accepts its connections
+		n.Listen("10.0.0.1:7000") // nothing accepts its connections
 		g := n.start(t, testConfig(t, 2))
 		synctest.Wait()
 		g.Close()
@@ -329,7 +329,7 @@ func TestCloseDoesNotWaitForSeedThatHasStopped(t *testing.T) {
 func TestLeaveTimesOut(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *memoryNetwork) {
 		servers := n.cluster(t, 3)
-		n.split("10.0.0.3:7000")
+		n.Split("10.0.0.3:7000")
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 		before := time.Now()

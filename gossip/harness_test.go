@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"balsa/gossip/internal/memnet"
 )
 
 // testConfig returns the configuration of a node in a test cluster: gossip at
@@ -24,20 +26,23 @@ func testConfig(t *testing.T, id uint64) Config {
 	}
 }
 
+// memoryNetwork is the network on which a test starts its nodes.
+type memoryNetwork struct{ *memnet.Network }
+
 // inBubble runs a test in virtual time, on its own network.
 func inBubble(t *testing.T, test func(t *testing.T, n *memoryNetwork)) {
 	synctest.Test(t, func(t *testing.T) {
 		// Wait after all nodes were closed: Close does not wait for memberlist's own
 		// goroutines, which take a few more seconds to stop.
 		t.Cleanup(func() { pass(30 * time.Second) })
-		test(t, newMemoryNetwork())
+		test(t, &memoryNetwork{memnet.New()})
 	})
 }
 
 // start starts a node on the network and stops it when the test ends.
 func (n *memoryNetwork) start(t *testing.T, c Config) *Gossip {
 	t.Helper()
-	c.Transport = n.listen(c.Bind)
+	c.Transport = n.Listen(c.Bind)
 	g, err := Start(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)

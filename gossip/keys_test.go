@@ -157,7 +157,7 @@ func TestRecordedMessageWithAnotherVersionIsDropped(t *testing.T) {
 		label := append([]byte{messageLabel, byte(len(DefaultCluster))}, DefaultCluster...)
 		packet := encrypt(t, oldKey, append(make([]byte, 20), 255), []byte(DefaultCluster))
 		packet[0] = 0
-		attacker := n.listen("10.0.0.9:7000")
+		attacker := n.Listen("10.0.0.9:7000")
 		attacker.WriteTo(append(label, packet...), c.Bind)
 		synctest.Wait()
 		if len(g.Members()) != 1 {

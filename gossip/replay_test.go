@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"balsa/gossip/internal/memnet"
 	"balsa/linearizability_test/level"
 )
 
@@ -22,7 +23,7 @@ type recording struct {
 
 // recordedEndpoint is an endpoint whose messages the attacker sees.
 type recordedEndpoint struct {
-	*endpoint
+	*memnet.Endpoint
 	recording *recording
 }
 
@@ -30,11 +31,11 @@ func (e recordedEndpoint) WriteTo(b []byte, addr string) (time.Time, error) {
 	e.recording.mu.Lock()
 	e.recording.packets = append(e.recording.packets, slices.Clone(b))
 	e.recording.mu.Unlock()
-	return e.endpoint.WriteTo(b, addr)
+	return e.Endpoint.WriteTo(b, addr)
 }
 
 func (e recordedEndpoint) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
-	c, err := e.endpoint.DialTimeout(addr, timeout)
+	c, err := e.Endpoint.DialTimeout(addr, timeout)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +60,7 @@ func (c *recordedConn) Write(b []byte) (int, error) {
 }
 
 // replay sends recorded messages to random nodes for some time. It calls observe after each.
-func (r *recording) replay(from *endpoint, to []*Gossip, d time.Duration, observe func()) {
+func (r *recording) replay(from *memnet.Endpoint, to []*Gossip, d time.Duration, observe func()) {
 	for end := time.Now().Add(d); time.Now().Before(end); pass(10 * time.Millisecond) {
 		r.mu.Lock()
 		packet, stream := r.packets[rand.IntN(len(r.packets))], r.streams[rand.IntN(len(r.streams))]
@@ -73,7 +74,7 @@ func (r *recording) replay(from *endpoint, to []*Gossip, d time.Duration, observ
 	}
 }
 
-func (c *recordedConn) replay(from *endpoint, addr string) {
+func (c *recordedConn) replay(from *memnet.Endpoint, addr string) {
 	c.mu.Lock()
 	sent := slices.Clone(c.sent)
 	c.mu.Unlock()
@@ -98,7 +99,7 @@ func TestReplayedMessagesHaveNoLastingEffect(t *testing.T) {
 			c := testConfig(t, id)
 			c.Bind, c.Generation, c.Keys, c.ClusterID = addr, generation, [][]byte{oldKey}, UUID{9}
 			c.Seeds = []string{"10.0.0.1:7000", "10.0.0.2:7000"}
-			c.Transport = recordedEndpoint{n.listen(addr), &r}
+			c.Transport = recordedEndpoint{n.Listen(addr), &r}
 			g, err := Start(t.Context(), c)
 			if err != nil {
 				t.Fatal(err)
@@ -117,7 +118,7 @@ func TestReplayedMessagesHaveNoLastingEffect(t *testing.T) {
 		awaitAlive(t, nodes, 3)
 		pass(time.Minute) // memberlist forgets the previous runs
 
-		attacker := n.listen("10.0.0.9:7000")
+		attacker := n.Listen("10.0.0.9:7000")
 		misled := false
 		observe := func() {
 			for _, g := range nodes {

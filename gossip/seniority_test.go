@@ -76,10 +76,10 @@ func TestSuccessorContinuesWhenOriginalReturns(t *testing.T) {
 		inBubble(t, func(t *testing.T, n *memoryNetwork) {
 			original := n.cluster(t, 3)[2]
 			pass(time.Minute)
-			n.split(original.Self().GossipAddr)
+			n.Split(original.Self().GossipAddr)
 			successor := n.start(t, copyOf(testConfig(t, 3), 1))
 			pass(away)
-			n.heal()
+			n.Heal()
 			wantCopyStops(t, successor, original)
 		})
 	}
@@ -89,7 +89,7 @@ func TestCopyStopsWhileAnotherNodeFails(t *testing.T) {
 	for failed := time.Second; failed < 15*time.Second; failed += 3 * time.Second {
 		inBubble(t, func(t *testing.T, n *memoryNetwork) {
 			nodes := n.cluster(t, 3)
-			n.split(nodes[1].Self().GossipAddr)
+			n.Split(nodes[1].Self().GossipAddr)
 			pass(failed)
 			wantCopyStops(t, nodes[2], n.start(t, copyOf(testConfig(t, 3), 1)))
 		})
@@ -105,12 +105,12 @@ func TestCopyStopsIfBothWereSilent(t *testing.T) {
 				nodes := n.cluster(t, 3)
 				original, c := nodes[2], copyOf(testConfig(t, 3), 1)
 				pass(10 * time.Second)
-				n.split(original.Self().GossipAddr, c.Bind)
+				n.Split(original.Self().GossipAddr, c.Bind)
 				pass(silence)
 				if meetFirst {
 					c.Seeds = []string{original.Self().GossipAddr}
 				} else {
-					n.heal()
+					n.Heal()
 				}
 				wantCopyStops(t, original, n.start(t, c))
 			})
@@ -127,9 +127,9 @@ func TestCloneStopsAfterAnEarlierSilenceOfTheOriginal(t *testing.T) {
 		c.Seeds, neighbor.Seeds = nil, []string{c.Bind}
 		clone := n.start(t, c)
 		n.start(t, neighbor)
-		n.split(original.Self().GossipAddr)
+		n.Split(original.Self().GossipAddr)
 		pass(20 * time.Second)
-		n.heal()
+		n.Heal()
 		pass(2 * time.Minute)
 		clone.Join(t.Context(), "10.0.0.1:7000")
 		wantCopyStops(t, original, clone)
@@ -178,7 +178,7 @@ func (n *memoryNetwork) startOlder(t *testing.T, c Config) (stops func() bool) {
 	v := newView(newRun(c.Name), m)
 	d := olderDelegate{delegate{v}}
 	mc := c.Timing.profile()
-	mc.Name, mc.Label, mc.Transport, mc.LogOutput = v.run, c.Cluster, n.listen(c.Bind), t.Output()
+	mc.Name, mc.Label, mc.Transport, mc.LogOutput = v.run, c.Cluster, n.Listen(c.Bind), t.Output()
 	mc.Delegate, mc.Events = d, d
 	list, err := memberlist.Create(mc)
 	if err != nil {

@@ -24,7 +24,7 @@ func TestCompressedMessagesAreDropped(t *testing.T) {
 		d := delegate{view: newView(newRun("n2"), c.meta())}
 		mc := c.Timing.profile()
 		mc.EnableCompression = true
-		mc.Name, mc.Label, mc.Transport = d.view.run, DefaultCluster, n.listen(c.Bind)
+		mc.Name, mc.Label, mc.Transport = d.view.run, DefaultCluster, n.Listen(c.Bind)
 		mc.Delegate, mc.Logger = d, log.New(io.Discard, "", 0)
 		compressing, err := memberlist.Create(mc)
 		if err != nil {
@@ -101,7 +101,7 @@ func TestStreamsWithHugeHeadersAreRejected(t *testing.T) {
 func TestConnectionsAreLimited(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *memoryNetwork) {
 		n.start(t, testConfig(t, 1))
-		other := n.listen("10.0.0.2:7000")
+		other := n.Listen("10.0.0.2:7000")
 		var accepted atomic.Int64
 		var dials sync.WaitGroup
 		for range 10 * maxStreams {
@@ -125,7 +125,7 @@ func TestConnectionsAreLimited(t *testing.T) {
 // wait for the answer.
 func TestInvalidAddressesAreNotLookedUp(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *memoryNetwork) {
-		port := newTransport(n.listen("10.0.0.1:7000"), DefaultCluster, func() keyring { return nil }, nil)
+		port := newTransport(n.Listen("10.0.0.1:7000"), DefaultCluster, func() keyring { return nil }, nil)
 		defer port.Shutdown()
 		for _, addr := range []string{"?0102:7000", "<nil>:7000", "node.example:7000"} {
 			if _, err := port.WriteTo([]byte{messagePing}, addr); err == nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"balsa/gossip/internal/disk"
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 	"balsa/raft/logstore"
 	"balsa/raft/node"
@@ -34,10 +35,11 @@ func (r testReplica) awaitMissingFile() {
 }
 
 func TestReplicaWithReplacedDirectoryIsReadAndClosed(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	skipIfOpenFilesStay(t)
 	cfg := filled(t)
-	r := start(t, cfg, new(text))
+	r := startAsGiven(t, cfg, new(text))
 	r.append("c", "abc")
 	check(t, errors.Join(os.Rename(cfg.DataDir, cfg.DataDir+"-moved"), os.Mkdir(cfg.DataDir, 0o700)))
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
@@ -67,18 +69,19 @@ func TestReplicaWithReplacedDirectoryIsReadAndClosed(t *testing.T) {
 }
 
 func TestCloseReplacesDeletedSnapshot(t *testing.T) {
-	t.Parallel()
-	cfg := filled(t)
-	r := start(t, cfg, new(text))
-	r.append("c", "abc")
-	file := filepath.Join(cfg.DataDir, "snapshot")
-	check(t, os.Remove(file))
-	r.awaitMissingFile()
-	r.expect("abc")
-	_, err := r.Propose(t.Context(), []byte("d"))
-	wantError(t, err, file)
-	check(t, r.Close())
-	start(t, cfg, new(text)).expect("abc")
+	inBubble(t, func(t *testing.T) {
+		cfg := filled(t)
+		r := start(t, cfg, new(text))
+		r.append("c", "abc")
+		file := filepath.Join(cfg.DataDir, "snapshot")
+		check(t, os.Remove(file))
+		r.awaitMissingFile()
+		r.expect("abc")
+		_, err := r.Propose(t.Context(), []byte("d"))
+		wantError(t, err, file)
+		check(t, r.Close())
+		start(t, cfg, new(text)).expect("abc")
+	})
 }
 
 func TestReplicaServesBeforeItsNameResolves(t *testing.T) {
@@ -88,7 +91,7 @@ func TestReplicaServesBeforeItsNameResolves(t *testing.T) {
 	_, err := Replicate(t.Context(), cfg, new(text))
 	wantError(t, err, "Config.RPCAddr") // other machines may reach it
 	cfg.Insecure = true
-	start(t, cfg, new(text)).expect("ab")
+	startAsGiven(t, cfg, new(text)).expect("ab")
 }
 
 // plainService is a Service without the methods of a GuardedService.
@@ -123,32 +126,34 @@ func TestPlainServiceGetsNoSafeguards(t *testing.T) {
 }
 
 func TestFactsDoNotDependOnReportOfService(t *testing.T) {
-	t.Parallel()
-	r := start(t, filled(t), new(text))
-	tooLarge, err := json.Marshal(map[string][]byte{"view": make([]byte, rpc.MaxReport)})
-	check(t, err)
-	for _, ofService := range []string{"", "null", "no JSON", `{"terms": "wrong", "gossip_addr": 1}`, string(tooLarge)} {
-		var got struct {
-			GossipAddr string `json:"gossip_addr"`
-			Terms      []struct{ Last int }
+	inBubble(t, func(t *testing.T) {
+		r := start(t, filled(t), new(text))
+		tooLarge, err := json.Marshal(map[string][]byte{"view": make([]byte, rpc.MaxReport)})
+		check(t, err)
+		for _, ofService := range []string{"", "null", "no JSON", `{"terms": "wrong", "gossip_addr": 1}`, string(tooLarge)} {
+			var got struct {
+				GossipAddr string `json:"gossip_addr"`
+				Terms      []struct{ Last int }
+			}
+			encoded := r.server.completeReport(t.Context(), []byte(ofService))
+			if err := json.Unmarshal(encoded, &got); err != nil || len(encoded) > rpc.MaxReport || got.GossipAddr == "" || len(got.Terms) == 0 {
+				t.Errorf("with %.20q, the report is %.200s: %v", ofService, encoded, err)
+			}
 		}
-		encoded := r.server.completeReport(t.Context(), []byte(ofService))
-		if err := json.Unmarshal(encoded, &got); err != nil || len(encoded) > rpc.MaxReport || got.GossipAddr == "" || len(got.Terms) == 0 {
-			t.Errorf("with %.20q, the report is %.200s: %v", ofService, encoded, err)
-		}
-	}
+	})
 }
 
 func TestFailedNodeSendsNoReport(t *testing.T) {
-	t.Parallel()
-	r := start(t, filled(t), &text{onApply: func(string) { panic("a bug in the machine") }})
-	if _, err := r.Propose(t.Context(), []byte("c")); err == nil {
-		t.Fatal("the command has succeeded")
-	}
-	<-r.node.Done()
-	if encoded := r.server.completeReport(t.Context(), nil); encoded != nil {
-		t.Errorf("the report is %s", encoded)
-	}
+	inBubble(t, func(t *testing.T) {
+		r := start(t, filled(t), &text{onApply: func(string) { panic("a bug in the machine") }})
+		if _, err := r.Propose(t.Context(), []byte("c")); err == nil {
+			t.Fatal("the command has succeeded")
+		}
+		<-r.node.Done()
+		if encoded := r.server.completeReport(t.Context(), nil); encoded != nil {
+			t.Errorf("the report is %s", encoded)
+		}
+	})
 }
 
 func TestQuotaDoesNotAlternate(t *testing.T) {

@@ -81,6 +81,12 @@ func testConfig(t *testing.T, id raft.NodeID) Config {
 
 func start(t *testing.T, cfg Config, m *text) testReplica {
 	t.Helper()
+	return startAsGiven(t, inMemory(cfg), m)
+}
+
+// startAsGiven uses the addresses of cfg. Real sockets need real time.
+func startAsGiven(t *testing.T, cfg Config, m *text) testReplica {
+	t.Helper()
 	r, err := Replicate(t.Context(), cfg, m)
 	check(t, err)
 	t.Cleanup(func() { _ = r.Close() })
@@ -93,7 +99,6 @@ func startCluster(t *testing.T, n int, onApply func(string), changes ...func(*Co
 	for id := 1; id <= n; id++ {
 		cfg := testConfig(t, raft.NodeID(id))
 		cfg.BootstrapExpect, cfg.Gossip.Cluster = n, name
-		cfg.Node.Election = 500 * time.Millisecond // so that the leader stays on a busy machine
 		for _, change := range changes {
 			change(&cfg)
 		}
@@ -135,73 +140,76 @@ func (r testReplica) failure() error {
 }
 
 func TestRequestsWorkOnEveryMember(t *testing.T) {
-	t.Parallel()
-	all, ctx, want := startCluster(t, 4, nil), testContext(t), ""
-	for i, r := range all {
-		want += "x"
-		r.append("x", want)
-		r.append("", want)
-		all[(i+1)%len(all)].expect(want)
-		if _, err := r.Propose(ctx, make([]byte, rpc.MaxCommand+1)); !errors.Is(err, raft.ErrTooLarge) {
-			t.Errorf("a large command: %v", err)
+	inBubble(t, func(t *testing.T) {
+		all, ctx, want := startCluster(t, 4, nil), testContext(t), ""
+		for i, r := range all {
+			want += "x"
+			r.append("x", want)
+			r.append("", want)
+			all[(i+1)%len(all)].expect(want)
+			if _, err := r.Propose(ctx, make([]byte, rpc.MaxCommand+1)); !errors.Is(err, raft.ErrTooLarge) {
+				t.Errorf("a large command: %v", err)
+			}
+			if err := r.Remove(ctx, 9); !errors.Is(err, raft.ErrInvalidChange) {
+				t.Errorf("removing an unknown node: %v", err)
+			}
 		}
-		if err := r.Remove(ctx, 9); !errors.Is(err, raft.ErrInvalidChange) {
-			t.Errorf("removing an unknown node: %v", err)
+		// A follower removes the leader, a node removes itself, and the last one removes its peer.
+		last := all[3]
+		for i, by := range []testReplica{last, all[1], last} {
+			check(t, by.Remove(ctx, all[i].server.cfg.ID))
+			if err := all[i].failure(); !errors.As(err, new(*RemovedError)) {
+				t.Fatalf("removal %d: %v", i, err)
+			}
+			if _, err := all[i].Propose(ctx, nil); !errors.Is(err, node.ErrStopped) {
+				t.Errorf("a removed node: %v", err)
+			}
 		}
-	}
-	// A follower removes the leader, a node removes itself, and the last one removes its peer.
-	last := all[3]
-	for i, by := range []testReplica{last, all[1], last} {
-		check(t, by.Remove(ctx, all[i].server.cfg.ID))
-		if err := all[i].failure(); !errors.As(err, new(*RemovedError)) {
-			t.Fatalf("removal %d: %v", i, err)
+		if err := last.Remove(ctx, last.server.cfg.ID); !errors.Is(err, raft.ErrInvalidChange) {
+			t.Errorf("removing the last voter: %v", err)
 		}
-		if _, err := all[i].Propose(ctx, nil); !errors.Is(err, node.ErrStopped) {
-			t.Errorf("a removed node: %v", err)
-		}
-	}
-	if err := last.Remove(ctx, last.server.cfg.ID); !errors.Is(err, raft.ErrInvalidChange) {
-		t.Errorf("removing the last voter: %v", err)
-	}
-	last.append("y", want+"y")
+		last.append("y", want+"y")
+	})
 }
 
 func TestCommandWithUnknownOutcomeIsNotRepeated(t *testing.T) {
-	t.Parallel()
-	applying, release := make(chan struct{}, 10), make(chan struct{})
-	all := startCluster(t, 3, func(string) {
-		applying <- struct{}{}
-		<-release
+	inBubble(t, func(t *testing.T) {
+		applying, release := make(chan struct{}, 10), make(chan struct{})
+		all := startCluster(t, 3, func(string) {
+			applying <- struct{}{}
+			<-release
+		})
+		go func() {
+			<-applying
+			_ = all[0].server.Transport.Close() // the leader cannot reply, and another node will lead
+		}()
+		_, err := all[1].Propose(testContext(t), []byte("x"))
+		if !errors.Is(err, node.ErrOutcomeUnknown) || errors.Is(err, node.ErrStopped) || errors.Is(err, raft.ErrNoLeader) {
+			t.Errorf("the error is %v", err)
+		}
+		close(release)
+		all[2].expect("x")
 	})
-	go func() {
-		<-applying
-		_ = all[0].server.Transport.Close() // the leader cannot reply, and another node will lead
-	}()
-	_, err := all[1].Propose(testContext(t), []byte("x"))
-	if !errors.Is(err, node.ErrOutcomeUnknown) || errors.Is(err, node.ErrStopped) || errors.Is(err, raft.ErrNoLeader) {
-		t.Errorf("the error is %v", err)
-	}
-	close(release)
-	all[2].expect("x")
 }
 
 func TestNodeWithoutClusterSaysWhatItWaitsFor(t *testing.T) {
-	t.Parallel()
-	cfg := testConfig(t, 1)
-	cfg.BootstrapExpect = 3
-	r := start(t, cfg, new(text))
-	for waiting := "starting"; waiting == "starting"; waiting, _ = r.server.Waiting() {
-		<-time.After(time.Millisecond)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
-	defer cancel()
-	_, err := r.Propose(ctx, nil)
-	wantError(t, err, "nothing was done", "waiting for 3 nodes", "Config.Seeds")
-	wantError(t, r.Read(ctx, func() { t.Error("f was called") }), "waiting for 3 nodes")
-	check(t, errors.Join(r.Close(), r.Close()))
-	if err := r.Read(t.Context(), nil); !errors.Is(err, node.ErrStopped) {
-		t.Errorf("after Close: %v", err)
-	}
+	inBubble(t, func(t *testing.T) {
+		cfg := testConfig(t, 1)
+		cfg.BootstrapExpect = 3
+		r := start(t, cfg, new(text))
+		for waiting := "starting"; waiting == "starting"; waiting, _ = r.server.Waiting() {
+			<-time.After(time.Millisecond)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+		defer cancel()
+		_, err := r.Propose(ctx, nil)
+		wantError(t, err, "nothing was done", "waiting for 3 nodes", "Config.Seeds")
+		wantError(t, r.Read(ctx, func() { t.Error("f was called") }), "waiting for 3 nodes")
+		check(t, errors.Join(r.Close(), r.Close()))
+		if err := r.Read(t.Context(), nil); !errors.Is(err, node.ErrStopped) {
+			t.Errorf("after Close: %v", err)
+		}
+	})
 }
 
 func TestWrongSettingsTouchNothing(t *testing.T) {
@@ -268,19 +276,20 @@ func TestWrongSettingsOfGossipCreateNoCluster(t *testing.T) {
 }
 
 func TestCancelledContextDoesNothing(t *testing.T) {
-	t.Parallel()
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	cfg := testConfig(t, 1)
-	if _, err := Replicate(ctx, cfg, new(text)); !errors.Is(err, context.Canceled) {
-		t.Fatalf("Replicate: %v", err)
-	}
-	r := start(t, cfg, new(text))
-	r.append("a", "a")
-	_, err := r.Propose(ctx, []byte("b"))
-	wantError(t, err, "not sent")
-	wantError(t, r.Read(ctx, func() { t.Error("f was called") }), "not sent")
-	r.expect("a")
+	inBubble(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		cfg := testConfig(t, 1)
+		if _, err := Replicate(ctx, inMemory(cfg), new(text)); !errors.Is(err, context.Canceled) {
+			t.Fatalf("Replicate: %v", err)
+		}
+		r := start(t, cfg, new(text))
+		r.append("a", "a")
+		_, err := r.Propose(ctx, []byte("b"))
+		wantError(t, err, "not sent")
+		wantError(t, r.Read(ctx, func() { t.Error("f was called") }), "not sent")
+		r.expect("a")
+	})
 }
 
 func newCA(t *testing.T) string {
@@ -298,13 +307,14 @@ func certificatesOf(t *testing.T, ca string, id raft.NodeID) *certs.Directory {
 }
 
 func TestReplicasWithCertificates(t *testing.T) {
-	t.Parallel()
-	ca := newCA(t)
-	keys, err := gossip.ReadKeys(filepath.Join(ca, certs.GossipKeyFile))
-	check(t, err)
-	all := startCluster(t, 2, nil, func(c *Config) { c.RPC.TLS, c.Gossip.Keys = certificatesOf(t, ca, c.ID).Peer, keys })
-	all[1].append("x", "x")
-	all[0].expect("x")
+	inBubble(t, func(t *testing.T) {
+		ca := newCA(t)
+		keys, err := gossip.ReadKeys(filepath.Join(ca, certs.GossipKeyFile))
+		check(t, err)
+		all := startCluster(t, 2, nil, func(c *Config) { c.RPC.TLS, c.Gossip.Keys = certificatesOf(t, ca, c.ID).Peer, keys })
+		all[1].append("x", "x")
+		all[0].expect("x")
+	})
 }
 
 // filled returns the settings of a stopped single node with the state "ab".
@@ -318,83 +328,87 @@ func filled(t *testing.T) Config {
 }
 
 func TestUnusableSnapshotLosesNothing(t *testing.T) {
-	t.Parallel()
-	cfg := filled(t)
-	file := filepath.Join(cfg.DataDir, "snapshot")
-	good, err := os.ReadFile(file)
-	check(t, err)
-	foreign, err := os.ReadFile(filepath.Join(filled(t).DataDir, "snapshot"))
-	check(t, err)
-	for want, content := range map[string][]byte{
-		"truncated": good[:len(good)-1], "does not begin with": nil, "another cluster": foreign, "UnmarshalBinary of the state machine failed: too new": good,
-	} {
-		check(t, os.WriteFile(file, content, 0o600))
-		_, err := Replicate(t.Context(), cfg, &text{unmarshalErr: errors.New("too new")})
-		wantError(t, err, file, want, "move the file away")
-		if after, _ := os.ReadFile(file); !bytes.Equal(after, content) {
-			t.Errorf("%s: the file was changed", want)
+	inBubble(t, func(t *testing.T) {
+		cfg := filled(t)
+		file := filepath.Join(cfg.DataDir, "snapshot")
+		good, err := os.ReadFile(file)
+		check(t, err)
+		foreign, err := os.ReadFile(filepath.Join(filled(t).DataDir, "snapshot"))
+		check(t, err)
+		for want, content := range map[string][]byte{
+			"truncated": good[:len(good)-1], "does not begin with": nil, "another cluster": foreign, "UnmarshalBinary of the state machine failed: too new": good,
+		} {
+			check(t, os.WriteFile(file, content, 0o600))
+			_, err := Replicate(t.Context(), inMemory(cfg), &text{unmarshalErr: errors.New("too new")})
+			wantError(t, err, file, want, "move the file away")
+			if after, _ := os.ReadFile(file); !bytes.Equal(after, content) {
+				t.Errorf("%s: the file was changed", want)
+			}
 		}
-	}
-	check(t, os.Remove(file))
-	start(t, cfg, new(text)).expect("ab")
+		check(t, os.Remove(file))
+		start(t, cfg, new(text)).expect("ab")
+	})
 }
 
 func TestMissingSnapshotIsNoticed(t *testing.T) {
-	t.Parallel()
-	cfg, want := testConfig(t, 1), ""
-	cfg.Node.MaxLogEntries, cfg.Node.TailEntries = 1, 1
-	r := start(t, cfg, new(text))
-	for compacted := raft.Index(0); compacted == 0; _, compacted = r.log.CompactedTerms() {
-		want += "x"
-		r.append("x", want)
-	}
-	check(t, r.Close())
-	file := filepath.Join(cfg.DataDir, "snapshot")
-	check(t, os.Rename(file, file+".moved"))
-	_, err := Replicate(t.Context(), cfg, new(text))
-	wantError(t, err, "is missing", "Replica.Remove")
-	check(t, os.Rename(file+".moved", file))
-	start(t, cfg, new(text)).expect(want)
+	inBubble(t, func(t *testing.T) {
+		cfg, want := testConfig(t, 1), ""
+		cfg.Node.MaxLogEntries, cfg.Node.TailEntries = 1, 1
+		r := start(t, cfg, new(text))
+		for compacted := raft.Index(0); compacted == 0; _, compacted = r.log.CompactedTerms() {
+			want += "x"
+			r.append("x", want)
+		}
+		check(t, r.Close())
+		file := filepath.Join(cfg.DataDir, "snapshot")
+		check(t, os.Rename(file, file+".moved"))
+		_, err := Replicate(t.Context(), inMemory(cfg), new(text))
+		wantError(t, err, "is missing", "Replica.Remove")
+		check(t, os.Rename(file+".moved", file))
+		start(t, cfg, new(text)).expect(want)
+	})
 }
 
 func TestPanicStopsReplicaUntilMachineIsCorrected(t *testing.T) {
-	t.Parallel()
-	cfg := filled(t)
-	r := start(t, cfg, &text{onApply: func(command string) { panic("cannot apply " + command) }})
-	if _, err := r.Propose(testContext(t), []byte("c")); !errors.Is(err, node.ErrOutcomeUnknown) {
-		t.Errorf("Propose: %v", err)
-	}
-	wantError(t, r.failure(), "Apply of the state machine panicked: cannot apply c", "replica_test.go")
-	wantError(t, r.Read(t.Context(), nil), "cannot apply c")
-	start(t, cfg, new(text)).expect("abc") // without Close: the directory is unlocked already
+	inBubble(t, func(t *testing.T) {
+		cfg := filled(t)
+		r := start(t, cfg, &text{onApply: func(command string) { panic("cannot apply " + command) }})
+		if _, err := r.Propose(testContext(t), []byte("c")); !errors.Is(err, node.ErrOutcomeUnknown) {
+			t.Errorf("Propose: %v", err)
+		}
+		wantError(t, r.failure(), "Apply of the state machine panicked: cannot apply c", "replica_test.go")
+		wantError(t, r.Read(t.Context(), nil), "cannot apply c")
+		start(t, cfg, new(text)).expect("abc") // without Close: the directory is unlocked already
+	})
 }
 
 func TestForeignDataDirectoryIsRejected(t *testing.T) {
-	t.Parallel()
-	cfg := filled(t)
-	other := cfg
-	other.ID = 2
-	_, err := Replicate(t.Context(), other, new(text))
-	wantError(t, err, "start it with Config.ID 1")
+	inBubble(t, func(t *testing.T) {
+		cfg := filled(t)
+		other := cfg
+		other.ID = 2
+		_, err := Replicate(t.Context(), inMemory(other), new(text))
+		wantError(t, err, "start it with Config.ID 1")
 
-	files := func() map[string]time.Time {
-		all := map[string]time.Time{}
-		check(t, filepath.Walk(cfg.DataDir, func(path string, info fs.FileInfo, err error) error {
-			if err == nil {
-				all[path] = info.ModTime()
-			}
-			return err
-		}))
-		return all
-	}
-	state := filepath.Join(cfg.DataDir, "state")
-	for _, becomeStore := range []func() error{func() error { return os.Remove(state) }, func() error { return os.Mkdir(state, 0o700) }} {
-		check(t, becomeStore())
-		before := files()
-		_, err = Replicate(t.Context(), cfg, new(text))
-		wantError(t, err, "belongs to balsa serve")
-		if !maps.EqualFunc(before, files(), time.Time.Equal) {
-			t.Error("the directory was changed")
+		files := func() map[string]time.Time {
+			all := map[string]time.Time{}
+			check(t, filepath.Walk(cfg.DataDir, func(path string, info fs.FileInfo, err error) error {
+				if err == nil {
+					all[path] = info.ModTime()
+				}
+				return err
+			}))
+			return all
 		}
-	}
+		state := filepath.Join(cfg.DataDir, "state")
+		for _, becomeStore := range []func() error{func() error { return os.Remove(state) }, func() error { return os.Mkdir(state, 0o700) }} {
+			check(t, becomeStore())
+			before := files()
+			_, err = Replicate(t.Context(), inMemory(cfg), new(text))
+			wantError(t, err, "belongs to balsa serve")
+			if !maps.EqualFunc(before, files(), time.Time.Equal) {
+				t.Error("the directory was changed")
+			}
+		}
+	})
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 	"balsa/raft/node"
 	"balsa/rpc"
@@ -108,29 +109,31 @@ func expiredRead(t *testing.T, r *Replica) error {
 
 // Fault 68.
 func TestBlockedReadOnLeaderDoesNotStopWrites(t *testing.T) {
-	t.Parallel()
-	g, log := newGate(), new(warningLog)
-	defer g.open()
-	all := startCluster(t, 3, nil, log.attach)
-	g.blockReader(all[0].Replica)
-	go all[0].Propose(t.Context(), []byte("a"))
-	log.await(t, "transferring leadership")
-	log.await(t, "waits for a Read callback")
-	all[1].expect("a")
-	for ctx := testContext(t); all[0].node.Leader() == all[0].server.cfg.ID && ctx.Err() == nil; {
-		time.Sleep(10 * time.Millisecond)
-	}
-	all[0].append("b", "ab")
+	inBubble(t, func(t *testing.T) {
+		g, log := newGate(), new(warningLog)
+		defer g.open()
+		all := startCluster(t, 3, nil, log.attach)
+		g.blockReader(all[0].Replica)
+		go all[0].Propose(t.Context(), []byte("a"))
+		log.await(t, "transferring leadership")
+		log.await(t, "waits for a Read callback")
+		all[1].expect("a")
+		for ctx := testContext(t); all[0].node.Leader() == all[0].server.cfg.ID && ctx.Err() == nil; {
+			time.Sleep(10 * time.Millisecond)
+		}
+		all[0].append("b", "ab")
 
-	err := expiredRead(t, all[0].Replica)
-	if wantError(t, err, "waits for a Read callback"); !errors.Is(err, node.ErrNotApplied) || errors.Is(err, node.ErrNoQuorum) {
-		t.Errorf("the error of the read is %v", err)
-	}
-	g.open()
-	all[0].expect("ab")
+		err := expiredRead(t, all[0].Replica)
+		if wantError(t, err, "waits for a Read callback"); !errors.Is(err, node.ErrNotApplied) || errors.Is(err, node.ErrNoQuorum) {
+			t.Errorf("the error of the read is %v", err)
+		}
+		g.open()
+		all[0].expect("ab")
+	})
 }
 
 func TestSlowMarshalBinaryDelaysOnlyCloseWhichWarns(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	g, log, cfg := newGate(), new(warningLog), testConfig(t, 1)
 	defer g.open()
@@ -159,123 +162,131 @@ func TestSlowMarshalBinaryDelaysOnlyCloseWhichWarns(t *testing.T) {
 }
 
 func TestForwardedCommandNamesLeaderThatItWaitedFor(t *testing.T) {
-	t.Parallel()
-	g := newGate()
-	defer g.open()
-	g.shut.Store(true)
-	all := startCluster(t, 2, func(string) { g.pass() })
-	ctx, cancel := context.WithCancel(t.Context())
-	go func() { <-g.entered; cancel() }()
-	_, err := all[1].Propose(ctx, []byte("a"))
-	wantError(t, err, "outcome unknown", "context canceled", "the leader, node")
+	inBubble(t, func(t *testing.T) {
+		g := newGate()
+		defer g.open()
+		g.shut.Store(true)
+		all := startCluster(t, 2, func(string) { g.pass() })
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() { <-g.entered; cancel() }()
+		_, err := all[1].Propose(ctx, []byte("a"))
+		wantError(t, err, "outcome unknown", "context canceled", "the leader, node")
+	})
 }
 
 func TestStartedCallbackIsAwaited(t *testing.T) {
-	t.Parallel()
-	r, finished := start(t, testConfig(t, 1), new(text)), false
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	err := r.Read(ctx, func() {
-		cancel()
-		time.Sleep(50 * time.Millisecond)
-		finished = true
+	inBubble(t, func(t *testing.T) {
+		r, finished := start(t, testConfig(t, 1), new(text)), false
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		err := r.Read(ctx, func() {
+			cancel()
+			time.Sleep(50 * time.Millisecond)
+			finished = true
+		})
+		if err != nil || !finished {
+			t.Errorf("Read has returned %v, and its callback has finished: %v", err, finished)
+		}
 	})
-	if err != nil || !finished {
-		t.Errorf("Read has returned %v, and its callback has finished: %v", err, finished)
-	}
 }
 
 func TestPanicOfCallbackLeavesReplicaUsable(t *testing.T) {
-	t.Parallel()
-	r := start(t, testConfig(t, 1), new(text))
-	defer func() {
-		if recover() == nil {
-			t.Error("the panic has not reached the caller")
-		}
-		r.append("a", "a")
-	}()
-	_ = r.Read(testContext(t), func() { panic("wrong") })
+	inBubble(t, func(t *testing.T) {
+		r := start(t, testConfig(t, 1), new(text))
+		defer func() {
+			if recover() == nil {
+				t.Error("the panic has not reached the caller")
+			}
+			r.append("a", "a")
+		}()
+		_ = r.Read(testContext(t), func() { panic("wrong") })
+	})
 }
 
 func TestShutdownGivesUpAndContinues(t *testing.T) {
-	t.Parallel()
-	g, cfg := newGate(), testConfig(t, 1)
-	defer g.open()
-	// As Replicate, but without run, which has the real limit.
-	r := &Replica{started: make(chan struct{}), running: t.Context()}
-	own := cfg
-	check(t, r.start(t.Context(), &own, new(text)))
-	testReplica{r, t, nil}.append("a", "a")
-	g.blockReader(r)
-	wantError(t, r.shutDownWithin(100*time.Millisecond, errClosed), "a Read callback", "stays locked")
-	g.open()
-	for ctx := testContext(t); ; time.Sleep(10 * time.Millisecond) {
-		m := new(text)
-		if again, err := Replicate(ctx, cfg, m); err == nil {
-			testReplica{again, t, m}.expect("a")
-			check(t, again.Close())
-			return
+	inBubble(t, func(t *testing.T) {
+		g, cfg := newGate(), testConfig(t, 1)
+		defer g.open()
+		// As Replicate, but without run, which has the real limit.
+		r := &Replica{started: make(chan struct{}), running: t.Context()}
+		own := inMemory(cfg)
+		check(t, r.start(t.Context(), &own, new(text)))
+		testReplica{r, t, nil}.append("a", "a")
+		g.blockReader(r)
+		wantError(t, r.shutDownWithin(100*time.Millisecond, errClosed), "a Read callback", "stays locked")
+		g.open()
+		for ctx := testContext(t); ; time.Sleep(10 * time.Millisecond) {
+			m := new(text)
+			if again, err := Replicate(ctx, inMemory(cfg), m); err == nil {
+				testReplica{again, t, m}.expect("a")
+				check(t, again.Close())
+				return
+			}
+			check(t, ctx.Err())
 		}
-		check(t, ctx.Err())
-	}
+	})
 }
 
 func TestCloseWarnsIfCallbackDelaysBootstrap(t *testing.T) {
-	t.Parallel()
-	var warnings warningLog
-	g, first, second := newGate(), testConfig(t, 1), testConfig(t, 2)
-	defer g.open()
-	warnings.attach(&first)
-	first.BootstrapExpect, second.BootstrapExpect = 2, 2
-	r := start(t, first, new(text))
-	g.shut.Store(true)
-	go r.ReadLocal(context.Background(), g.pass)
-	<-g.entered
-	second.Seeds = []string{r.server.Gossip.Self().GossipAddr}
-	start(t, second, new(text))
-	<-r.server.Joined()
-	go r.Close()
-	warnings.await(t, "the replica is stopping, and waits for")
+	inBubble(t, func(t *testing.T) {
+		var warnings warningLog
+		g, first, second := newGate(), testConfig(t, 1), testConfig(t, 2)
+		defer g.open()
+		warnings.attach(&first)
+		first.BootstrapExpect, second.BootstrapExpect = 2, 2
+		r := start(t, first, new(text))
+		g.shut.Store(true)
+		go r.ReadLocal(context.Background(), g.pass)
+		<-g.entered
+		second.Seeds = []string{r.server.Gossip.Self().GossipAddr}
+		start(t, second, new(text))
+		<-r.server.Joined()
+		go r.Close()
+		warnings.await(t, "the replica is stopping, and waits for")
+	})
 }
 
 func TestReplicateHonoursContextDuringUnmarshalBinary(t *testing.T) {
-	t.Parallel()
-	g, cfg := newGate(), filled(t)
-	defer g.open()
-	g.shut.Store(true)
-	ctx, cancel := context.WithCancel(t.Context())
-	go func() { <-g.entered; cancel() }()
-	_, err := Replicate(ctx, cfg, &gatedText{gate: g})
-	wantError(t, err, "UnmarshalBinary", "context canceled")
-	start(t, cfg, new(text)).expect("ab")
+	inBubble(t, func(t *testing.T) {
+		g, cfg := newGate(), filled(t)
+		defer g.open()
+		g.shut.Store(true)
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() { <-g.entered; cancel() }()
+		_, err := Replicate(ctx, inMemory(cfg), &gatedText{gate: g})
+		wantError(t, err, "UnmarshalBinary", "context canceled")
+		start(t, cfg, new(text)).expect("ab")
+	})
 }
 
 func TestStateOfMachineThatEndsItsGoroutineIsNotSaved(t *testing.T) {
-	t.Parallel()
-	cfg, exiting := filled(t), make(chan struct{})
-	r := start(t, cfg, &text{onApply: func(string) { close(exiting); runtime.Goexit() }})
-	go r.Propose(t.Context(), []byte("c"))
-	<-exiting
-	wantError(t, r.Close(), "runtime.Goexit")
-	start(t, cfg, new(text)).expect("abc")
+	inBubble(t, func(t *testing.T) {
+		cfg, exiting := filled(t), make(chan struct{})
+		r := start(t, cfg, &text{onApply: func(string) { close(exiting); runtime.Goexit() }})
+		go r.Propose(t.Context(), []byte("c"))
+		<-exiting
+		wantError(t, r.Close(), "runtime.Goexit")
+		start(t, cfg, new(text)).expect("abc")
+	})
 }
 
 func TestInitialStateReachesNewNodesAndSurvivesCrash(t *testing.T) {
-	t.Parallel()
-	cfg := testConfig(t, 1)
-	cfg.Gossip.Cluster = rand.Text()
-	first := start(t, cfg, &text{b: []byte("loaded")})
-	first.append("+", "loaded+")
-	first.stop(errors.New("crash")) // without a last snapshot
-	wantError(t, first.failure(), "crash")
-	first = start(t, cfg, new(text))
-	first.expect("loaded+")
+	inBubble(t, func(t *testing.T) {
+		cfg := testConfig(t, 1)
+		cfg.Gossip.Cluster = rand.Text()
+		first := start(t, cfg, &text{b: []byte("loaded")})
+		first.append("+", "loaded+")
+		first.stop(errors.New("crash")) // without a last snapshot
+		wantError(t, first.failure(), "crash")
+		first = start(t, cfg, new(text))
+		first.expect("loaded+")
 
-	for i, own := range []string{"", "loaded", "other"} {
-		joining := testConfig(t, raft.NodeID(2+i))
-		joining.Gossip.Cluster, joining.Seeds = cfg.Gossip.Cluster, []string{first.server.Gossip.Self().GossipAddr}
-		start(t, joining, &text{b: []byte(own)}).expect("loaded+")
-	}
+		for i, own := range []string{"", "loaded", "other"} {
+			joining := testConfig(t, raft.NodeID(2+i))
+			joining.Gossip.Cluster, joining.Seeds = cfg.Gossip.Cluster, []string{first.server.Gossip.Self().GossipAddr}
+			start(t, joining, &text{b: []byte(own)}).expect("loaded+")
+		}
+	})
 }
 
 // sized returns nil for an empty command, and otherwise as many bytes as the command names. It then
@@ -296,37 +307,38 @@ func (m *sized) Apply(command []byte) []byte {
 }
 
 func TestResultIsTheSameOnEveryNode(t *testing.T) {
-	t.Parallel()
-	var all []*Replica
-	name := rand.Text()
-	for id := range raft.NodeID(2) {
-		cfg := testConfig(t, id+1)
-		cfg.Gossip.Cluster, cfg.Node.Election = name, time.Second
-		if id > 0 {
-			cfg.Seeds = []string{all[0].server.Gossip.Self().GossipAddr}
-		}
-		r, err := Replicate(t.Context(), cfg, new(sized))
-		check(t, err)
-		defer r.Close()
-		all = append(all, r)
-	}
-	for i, r := range all {
-		results := map[string][]byte{}
-		for _, command := range []string{"3", "", "0", strconv.Itoa(rpc.MaxCommand - 1)} {
-			result, err := r.Propose(testContext(t), []byte(command))
+	inBubble(t, func(t *testing.T) {
+		var all []*Replica
+		name := rand.Text()
+		for id := range raft.NodeID(2) {
+			cfg := testConfig(t, id+1)
+			cfg.Gossip.Cluster, cfg.Node.Election = name, time.Second
+			if id > 0 {
+				cfg.Seeds = []string{all[0].server.Gossip.Self().GossipAddr}
+			}
+			r, err := Replicate(t.Context(), inMemory(cfg), new(sized))
 			check(t, err)
-			results[command] = result
+			defer r.Close()
+			all = append(all, r)
 		}
-		if string(results["3"]) != "xxx" || results[""] != nil || results["0"] == nil || len(results["0"]) > 0 {
-			t.Errorf("node %d: the results are %#v, %#v and %#v", i+1, results["3"], results[""], results["0"])
+		for i, r := range all {
+			results := map[string][]byte{}
+			for _, command := range []string{"3", "", "0", strconv.Itoa(rpc.MaxCommand - 1)} {
+				result, err := r.Propose(testContext(t), []byte(command))
+				check(t, err)
+				results[command] = result
+			}
+			if string(results["3"]) != "xxx" || results[""] != nil || results["0"] == nil || len(results["0"]) > 0 {
+				t.Errorf("node %d: the results are %#v, %#v and %#v", i+1, results["3"], results[""], results["0"])
+			}
+			result, err := r.Propose(testContext(t), []byte(strconv.Itoa(rpc.MaxCommand)))
+			if result != nil || !errors.Is(err, rpc.ErrReplyTooLarge) || !errors.Is(err, node.ErrOutcomeUnknown) || errors.Is(err, raft.ErrTooLarge) {
+				t.Errorf("node %d: a large result has %d bytes, and the error %v", i+1, len(result), err)
+			}
 		}
-		result, err := r.Propose(testContext(t), []byte(strconv.Itoa(rpc.MaxCommand)))
-		if result != nil || !errors.Is(err, rpc.ErrReplyTooLarge) || !errors.Is(err, node.ErrOutcomeUnknown) || errors.Is(err, raft.ErrTooLarge) {
-			t.Errorf("node %d: a large result has %d bytes, and the error %v", i+1, len(result), err)
+		// The context of an older caller has no revision.
+		if reply := (replicaService{all[0]}).Execute(testContext(t), []byte("0")); !bytes.Equal(reply, []byte{0}) {
+			t.Errorf("an older node gets the reply %v", reply)
 		}
-	}
-	// The context of an older caller has no revision.
-	if reply := (replicaService{all[0]}).Execute(testContext(t), []byte("0")); !bytes.Equal(reply, []byte{0}) {
-		t.Errorf("an older node gets the reply %v", reply)
-	}
+	})
 }

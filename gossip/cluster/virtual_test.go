@@ -1,0 +1,35 @@
+package cluster
+
+import (
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"balsa/gossip/internal/memnet"
+)
+
+// inBubble runs a test in virtual time, so that a slow machine causes no timeout and no election.
+func inBubble(t *testing.T, test func(*testing.T)) {
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist's goroutines end some seconds after Close
+		test(t)
+	})
+}
+
+// All tests share one network, but no address is used twice.
+var (
+	network = memnet.New()
+	hosts   atomic.Uint32
+)
+
+// inMemory returns the settings for one start of a node on that network.
+func inMemory(cfg Config) Config {
+	n := hosts.Add(1)
+	host := fmt.Sprintf("127.%d.%d.%d", byte(n>>16), byte(n>>8), byte(n))
+	port := network.Listen(host + ":21001")
+	cfg.RPCAddr, cfg.RPC.Listener, cfg.RPC.Dial = "", port, port.Dial
+	cfg.Gossip.Transport = network.Listen(host + ":20001")
+	return cfg
+}
