@@ -196,6 +196,7 @@ func memoryInUse() uint64 {
 
 // Like etcd's GHSA-6vch-q96h-7gc3.
 func TestSlowHandshakeEnds(t *testing.T) {
+	level.Alone(t)
 	node, _ := newCertificates(t)
 	server := startSecure(t, http.NotFoundHandler(), api.Limits{ReadHeaderTimeout: 20 * time.Millisecond}, node.Server)
 	for _, sent := range []string{"", "\x16\x03\x01"} {

@@ -133,33 +133,26 @@ func TestServeReportsListenerError(t *testing.T) {
 }
 
 func TestServeClosesSilentConnections(t *testing.T) {
-	server := startServe(t, http.NotFoundHandler(), api.Limits{ReadHeaderTimeout: 20 * time.Millisecond})
-	for _, sent := range []string{"", "GET / HT", "GET / HTTP/1.1\r\nHost: localhost\r\n"} {
-		conn, err := net.Dial("tcp", server.address)
-		if err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		n := startVirtual(t, api.Config{}, api.Limits{ReadHeaderTimeout: 20 * time.Millisecond})
+		for _, sent := range []string{"", "GET / HT", "GET / HTTP/1.1\r\nHost: localhost\r\n"} {
+			conn := n.connect().begin(sent)
+			_ = conn.SetReadDeadline(time.Now().Add(time.Second))
+			if _, err := io.ReadAll(conn); err != nil { // an error would be the deadline
+				t.Errorf("after %q: %v", sent, err)
+			}
 		}
-		if _, err := io.WriteString(conn, sent); err != nil {
-			t.Fatal(err)
-		}
-		if err := conn.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := io.ReadAll(conn); err != nil { // an error would be the deadline
-			t.Errorf("after %q: %v", sent, err)
-		}
-		conn.Close()
-	}
+	})
 }
 
 func TestServeTimesOutSlowBodies(t *testing.T) {
-	store := apitest.NewStore(t)
-	server := startServe(t, api.New(api.Config{Store: apitest.Always(store), Cluster: &apitest.Cluster{}, NodeID: 7}), api.Limits{ReadTimeout: 20 * time.Millisecond})
-	got := rawRequest(t, server.address, "PUT /api/kv/k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 5\r\n\r\nhe")
-	wantProblem(t, got, wire.RequestTimeout)
-	if store.Calls() != 0 {
-		t.Error("half a body was written")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n := startVirtual(t, api.Config{}, api.Limits{ReadTimeout: 20 * time.Millisecond})
+		wantProblem(t, n.connect().begin(putHeader("k", 5)+"he").reply(), wire.RequestTimeout)
+		if n.store.Calls() != 0 {
+			t.Error("half a body was written")
+		}
+	})
 }
 
 // Fault 61.

@@ -191,7 +191,7 @@ func measureLargeState(t testing.TB, valueSize int) {
 }
 
 // residentMiB returns the resident memory of the process.
-func residentMiB(t *testing.T) int {
+func residentMiB(t testing.TB) int {
 	t.Helper()
 	status, err := os.ReadFile("/proc/self/status")
 	if err != nil {

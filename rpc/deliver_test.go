@@ -255,16 +255,18 @@ func TestPeerThatStopsReadingIsDisconnected(t *testing.T) {
 
 // Fault 49.
 func TestPeerWithoutAcknowledgementsIsDisconnected(t *testing.T) {
-	d := newDirectory()
-	d.set(3, rawServer(t, identityOf(3), func(nc net.Conn) { io.Copy(io.Discard, nc) }))
-	a := start(t, d, 1, &host{}, func(c *Config) { c.Limits.Stall = 50 * time.Millisecond })
-	eventually(t, "the connection is given up", func() bool {
-		a.Send([]raft.Message{numberedMessage(1, 3, 1)})
-		return len(a.host.losses()) > 0
+	synctest.Test(t, func(t *testing.T) {
+		d, network := newDirectory(), new(pipes)
+		d.set(3, network.joinSilent(identityOf(3)))
+		a := start(t, d, 1, &host{}, network.join, func(c *Config) { c.Limits.Stall = 50 * time.Millisecond })
+		eventually(t, "the connection is given up", func() bool {
+			a.Send([]raft.Message{numberedMessage(1, 3, 1)})
+			return len(a.host.losses()) > 0
+		})
+		if a.logs.count(errStalled.Error()) == 0 {
+			t.Error("the log does not contain the reason")
+		}
 	})
-	if a.logs.count(errStalled.Error()) == 0 {
-		t.Error("the log does not contain the reason")
-	}
 }
 
 // A large message takes long over a slow link. If the leader gave up, it would have to send it again,

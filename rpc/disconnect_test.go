@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 )
 
@@ -194,6 +195,7 @@ func TestDeadMemberIsReportedAsLost(t *testing.T) {
 
 // TestPeerIgnoringDisconnectIsClosed also covers a peer that does not read.
 func TestPeerIgnoringDisconnectIsClosed(t *testing.T) {
+	level.Alone(t)
 	for _, reads := range []bool{true, false} {
 		d := newDirectory()
 		var cluster members

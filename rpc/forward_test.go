@@ -11,9 +11,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 	"weak"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 	"balsa/raft/node"
 )
@@ -132,53 +134,55 @@ func TestForwardDuringDialHonorsContext(t *testing.T) {
 }
 
 func TestForwardSendsDeadline(t *testing.T) {
-	d := newDirectory()
-	seen := make(chan time.Duration, 1)
-	ended := make(chan error, 1)
-	returned := make(chan struct{})
-	b := start(t, d, 2, &host{execute: func(ctx context.Context, c []byte) []byte {
-		deadline, _ := ctx.Deadline()
-		seen <- time.Until(deadline)
-		if string(c) == "hang" {
-			<-ctx.Done()
-			ended <- ctx.Err()
-			<-returned
+	synctest.Test(t, func(t *testing.T) {
+		d, network := newDirectory(), new(pipes)
+		seen := make(chan time.Duration, 1)
+		ended := make(chan error, 1)
+		returned := make(chan struct{})
+		b := start(t, d, 2, &host{execute: func(ctx context.Context, c []byte) []byte {
+			deadline, _ := ctx.Deadline()
+			seen <- time.Until(deadline)
+			if string(c) == "hang" {
+				<-ctx.Done()
+				ended <- ctx.Err()
+				<-returned
+			}
+			return nil
+		}}, network.join)
+		a := start(t, d, 1, &host{}, network.join)
+
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		if _, _, err := a.Forward(ctx, 2, nil); err != nil {
+			t.Fatal(err)
 		}
-		return nil
-	}})
-	a := start(t, d, 1, &host{})
+		if left := <-seen; left > 10*time.Second || left <= 0 {
+			t.Errorf("executor has %v, caller had 10s", left)
+		}
+		if _, _, err := a.Forward(t.Context(), 2, nil); err != nil {
+			t.Fatal(err)
+		}
+		if left := <-seen; left > 30*time.Second || left <= 10*time.Second {
+			t.Errorf("executor has %v for a caller without a deadline, want about 30s", left)
+		}
 
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
-	if _, _, err := a.Forward(ctx, 2, nil); err != nil {
-		t.Fatal(err)
-	}
-	if left := <-seen; left > 10*time.Second || left <= 0 {
-		t.Errorf("executor has %v, caller had 10s", left)
-	}
-	if _, _, err := a.Forward(t.Context(), 2, nil); err != nil {
-		t.Fatal(err)
-	}
-	if left := <-seen; left > 30*time.Second || left <= 10*time.Second {
-		t.Errorf("executor has %v for a caller without a deadline, want about 30s", left)
-	}
-
-	ctx, cancel = context.WithTimeout(t.Context(), 100*time.Millisecond)
-	defer cancel()
-	if _, sent, err := a.Forward(ctx, 2, []byte("hang")); !sent || !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("sent %v, %v; want a deadline with an unknown outcome", sent, err)
-	}
-	close(returned)
-	if err := receive(t, "the executor's context ends", ended); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("the executor's context: %v", err)
-	}
-	<-seen
-	if _, _, err := a.Forward(t.Context(), 2, nil); err != nil {
-		t.Errorf("after a timeout: %v", err)
-	}
-	if n := b.Stats().Connections; n != 1 {
-		t.Errorf("%d connections, want the first one to live on", n)
-	}
+		ctx, cancel = context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		if _, sent, err := a.Forward(ctx, 2, []byte("hang")); !sent || !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("sent %v, %v; want a deadline with an unknown outcome", sent, err)
+		}
+		close(returned)
+		if err := receive(t, "the executor's context ends", ended); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("the executor's context: %v", err)
+		}
+		<-seen
+		if _, _, err := a.Forward(t.Context(), 2, nil); err != nil {
+			t.Errorf("after a timeout: %v", err)
+		}
+		if n := b.Stats().Connections; n != 1 {
+			t.Errorf("%d connections, want the first one to live on", n)
+		}
+	})
 }
 
 func TestForwardOutcomeUnknownIfPeerDies(t *testing.T) {
@@ -392,6 +396,7 @@ func TestConcurrentExecutionsAreLimited(t *testing.T) {
 }
 
 func TestPeerNotReadingRepliesIsDisconnected(t *testing.T) {
+	level.Alone(t)
 	d := newDirectory()
 	b := start(t, d, 2, &host{execute: func(context.Context, []byte) []byte { return make([]byte, 1<<20) }}, quick)
 	c := rawHello(t, b.addr, hello{class: classCommands, from: identityOf(3), to: 2})
@@ -404,6 +409,7 @@ func TestPeerNotReadingRepliesIsDisconnected(t *testing.T) {
 }
 
 func TestHangingPeerTimesOut(t *testing.T) {
+	level.Alone(t)
 	d := newDirectory()
 	arrived := make(chan struct{}, 1)
 	d.set(3, rawServer(t, identityOf(3), func(nc net.Conn) {

@@ -52,6 +52,7 @@ func rawFrame(kind frameKind, sequence uint64, body []byte) []byte {
 
 // Fault 63.
 func TestInvalidBytesCloseOnlyTheirConnection(t *testing.T) {
+	level.Alone(t)
 	// Only connections on which the peer falls silent may end because of a timeout.
 	hasty, hastyStillFine := healthyPair(t, quick)
 	longTimeout, patientStillFine := healthyPair(t, func(c *Config) { c.Limits.Stall, c.Limits.SnapshotStall = time.Hour, time.Hour })
@@ -158,6 +159,7 @@ func TestInvalidBytesCloseOnlyTheirConnection(t *testing.T) {
 }
 
 func TestSilentConnectionsAreClosed(t *testing.T) {
+	level.Alone(t)
 	victim, stillFine := healthyPair(t, func(c *Config) { c.Limits.Handshake = 200 * time.Millisecond })
 	encoded := hello{class: classRaft, from: identityOf(3), to: 1}.encode()
 	for _, said := range [][]byte{nil, encoded[:1], encoded[:prefixSize], encoded[:helloSize-1]} {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft/node"
 )
 
@@ -70,7 +71,12 @@ func TestSenderRejectsInvalidSnapshotReplies(t *testing.T) {
 					nc.Write(tt.answer(f.sequence))
 				}
 			}))
-			a := start(t, d, 1, &host{}, quick, fullSpeed)
+			a := start(t, d, 1, &host{}, fullSpeed, func(c *Config) {
+				if tt.want == errStalled {
+					level.Alone(t)
+					quick(c)
+				}
+			})
 			err := a.SendSnapshot(t.Context(), o, newGenerated(100_000, 1000), nil)
 			if !errors.Is(err, ErrConnectionLost) || !errors.Is(err, tt.want) {
 				t.Errorf("%v, want %v", err, tt.want)

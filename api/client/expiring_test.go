@@ -66,22 +66,25 @@ func TestSessionOwnsKeys(t *testing.T) {
 
 // The session must notice its end although no answer arrives, and before the cluster ends it.
 func TestSessionEndsWithoutRenewal(t *testing.T) {
-	t.Parallel()
-	const ttl = 2 * time.Second
-	node := startExpiring(t)
-	silent := startBefore(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodPut && strings.HasPrefix(r.URL.Path, "/api/sessions/") {
-			cut(w, r)
-			return
+	synctest.Test(t, func(t *testing.T) {
+		const ttl = 2 * time.Second
+		store := apitest.NewStore(t)
+		store.RaiseVersion(t)
+		node := serveStore(store)
+		c := pipedClient(t, client.Config{}, func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodPut && strings.HasPrefix(r.URL.Path, "/api/sessions/") {
+				cut(w, r)
+				return
+			}
+			node(w, r)
+		})
+		began := time.Now()
+		s := openSession(t, c, ttl)
+		<-s.Context().Done()
+		if took := time.Since(began); took < ttl/2 || took > ttl || !errors.Is(context.Cause(s.Context()), client.ErrSessionEnded) {
+			t.Errorf("the session ended after %v: %v", took, context.Cause(s.Context()))
 		}
-		node.Config.Handler.ServeHTTP(w, r)
 	})
-	began := time.Now()
-	s := openSession(t, newClient(t, silent.URL), ttl)
-	<-s.Context().Done()
-	if took := time.Since(began); took < ttl/2 || !errors.Is(context.Cause(s.Context()), client.ErrSessionEnded) {
-		t.Errorf("the session ended after %v: %v", took, context.Cause(s.Context()))
-	}
 }
 
 // Pitfall 134.

@@ -15,6 +15,7 @@ import (
 
 	"balsa/api/client"
 	"balsa/api/internal/apitest"
+	"balsa/linearizability_test/level"
 )
 
 // waiters returns the keys of all waiters, once there are that many.
@@ -151,7 +152,7 @@ func TestFreeLockIsNotTakenBeforeWaiter(t *testing.T) {
 
 // The session of the waiter lives on, so only the waiter can delete its key.
 func TestWaiterThatGivesUpDuringOutageLeavesLater(t *testing.T) {
-	t.Parallel()
+	level.Alone(t)
 	store := apitest.NewStore(t)
 	store.RaiseVersion(t)
 	node := follower(t, store)

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"sync"
 	"testing"
 	"time"
 
 	"balsa/api/client"
 	"balsa/api/internal/apitest"
+	"balsa/linearizability_test/level"
 )
 
 var lockKey = []byte("lock")
@@ -96,6 +98,19 @@ func TestOnlyHolderOfLockWrites(t *testing.T) {
 	}
 }
 
+// onceWatched calls f as soon as a client has begun a watch. The end of the test waits for it.
+func onceWatched(t *testing.T, watched <-chan struct{}, f func()) {
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() {
+		select {
+		case <-watched:
+			f()
+		case <-t.Context().Done():
+		}
+	})
+}
+
 func TestLockIsPassedOnWhenReleased(t *testing.T) {
 	_, c, watched := startForLocks(t)
 	holder := lock(t, openLockSession(t, c, time.Minute))
@@ -103,12 +118,11 @@ func TestLockIsPassedOnWhenReleased(t *testing.T) {
 	if _, err := waiter.TryLock(t.Context(), lockKey, nil); !errors.Is(err, client.ErrConflict) {
 		t.Errorf("TryLock: %v, want ErrConflict", err)
 	}
-	go func() {
-		<-watched
+	onceWatched(t, watched, func() {
 		if err := holder.Unlock(context.Background()); err != nil {
 			t.Error(err)
 		}
-	}()
+	})
 	if next := lock(t, waiter); next.Token() <= holder.Token() {
 		t.Errorf("token %d after %d", next.Token(), holder.Token())
 	}
@@ -116,15 +130,15 @@ func TestLockIsPassedOnWhenReleased(t *testing.T) {
 
 // Pitfall 140.
 func TestWaiterWithoutSessionDoesNotGetLock(t *testing.T) {
+	level.Alone(t)
 	store, c, watched := startForLocks(t)
 	holder := lock(t, openLockSession(t, c, time.Minute))
 	waiter := openLockSession(t, c, 2*time.Second)
-	go func() {
-		<-watched
+	onceWatched(t, watched, func() {
 		if err := store.CloseSession(context.Background(), waiter.ID()); err != nil {
 			t.Error(err)
 		}
-	}()
+	})
 	if _, err := waiter.Lock(t.Context(), lockKey, nil); !errors.Is(err, client.ErrSessionEnded) {
 		t.Errorf("Lock: %v, want ErrSessionEnded", err)
 	}

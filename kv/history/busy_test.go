@@ -49,7 +49,6 @@ func busy(seed uint64, clients, operations, values int) History {
 // If many clients share a key, the operations have astronomically many orders. If each write
 // has its own value, the search must still find a linearization soon.
 func TestBusyKeyIsCheckedFast(t *testing.T) {
-	level.Alone(t)
 	for _, clients := range []int{10, 30} {
 		for seed := range uint64(level.Pick(2, 10, 10)) {
 			h := busy(seed, clients, 2000, 1_000_000)

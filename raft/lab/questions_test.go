@@ -89,6 +89,7 @@ var wrongAnswers = map[string]wrongAnswer{
 // A reader who doubts an answer tries it out. So this test presses the lab's buttons at random,
 // from each question on.
 func TestReaderCannotProduceWrongAnswers(t *testing.T) {
+	level.CI(t)
 	asked := 0
 	for _, run := range scriptRuns(t) {
 		for i, s := range run.Steps {

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 )
 
@@ -28,6 +29,7 @@ import (
 // Rules: vote.persist.
 // Faults 1, 3, 8 and 11.
 func TestPowerFailureAtEveryWrite(t *testing.T) {
+	level.CI(t)
 	seeds := uint64(2)
 	if raceDetector() {
 		seeds = 1

@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 )
 
@@ -321,6 +322,7 @@ func TestDamageInsideNewestWALIsReported(t *testing.T) {
 // Pitfall 63.
 // Fault 16.
 func TestAnyDamageIsDetected(t *testing.T) {
+	level.CI(t)
 	entries := append(commands(1, 1, 300), commands(2, 301, 600)...)
 	disk := vfs.NewCrashableMem()
 	s := openForTest(t, disk)

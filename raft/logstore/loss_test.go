@@ -265,6 +265,7 @@ func TestOldCopyOfLogIsDetected(t *testing.T) {
 // never reports a loss that did not happen, and term and vote are as safe as with a strict one.
 // After the process was killed, it detects every loss.
 func TestLazyMarkerMissesOnlyEntries(t *testing.T) {
+	level.CI(t)
 	r := newLossyRun(t, true)
 	last := r.images[len(r.images)-1]
 	path := last.newestLog()

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 )
 
@@ -20,6 +21,7 @@ import (
 //
 // Rules: vote.persist.
 func TestRandomWritesMatchModel(t *testing.T) {
+	level.CI(t)
 	crashes, lost := 0, 0
 	for seed := range uint64(40) {
 		synctest.Test(t, func(t *testing.T) {

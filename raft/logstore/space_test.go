@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 )
 
@@ -52,6 +53,7 @@ func fill(t testing.TB, s *Store, next raft.Index, bytes int) raft.Index {
 
 // This test checks that compaction frees space even if nothing is appended afterwards.
 func TestCompactionFreesSpaceWithoutWrites(t *testing.T) {
+	level.CI(t)
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMem()
 		s := mustOpen(t, fs)
@@ -150,6 +152,7 @@ func TestSaveWaitsUntilLargeBatchIsFlushed(t *testing.T) {
 
 // This test appends twice the maximum size of the log.
 func TestRepeatedlyCompactedLogStaysSmall(t *testing.T) {
+	level.CI(t)
 	const (
 		tail   = 8 << 20
 		rounds = 75

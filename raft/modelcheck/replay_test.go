@@ -3,11 +3,14 @@ package modelcheck
 import (
 	"strings"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 // TestReplayFollowsCounterexample replays the path to the last visited state, which is
 // one of the most distant ones, and checks that it leads to the same state.
 func TestReplayFollowsCounterexample(t *testing.T) {
+	level.CI(t)
 	for _, name := range []string{"elections", "copies", "snapshots", "growing"} {
 		scope := scopeNamed(t, name)
 		c, err := New(scope)

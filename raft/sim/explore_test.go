@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 // exploration returns a cluster that is moved by hand, for [Explore].
@@ -157,6 +159,7 @@ func TestOpenedWorldEndsAtFirstViolation(t *testing.T) {
 //
 //	go test -overlay ... ./raft/sim -run RandomExploration -seeds 1000 -v
 func TestRandomExplorationContinues(t *testing.T) {
+	level.CI(t)
 	seeds := uint64(100)
 	if *seedsFlag > 0 {
 		seeds = uint64(*seedsFlag)

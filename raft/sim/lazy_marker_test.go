@@ -3,11 +3,14 @@ package sim
 import (
 	"strings"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
 // Both modes of the tail marker survive power failures and disks that lose entries. Only a lazy
 // marker ever goes back.
 func TestBothModesOfTailMarker(t *testing.T) {
+	level.CI(t)
 	for _, mode := range []string{"strict", "lazy"} {
 		kinds, err := ParseKinds("crash,power-failure,lost-writes,partition")
 		if err != nil {

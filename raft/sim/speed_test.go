@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft"
 )
 
@@ -86,6 +87,7 @@ func throttled(bytes int, ids ...raft.NodeID) []string {
 
 // Faults 28, 29, 30 and 65.
 func TestSlownessDoesNotStopWrites(t *testing.T) {
+	level.CI(t)
 	table := "| | writes/s | failed | longest pause, ms | elections |\n|---|---|---|---|---|\n"
 	for _, c := range speedCases {
 		t.Run(c.name, func(t *testing.T) {
