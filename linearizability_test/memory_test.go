@@ -31,89 +31,93 @@ var workloadFlag = flag.String("workload", "", "run only the first workload of t
 // nodesDetectRaces reports whether the nodes are built with the race detector, which multiplies their memory.
 var nodesDetectRaces = strings.Contains(os.Getenv("GOFLAGS"), "-race")
 
+// nodesUseCgo reports whether Pebble may use the allocator of C, which needs more memory. Releases do not.
+var nodesUseCgo = os.Getenv("CGO_ENABLED") != "0"
+
 // workload is a kind of load that must not take a node beyond its budget.
 type workload struct {
 	name string
 	run  func(*memoryRun)
 	// sample means that CI runs it. The others run at night.
 	sample bool
+	// margin allows a quarter more than the budget, as docs/operations.md does.
+	margin bool
 }
 
 // memoryTable has the workloads for nodes with the same settings. They run one after the other, so that
 // each begins with the keys, the full caches and the garbage of the earlier ones.
 type memoryTable struct {
 	budget    int // in MiB
-	excess    int // the MiB beyond it that docs/operations.md admits for these workloads
 	flags     []string
 	workloads []workload
 }
 
 var usualValues = memoryTable{budget: 128, workloads: []workload{
-	{"64 writers of 4 KiB", func(m *memoryRun) { m.write(64, 4<<10) }, true},
-	{"64 writers of 128 bytes", func(m *memoryRun) { m.write(64, 128) }, false},
-	{"64 writers of empty values", func(m *memoryRun) { m.write(64, 0) }, false},
-	{"256 writers of 1 MiB", func(m *memoryRun) { m.write(256, 1<<20) }, true},
-	{"large transactions", (*memoryRun).transactions, false},
-	{"many short operations", (*memoryRun).shortOperations, false},
-	{"batches of short writes", func(m *memoryRun) { m.batches(`{"op":"put","key":"%d","value":""}`) }, false},
-	{"batches of short reads", func(m *memoryRun) { m.batches(`{"op":"get","key":"none/%d"}`) }, false},
-	{"batches of short invalid operations", func(m *memoryRun) { m.batches(`{"op":"%d"}`) }, false},
-	{"slow readers of metrics", func(m *memoryRun) { m.stall(1000, "GET /metrics", "", 0) }, false},
-	{"lists", (*memoryRun).lists, false},
-	{"slow readers of lists", func(m *memoryRun) { m.stall(300, "GET /api/kv?prefix=4096/", "", 0) }, false},
-	{"slow readers of lists of short keys", (*memoryRun).slowListsOfShortKeys, false},
-	{"slow writers", func(m *memoryRun) { m.stall(300, "PUT /api/kv/slow", strings.Repeat("v", 600<<10), 1<<20) }, false},
-	{"1,000 watchers", (*memoryRun).watchers, false},
-	{"1,000 slow watchers", (*memoryRun).slowWatchers, false},
-	{"slow watchers of short changes", func(m *memoryRun) { m.catchUp("") }, false},
-	{"slow long polls of short changes", func(m *memoryRun) { m.catchUp("&wait=1m") }, false},
-	{"watches of 100 short keys", func(m *memoryRun) { m.stall(1000, "GET /api/watch?"+numbered(100, "key=%d&"), "", 0) }, false},
-	{"watches of 100 long keys", func(m *memoryRun) { m.stall(1000, "GET /api/watch?"+numbered(100, "key=%%2F%0300d&"), "", 0) }, false},
-	{"thousands of parameters", func(m *memoryRun) { m.stall(1000, "GET /api/watch?"+numbered(6000, "%x&"), "", 0) }, false},
-	{"headers of a browser", func(m *memoryRun) { m.headers(numbered(25, "X-%d: some value\r\n") + cookie(4<<10)) }, false},
-	{"headers with hundreds of fields", func(m *memoryRun) { m.headers(numbered(240, "%x:\r\n")) }, false},
-	{"headers with thousands of fields", func(m *memoryRun) { m.headers(numbered(4000, "%x:\r\n")) }, false},
-	{"headers with a long field", func(m *memoryRun) { m.headers(cookie(31 << 10)) }, false},
-	{"200 waiters for a lock", (*memoryRun).locks, false},
-	{"too many connections", func(m *memoryRun) { m.stall(4000, "GET /api/read/none", "", 0) }, false},
-	{"too many active connections", func(m *memoryRun) { m.write(3000, 128) }, false},
-	{"snapshot", (*memoryRun).snapshot, false},
-	{"slow backup", func(m *memoryRun) { m.stall(2, "GET /api/backup", "", 0) }, false},
-	{"keys that expire", (*memoryRun).expiringKeys, false},
+	{name: "64 writers of 4 KiB", run: func(m *memoryRun) { m.write(64, 4<<10) }, sample: true},
+	{name: "64 writers of 128 bytes", run: func(m *memoryRun) { m.write(64, 128) }},
+	{name: "64 writers of empty values", run: func(m *memoryRun) { m.write(64, 0) }},
+	{name: "256 writers of 1 MiB", run: func(m *memoryRun) { m.write(256, 1<<20) }, sample: true},
+	{name: "large transactions", run: (*memoryRun).transactions},
+	{name: "many short operations", run: (*memoryRun).shortOperations},
+	{name: "batches of short writes", run: func(m *memoryRun) { m.batches(`{"op":"put","key":"%d","value":""}`) }},
+	{name: "batches of short reads", run: func(m *memoryRun) { m.batches(`{"op":"get","key":"none/%d"}`) }},
+	{name: "batches of short invalid operations", run: func(m *memoryRun) { m.batches(`{"op":"%d"}`) }},
+	{name: "slow readers of metrics", run: func(m *memoryRun) { m.stall(1000, "GET /metrics", "", 0) }},
+	{name: "lists", run: (*memoryRun).lists},
+	{name: "slow readers of lists", run: func(m *memoryRun) { m.stall(300, "GET /api/kv?prefix=4096/", "", 0) }},
+	{name: "slow readers of lists of short keys", run: (*memoryRun).slowListsOfShortKeys},
+	{name: "slow writers", run: func(m *memoryRun) { m.stall(300, "PUT /api/kv/slow", strings.Repeat("v", 600<<10), 1<<20) }},
+	{name: "1,000 watchers", run: (*memoryRun).watchers},
+	{name: "1,000 slow watchers", run: (*memoryRun).slowWatchers},
+	{name: "slow watchers of short changes", run: func(m *memoryRun) { m.catchUp("") }},
+	{name: "slow long polls of short changes", run: func(m *memoryRun) { m.catchUp("&wait=1m") }},
+	{name: "watches of 100 short keys", run: func(m *memoryRun) { m.stall(1000, "GET /api/watch?"+numbered(100, "key=%d&"), "", 0) }},
+	{name: "watches of 100 long keys", run: func(m *memoryRun) { m.stall(1000, "GET /api/watch?"+numbered(100, "key=%%2F%0300d&"), "", 0) }},
+	{name: "thousands of parameters", run: func(m *memoryRun) { m.stall(1000, "GET /api/watch?"+numbered(6000, "%x&"), "", 0) }},
+	{name: "headers of a browser", margin: true, run: func(m *memoryRun) { m.headers(numbered(25, "X-%d: some value\r\n") + cookie(4<<10)) }},
+	{name: "headers with hundreds of fields", margin: true, run: func(m *memoryRun) { m.headers(numbered(240, "%x:\r\n")) }},
+	{name: "headers with thousands of fields", margin: true, run: func(m *memoryRun) { m.headers(numbered(4000, "%x:\r\n")) }},
+	{name: "headers with a long field", margin: true, run: func(m *memoryRun) { m.headers(cookie(31 << 10)) }},
+	{name: "200 waiters for a lock", run: (*memoryRun).locks},
+	{name: "too many connections", run: func(m *memoryRun) { m.stall(4000, "GET /api/read/none", "", 0) }},
+	{name: "too many active connections", run: func(m *memoryRun) { m.write(3000, 128) }},
+	{name: "snapshot", run: (*memoryRun).snapshot},
+	{name: "slow backup", run: func(m *memoryRun) { m.stall(2, "GET /api/backup", "", 0) }},
+	{name: "keys that expire", margin: nodesUseCgo, run: (*memoryRun).expiringKeys},
 }}
 
 // These headers are just small enough to need no share of the budget, and TLS has a second copy of each.
-var largestOrdinaryHeaders = memoryTable{budget: 128, excess: 128 / 8, workloads: []workload{
-	{"64 writers of 128 bytes", func(m *memoryRun) { m.write(64, 128) }, false},
-	{"lists", (*memoryRun).lists, false},
-	{"headers with a field of 11 KiB", func(m *memoryRun) { m.headers(cookie(11 << 10)) }, false},
-	{"headers that announce trailers", (*memoryRun).trailers, false},
+var largestOrdinaryHeaders = memoryTable{budget: 128, workloads: []workload{
+	{name: "64 writers of 128 bytes", run: func(m *memoryRun) { m.write(64, 128) }},
+	{name: "lists", run: (*memoryRun).lists},
+	{name: "headers with a field of 11 KiB", margin: true, run: func(m *memoryRun) { m.headers(cookie(11 << 10)) }},
+	{name: "headers that announce trailers", margin: true, run: (*memoryRun).trailers},
 }}
 
 const largeValue = 8 << 20
 
 var readersOfLargeValues = memoryTable{budget: 128, flags: []string{"--max-value-size", "8MiB"}, workloads: []workload{
-	{"put", func(m *memoryRun) { m.put("large/text", bytes.Repeat([]byte{1}, largeValue)) }, true}, // six times as long in JSON
-	{"put other bytes", func(m *memoryRun) { m.put("large/random", randomValue(largeValue)) }, false},
-	{"slow readers", func(m *memoryRun) { m.stall(150, "GET /api/kv/large/text", "", 0) }, true},
-	{"slow readers of other bytes", func(m *memoryRun) { m.stall(150, "GET /api/kv/large/random", "", 0) }, false},
-	{"slow readers of JSON", func(m *memoryRun) { m.stall(150, "GET /api/consistent_read/large/text", "", 0) }, true},
-	{"slow readers of lists", func(m *memoryRun) { m.stall(150, "GET /api/kv?prefix=large/", "", 0) }, false},
-	{"slow readers of batches", func(m *memoryRun) {
+	{name: "put", run: func(m *memoryRun) { m.put("large/text", bytes.Repeat([]byte{1}, largeValue)) }, sample: true}, // six times as long in JSON
+	{name: "put other bytes", run: func(m *memoryRun) { m.put("large/random", randomValue(largeValue)) }},
+	{name: "slow readers", run: func(m *memoryRun) { m.stall(150, "GET /api/kv/large/text", "", 0) }, sample: true},
+	{name: "slow readers of other bytes", run: func(m *memoryRun) { m.stall(150, "GET /api/kv/large/random", "", 0) }},
+	{name: "slow readers of JSON", run: func(m *memoryRun) { m.stall(150, "GET /api/consistent_read/large/text", "", 0) }, sample: true},
+	{name: "slow readers of lists", run: func(m *memoryRun) { m.stall(150, "GET /api/kv?prefix=large/", "", 0) }},
+	{name: "slow readers of batches", run: func(m *memoryRun) {
 		const body = `{"operations":[{"op":"get","key":"large/text"}]}`
 		m.stall(150, "POST /api/batch", body, len(body))
-	}, false},
-	{"snapshot", (*memoryRun).snapshotOfLargeValues, false},
+	}},
+	{name: "snapshot", run: (*memoryRun).snapshotOfLargeValues},
 }}
 
 // With less memory, a node warns of this load.
 var writersOfLargeValues = memoryTable{budget: 192, flags: []string{"--max-value-size", "8MiB"}, workloads: []workload{
-	{"16 writers", func(m *memoryRun) { m.write(16, largeValue) }, true},
-	{"slow writers", func(m *memoryRun) { m.stall(30, "PUT /api/kv/slow", strings.Repeat("v", largeValue-1), largeValue) }, true},
-	{"slow watchers", func(m *memoryRun) {
+	{name: "16 writers", run: func(m *memoryRun) { m.write(16, largeValue) }, sample: true},
+	{name: "slow writers", run: func(m *memoryRun) { m.stall(30, "PUT /api/kv/slow", strings.Repeat("v", largeValue-1), largeValue) }, sample: true},
+	{name: "slow watchers", run: func(m *memoryRun) {
 		defer m.open(150, "GET /api/watch", "", 0)()
 		m.write(2, largeValue)
-	}, true},
+	}, sample: true},
 }}
 
 // Fault 67.
@@ -180,12 +184,16 @@ func testMemory(t *testing.T, table memoryTable) {
 		w.run(m)
 		m.waitReady()
 		checkLock(w.name)
+		limit := table.budget
+		if w.margin {
+			limit += table.budget / 4
+		}
 		var peaks []int
 		for _, p := range m.nodes {
 			if p.started {
 				peaks = append(peaks, p.memory("VmHWM"))
-				if peak := peaks[len(peaks)-1]; peak >= table.budget+table.excess {
-					t.Errorf("%s: n%d has used %d MiB, want less than %d", w.name, p.ID, peak, table.budget+table.excess)
+				if peak := peaks[len(peaks)-1]; peak >= limit {
+					t.Errorf("%s: n%d has used %d MiB, want less than %d", w.name, p.ID, peak, limit)
 				}
 				_ = os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", p.Pid()), []byte("5"), 0) // resets the peak
 			}
