@@ -2,7 +2,7 @@ package compat
 
 import (
 	"errors"
-	"os"
+	"fmt"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -42,14 +42,14 @@ func TestProgressOfReadersRemains(t *testing.T) {
 	})
 }
 
-// pythonArchive has the folder of a student whose server is in Python, and so speaks the protocol of the
-// course. It has the data of "exercise run", with one key.
+// pythonArchive has the folder of a student whose server is in Python. It has the data of
+// "exercise run", with one key.
 const pythonArchive = "python.zip"
 
 // runCourse starts the student's cluster, repeats a command of balsa until it succeeds, and returns its output.
 func runCourse(t *testing.T, program, module, dir string, command ...string) (output string) {
 	cmd := exec.Command(program, "exercise", "run", "--dir", dir, "--base-api-port", "0")
-	cmd.Dir, cmd.Env = module, append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1")
+	cmd.Dir = module
 	p := testcluster.Start(t, cmd)
 	eventually(t, "the cluster answers", func() error {
 		endpoints := regexp.MustCompile(`--endpoints (\S+)\s`).FindStringSubmatch(p.Output().String())
@@ -77,9 +77,7 @@ func recordPython(t *testing.T, program, module, archive string) {
 func TestServersInPythonPassAndKeepTheirData(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
-	if _, err := exec.LookPath("python3"); err != nil {
-		t.Skip("needs python3")
-	}
+	needPython(t)
 	forEachArchive(t, pythonArchive, func(t *testing.T, dir string) {
 		program := testcluster.Program(t)
 		mustRun(t, repository, program, "exercise", "check", "your-raft", "--seeds", "1", "--dir", dir)
@@ -87,4 +85,24 @@ func TestServersInPythonPassAndKeepTheirData(t *testing.T) {
 			t.Errorf("the key has the value %q", got)
 		}
 	})
+}
+
+// The Python host of a release stands for a student's own program, which gets no updates from us.
+func TestProtocolOfCourseRemains(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	needPython(t)
+	for _, r := range releases[3:] {
+		dir := t.TempDir()
+		unzip(t, r.file(pythonArchive), dir)
+		host := filepath.Join(r.source(t), "cmd/internal/program/python/balsa_host.py")
+		writeFile(t, filepath.Join(dir, "your-raft", "program.json"), fmt.Sprintf(`{"command": ["python3", "-B", %q]}`, host))
+		mustRun(t, repository, "go", "run", "./cmd/balsa-exercise", "check", "your-raft", "--seeds", "1", "--dir", dir)
+	}
+}
+
+func needPython(t *testing.T) {
+	if _, err := exec.LookPath("python3"); err != nil {
+		t.Skip("needs python3")
+	}
 }

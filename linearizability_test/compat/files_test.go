@@ -18,6 +18,9 @@ func TestDataDirectoriesOpen(t *testing.T) {
 	forEachRelease(t, func(t *testing.T, r release) {
 		for _, name := range []string{"stopped", "killed"} {
 			t.Run(name, func(t *testing.T) {
+				if r != newestRelease() {
+					level.CI(t)
+				}
 				dir, c := unpack(t, r.file(name+".zip"))
 				n := startAlone(t, filepath.Join(dir, "data"))
 				check(t, c.verify(t, n))
@@ -75,6 +78,7 @@ func forEachFile(t *testing.T, pattern string, test func(t *testing.T, path stri
 }
 
 func TestBackupsAreRestored(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	forEachFile(t, "backup", func(t *testing.T, path string, c contents) {
 		dir := filepath.Join(t.TempDir(), "data")
@@ -101,6 +105,7 @@ func TestExportsAreImported(t *testing.T) {
 }
 
 func TestHistoriesHaveTheSameResult(t *testing.T) {
+	level.CI(t)
 	t.Parallel()
 	type report struct {
 		Result           string
