@@ -110,7 +110,7 @@ func seed() uint64 {
 
 // The workload locks must find lost increments if its clients write without fencing tokens.
 func TestLocksNeedFencing(t *testing.T) {
-	level.Alone(t)
+	level.Night(t)
 	s := &testRun{cluster: prepareCluster(t, 3)}
 	s.bootstrap(3)
 	run, err := torture.Start(t.Context(), torture.Config{

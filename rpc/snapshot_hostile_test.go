@@ -72,7 +72,7 @@ func TestSenderRejectsInvalidSnapshotReplies(t *testing.T) {
 				}
 			}))
 			a := start(t, d, 1, &host{}, fullSpeed, func(c *Config) {
-				if tt.want == errStalled {
+				if tt.want == errStalled || tt.want == ErrConnectionLost { // these end with a timeout
 					level.Alone(t)
 					quick(c)
 				}

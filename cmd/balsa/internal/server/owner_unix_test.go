@@ -66,7 +66,7 @@ func TestOfflineCommandsKeepOwner(t *testing.T) {
 // backupOf returns a backup of the state of a node that is not running.
 func backupOf(t *testing.T, cfg OfflineConfig, cluster [16]byte) io.ReadSeeker {
 	t.Helper()
-	s := cfg.server()
+	s := offlineServer(t, cfg)
 	store := openLogStore(t, s)
 	defer store.Close()
 	state, err := s.openState(store, cluster)

@@ -29,7 +29,7 @@ func openLogStore(t *testing.T, s *server) *logstore.Store {
 func memberDir(t *testing.T) OfflineConfig {
 	t.Helper()
 	cfg := offline(t, t.TempDir())
-	s := cfg.server()
+	s := offlineServer(t, cfg)
 	store := openLogStore(t, s)
 	c := threeVoters()
 	c.Members[0].Instance = store.Identity().InstanceID
@@ -85,7 +85,7 @@ func TestInterruptedRecoverIsCompleted(t *testing.T) {
 		if err := os.CopyFS(cfg.DataDir, os.DirFS(member)); err != nil { // the new cluster gets the same ID each time
 			t.Fatal(err)
 		}
-		s := cfg.server()
+		s := offlineServer(t, cfg)
 		before, err := Recover(cfg, false)
 		if err != nil || before.Last.Index != 3 {
 			t.Fatalf("%+v, %v", before, err)
@@ -144,7 +144,7 @@ func TestInterruptedRecoverIsCompleted(t *testing.T) {
 // The first call was interrupted after the state had become that of the new cluster.
 func TestRepeatedRecoverHonorsMinRevision(t *testing.T) {
 	cfg := memberDir(t)
-	s := cfg.server()
+	s := offlineServer(t, cfg)
 	before, err := Recover(cfg, false)
 	if err != nil {
 		t.Fatal(err)
@@ -169,14 +169,20 @@ func TestRepeatedRecoverHonorsMinRevision(t *testing.T) {
 // The state can be rebuilt if the log is complete.
 func TestRecoverWithoutState(t *testing.T) {
 	cfg := memberDir(t)
-	if err := os.RemoveAll(cfg.server().stateDir()); err != nil {
+	if err := os.RemoveAll(offlineServer(t, cfg).stateDir()); err != nil {
 		t.Fatal(err)
 	}
 	r, err := Recover(cfg, true)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if last := appliedTo(t, cfg.server(), r.NewCluster); last.Index < 1_000_000 {
+	if last := appliedTo(t, offlineServer(t, cfg), r.NewCluster); last.Index < 1_000_000 {
 		t.Errorf("the state ends with entry %s", last)
 	}
+}
+
+func offlineServer(t *testing.T, cfg OfflineConfig) *server {
+	s := cfg.server()
+	t.Cleanup(s.closeDisk)
+	return s
 }

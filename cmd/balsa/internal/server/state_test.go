@@ -14,7 +14,7 @@ import (
 
 func TestDamagedStateIsRebuiltFromLog(t *testing.T) {
 	cfg := memberDir(t)
-	s := cfg.server()
+	s := offlineServer(t, cfg)
 	manifests, err := fs.Glob(os.DirFS(s.stateDir()), "MANIFEST-*")
 	if err != nil || len(manifests) == 0 {
 		t.Fatal(manifests, err)
