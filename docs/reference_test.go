@@ -21,7 +21,7 @@ import (
 //go:generate go test ../cmd/balsa -run TestCommandReferenceIsCurrent -update
 //go:generate go test . -run AreCovered|AreThoseOfTheSource|ReferenceIsCurrent|LanguagesPage -update
 //go:generate go test ../cmd/balsa-lab/internal/book -run AreThoseOfTheSource -update
-//go:generate go test ../cmd/balsa-lab -run TestFigures -update
+//go:generate env TEST_LEVEL=ci go test ../cmd/balsa-lab -run TestFigures -update
 //go:generate go test ../cmd/balsa-lab/internal/intro -run TestChapterIsCurrent -update
 //go:generate go test ../raft/mutants -run TestMutantsPageIsCurrent -rewrite
 //go:generate go test ../raft/sim -run TestScenarioPageIsCurrent -update
