@@ -58,19 +58,43 @@ var numbers = regexp.MustCompile(`[0-9]+`)
 // the page.
 func (s shown) run(t *testing.T, dir string, replace *strings.Replacer, env []string) {
 	t.Helper()
+	if err := s.try(t, dir, replace, env); err != nil {
+		t.Error(err)
+	}
+}
+
+// notYet matches the errors of try that a healthy cluster can cause: an election is in progress, or a
+// local read has overtaken the write.
+var notYet = regexp.MustCompile(`"status":50[34]|exit status [56]\n|/api/read/hello\nprinted\n.*key-not-found`)
+
+// runOnCluster is like run, for several nodes. The command must be idempotent.
+func (s shown) runOnCluster(t *testing.T, dir string, replace *strings.Replacer, env []string) {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
+		err := s.try(t, dir, replace, env)
+		if err == nil {
+			return
+		}
+		if !notYet.MatchString(err.Error()) || time.Now().After(deadline) {
+			t.Fatal(err)
+		}
+	}
+}
+
+func (s shown) try(t *testing.T, dir string, replace *strings.Replacer, env []string) error {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	command := exec.CommandContext(ctx, "bash", "-c", replace.Replace(strings.ReplaceAll(s.command, "curl ", "curl -sS ")))
 	command.Dir, command.Env = dir, append(os.Environ(), env...)
 	out, err := command.CombinedOutput()
 	if err != nil {
-		t.Errorf("$ %s\n%v\n%s", s.command, err, out)
-		return
+		return fmt.Errorf("$ %s\n%w\n%s", s.command, err, out)
 	}
 	normal := func(s string) string { return numbers.ReplaceAllString(strings.TrimSpace(s), "N") }
 	if got := normal(string(out)); s.output != "" && got != normal(s.output) {
-		t.Errorf("$ %s\nprinted\n%s\nbut the page shows\n%s", s.command, out, s.output)
+		return fmt.Errorf("$ %s\nprinted\n%s\nbut the page shows\n%s", s.command, out, s.output)
 	}
+	return nil
 }
 
 func needTools(t *testing.T) {
@@ -161,7 +185,7 @@ func TestReadmeQuickStart(t *testing.T) {
 		replace = append(replace, fmt.Sprintf("localhost:%d", 3001+i), address)
 	}
 	for _, s := range blocks[1] {
-		s.run(t, dir, strings.NewReplacer(replace...), []string{"BALSA_ENDPOINTS=" + strings.Join(endpoints, ",")})
+		s.runOnCluster(t, dir, strings.NewReplacer(replace...), []string{"BALSA_ENDPOINTS=" + strings.Join(endpoints, ",")})
 	}
 }
 
@@ -195,8 +219,8 @@ func TestNodesStartByHand(t *testing.T) {
 		start(t, dir, append(args[1:], "--stabilization-time", "1s")...) // so that they vote sooner
 	}
 	env := []string{"BALSA_ENDPOINTS=" + strings.Join(api, ",")}
-	shown{command: "./balsa put --timeout 20s key value"}.run(t, dir, strings.NewReplacer(), env)
-	shown{command: "./balsa get key", output: "value"}.run(t, dir, strings.NewReplacer(), env)
+	shown{command: "./balsa put --timeout 20s key value"}.runOnCluster(t, dir, strings.NewReplacer(), env)
+	shown{command: "./balsa get key", output: "value"}.runOnCluster(t, dir, strings.NewReplacer(), env)
 	waitForVoters(t, dir, env, 3)
 }
 

@@ -219,10 +219,10 @@ func TestClusterStatusMergesRaftAndGossip(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	nodes := startCluster(t)
-	leader, others := splitByLeader(t, nodes)
-	put(t, clientOf(t, leader), "hello", "world")
+	put(t, clientOf(t, nodes...), "hello", "world")
 	for _, n := range nodes {
 		eventually(t, fmt.Sprintf("node %d lists all members", n.id), func(ctx context.Context) error {
+			leader, _ := splitByLeader(t, nodes)
 			s, err := n.status(ctx)
 			if err != nil {
 				return err
@@ -231,6 +231,7 @@ func TestClusterStatusMergesRaftAndGossip(t *testing.T) {
 		})
 	}
 	eventually(t, "the leader sees that the follower has caught up", func(ctx context.Context) error {
+		leader, others := splitByLeader(t, nodes)
 		s, err := leader.status(ctx)
 		if err != nil {
 			return err

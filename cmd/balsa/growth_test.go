@@ -153,19 +153,13 @@ func TestLeavingNodeIsRemovedAndExits(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	nodes := grow(t, 3)
-	leader := nodes[0]
-	if s, err := leader.status(t.Context()); err != nil || s.LeaderID == 0 {
-		t.Fatalf("%+v, %v", s, err)
-	} else {
-		leader = nodes[s.LeaderID-1]
-	}
+	leader, rest := splitByLeader(t, nodes)
 	if out, code := runBalsa(t, "leave", "--endpoints", leader.api); code != exitOK {
 		t.Fatalf("leave: %d, %s", code, out)
 	}
 	if code := leader.exitCode(); code != exitOK {
 		t.Errorf("the node that left ended with %d:\n%s", code, leader.out)
 	}
-	rest := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == leader })
 	rest[0].waitForVoters(t, 2)
 	put(t, clientOf(t, rest...), "key", "value")
 }
