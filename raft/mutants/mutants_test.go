@@ -1,8 +1,11 @@
 package mutants
 
 import (
+	"compress/flate"
+	"encoding/base64"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -93,9 +96,21 @@ func TestMutantsPageIsCurrent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if string(text) != Page() {
+	if expandLinks(t, string(text)) != expandLinks(t, Page()) {
 		t.Error("docs/mutants.md is out of date: run go test ./raft/mutants -rewrite")
 	}
+}
+
+// expandLinks decompresses the scenarios in the links to the lab, because versions of Go compress differently.
+func expandLinks(t *testing.T, page string) string {
+	return regexp.MustCompile(`#s=[\w-]+`).ReplaceAllStringFunc(page, func(link string) string {
+		compressed := base64.NewDecoder(base64.RawURLEncoding, strings.NewReader(strings.TrimPrefix(link, "#s=")))
+		scenario, err := io.ReadAll(flate.NewReader(compressed))
+		if err != nil {
+			t.Errorf("the link %s: %v", link, err)
+		}
+		return string(scenario)
+	})
 }
 
 // sample are the mutants that are killed for every change: fast ones, of each kind.
