@@ -61,6 +61,21 @@ func TestFigures(t *testing.T) {
 	}
 }
 
+func TestEveryChapterBecomesAPage(t *testing.T) {
+	const root = "../.."
+	dir := t.TempDir()
+	chapters, _ := fs.Glob(os.DirFS(root+"/docs"), "book/[0-9]*.md")
+	if err := writeBook(root, dir); err != nil || len(chapters) == 0 {
+		t.Fatalf("%d chapters: %v", len(chapters), err)
+	}
+	for _, chapter := range chapters {
+		page, err := os.ReadFile(filepath.Join(dir, strings.TrimSuffix(chapter, ".md")+".html"))
+		if !strings.Contains(string(page), "<title>") {
+			t.Errorf("%s has no page: %v", chapter, err)
+		}
+	}
+}
+
 var reference = regexp.MustCompile(`(?:href|src)="([^":#]*)(?:#([^"]*))?"`)
 
 // testBookLinks follows all links of the book's pages, also those to steps in the lab.

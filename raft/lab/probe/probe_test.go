@@ -59,3 +59,14 @@ func hunt(seeds int) string {
 	}
 	return "no violation"
 }
+
+// The simulator can repeat a run of a student's server only if its loops over maps have a fixed order.
+func TestMapsAreVisitedInOrder(t *testing.T) {
+	visited := ""
+	for _, letter := range probe.Sorted(map[int]string{4: "d", 2: "b", 5: "e", 1: "a", 3: "c"}) {
+		visited += letter
+	}
+	if visited != "abcde" {
+		t.Errorf("the order is %s", visited)
+	}
+}
