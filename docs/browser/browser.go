@@ -34,9 +34,12 @@ type Page struct {
 	exceptions []string
 }
 
-// Open opens the address. It skips the test if there is no browser.
+// Open opens the address. It skips the test with -short, or if there is no browser.
 func Open(t *testing.T, address string) *Page {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("starts a browser")
+	}
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(find(t)), chromedp.NoSandbox,
 		chromedp.DisableGPU, chromedp.WindowSize(1280, 800),
 		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true))
