@@ -205,7 +205,7 @@ func (s *testRun) waitForStatus(p *process, words string) {
 //
 // If the log alone is old, the node detects this by its tail marker. If the whole directory is
 // old, only the leader can detect it, because it knows which entries the node has acknowledged.
-// The leader must therefore keep running, and docs/recovery.md advises against such copies.
+// The leader must therefore keep running, and docs/run/recovery.md advises against such copies.
 func olderCopy(part string) func(context.Context, *testRun) {
 	return func(ctx context.Context, s *testRun) {
 		victim := s.others(s.waitForLeader())[s.rng.IntN(2)]

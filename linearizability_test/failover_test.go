@@ -14,7 +14,7 @@ import (
 var leaderStops = flag.Int("leader-stops", 3, "how often each failover test stops the leader")
 
 // maxFailover is the longest acceptable time without a successful write after the leader has
-// failed. It is generous, because the time depends on the machine; docs/measurements.md has real
+// failed. It is generous, because the time depends on the machine; docs/reference/measurements.md has real
 // figures.
 const maxFailover = 3 * time.Second
 

@@ -40,7 +40,7 @@ type workload struct {
 	run  func(*memoryRun)
 	// sample means that CI runs it. The others run at night.
 	sample bool
-	// margin allows a quarter more than the budget, as docs/operations.md does.
+	// margin allows a quarter more than the budget, as docs/run/operations.md does.
 	margin bool
 }
 

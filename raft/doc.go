@@ -102,8 +102,8 @@
 //
 // To look up a line of the paper's Figure 2, see docs/book/figure-2.md. A line of code
 // that implements a rule is tagged with the rule's name, as in "rule:vote.once";
-// docs/rules.md lists all rules with their tests. "Pitfall 7" is a mistake that other
-// implementations made: see docs/pitfalls.md.
+// docs/design/rules.md lists all rules with their tests. "Pitfall 7" is a mistake that other
+// implementations made: see docs/course/pitfalls.md.
 //
 // The scripts in testdata/scripts show the algorithm step by step. Scripts figure-7 and
 // figure-8 replay the paper's figures.

@@ -13,7 +13,7 @@ import (
 )
 
 // Each file in testdata/scripts controls a small cluster step by step, with the
-// commands of docs/scenarios.md without times. Below each command is its expected
+// commands of docs/design/scenarios.md without times. Below each command is its expected
 // output. The scripts are tests, and they also explain the algorithm.
 //
 // To update the expected output, run "go test ./raft -run Script -rewrite" and check

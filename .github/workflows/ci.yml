@@ -1,6 +1,6 @@
 # Runs .ci/run on every push and pull request, with fixed seeds. Every night it uses fresh seeds,
 # and adds the steps that take too long for every change. It also works in a fork. To check your
-# own system with the same tools, see docs/checking.md.
+# own system with the same tools, see docs/check/checking.md.
 name: CI
 
 on:

@@ -77,7 +77,7 @@ func simpleProxy(target, lines string) string {
 // documentedProxy returns the configuration in the manual, for one node in place of all three.
 func documentedProxy(t *testing.T, n *secureNode) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/proxy.md")
+	page, err := os.ReadFile("../../docs/run/proxy.md")
 	if err != nil {
 		t.Fatal(err)
 	}

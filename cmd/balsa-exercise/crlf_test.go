@@ -36,7 +36,7 @@ func windowsText(text []byte) []byte {
 }
 
 func TestExercisesAreTheSameWithCRLF(t *testing.T) {
-	copied := windowsCopy(t, "raft/*.go", "raft/mutants/runs/*", "docs/rules.md")
+	copied := windowsCopy(t, "raft/*.go", "raft/mutants/runs/*", "docs/design/rules.md")
 	for _, e := range exercises {
 		original, err := openFolder(root, e)
 		if err != nil {
@@ -59,7 +59,7 @@ func TestExercisesAreTheSameWithCRLF(t *testing.T) {
 }
 
 func TestPathOfCheckoutIsNoPattern(t *testing.T) {
-	copied, dir := windowsCopy(t, "raft/*.go", "raft/mutants/runs/*", "docs/rules.md"), t.TempDir()
+	copied, dir := windowsCopy(t, "raft/*.go", "raft/mutants/runs/*", "docs/design/rules.md"), t.TempDir()
 	if err := run(io.Discard, copied, []string{"start", "vote.once", "--dir", dir}); err != nil {
 		t.Fatal(err)
 	}

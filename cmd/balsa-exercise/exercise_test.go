@@ -108,11 +108,11 @@ func words(source []byte) string {
 	return strings.Join(strings.Fields(strings.ReplaceAll(string(source), "//", "")), " ")
 }
 
-// paperRule matches the rows of docs/rules.md for Figure 2 and sections 5.4 and 6 to 8.
+// paperRule matches the rows of docs/design/rules.md for Figure 2 and sections 5.4 and 6 to 8.
 var paperRule = regexp.MustCompile("(?m)^\\| `([a-z.-]+)` \\| [^|]+ \\| [^|]*(?:Fig\\. 2|§5\\.4|§6|§7|§8)[^|]* \\|")
 
 func TestEachRuleOfPaperHasExercise(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(root, "docs", "rules.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "design", "rules.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -54,15 +54,15 @@ func (f folder) hints() ([]string, error) {
 	}, nil
 }
 
-// rule returns the requirement of the rule and its source, from docs/rules.md.
+// rule returns the requirement of the rule and its source, from docs/design/rules.md.
 func (f folder) rule() (requirement, source string, err error) {
-	page, err := os.ReadFile(filepath.Join(f.Root, "docs", "rules.md"))
+	page, err := os.ReadFile(filepath.Join(f.Root, "docs", "design", "rules.md"))
 	if err != nil {
 		return "", "", err
 	}
 	row := regexp.MustCompile("(?m)^\\| `" + regexp.QuoteMeta(f.Rule) + "` \\| ([^|]+) \\| ([^|]+) \\|").FindStringSubmatch(string(page))
 	if row == nil {
-		return "", "", fmt.Errorf("docs/rules.md has no rule %s", f.Rule)
+		return "", "", fmt.Errorf("docs/design/rules.md has no rule %s", f.Rule)
 	}
 	return strings.TrimSpace(row[1]), strings.TrimSpace(row[2]), nil
 }

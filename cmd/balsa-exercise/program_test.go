@@ -152,7 +152,7 @@ func TestLanguageIsChosenAtTheStart(t *testing.T) {
 			t.Errorf("%v: %v, want %q", arguments, err, want)
 		}
 	}
-	if out, err := s.run("start", "your-raft", "--language", "other"); err != nil || !strings.Contains(out, "course-protocol.md") {
+	if out, err := s.run("start", "your-raft", "--language", "other"); err != nil || !strings.Contains(out, "docs/course/protocol.md") {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	for content, want := range map[string]string{

@@ -17,7 +17,7 @@ import (
 	"balsa/linearizability_test/testcluster"
 )
 
-// The steps are those of "Replace the CA" in docs/production.md.
+// The steps are those of "Replace the CA" in docs/run/production.md.
 func TestCommandsSurviveNewCredentials(t *testing.T) {
 	level.CI(t)
 	t.Parallel()

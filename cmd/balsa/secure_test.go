@@ -179,7 +179,7 @@ func TestSecureCluster(t *testing.T) {
 	t.Run("replaces its CA without losing a write", c.replaceCA)
 }
 
-// replaceCA follows the section "Replace the CA" of docs/production.md while clients write.
+// replaceCA follows the section "Replace the CA" of docs/run/production.md while clients write.
 func (c *secureCluster) replaceCA(t *testing.T) {
 	const loaded = "read the certificates again"
 	newDir := filepath.Join(t.TempDir(), "certs")

@@ -23,7 +23,7 @@ import (
 )
 
 // The keys of registered services are services/NAME/INSTANCE. Other programs may read and write
-// them, too: docs/locks.md describes them. The directory in a name precedes servicesPrefix, so that
+// them, too: docs/use/locks.md describes them. The directory in a name precedes servicesPrefix, so that
 // the service shop/web is within the prefix shop/.
 const servicesPrefix = "services/"
 

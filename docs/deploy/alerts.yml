@@ -1,4 +1,4 @@
-# Alerts for Prometheus. The section "Monitoring" in docs/operations.md describes how to use them.
+# Alerts for Prometheus. The section "Monitoring" in docs/run/operations.md describes how to use them.
 # They expect that the nodes of one cluster, and nothing else, are the targets of the job "balsa".
 groups:
   - name: balsa
@@ -12,7 +12,7 @@ groups:
         annotations:
           summary: "Writes fail: there is no leader."
           action: "Start the voters that are unreachable: balsa status names them. The cluster then elects a leader by itself."
-          runbook: docs/recovery.md#following-the-advice
+          runbook: docs/run/recovery.md#following-the-advice
 
       - alert: BalsaNoFailureTolerated
         expr: min by (job) (balsa_failures_tolerated) == 0 and max by (job) (balsa_raft_voters) > 2
@@ -22,7 +22,7 @@ groups:
         annotations:
           summary: "Writes work. If another voter fails, they stop."
           action: "Start the unreachable voter again, or remove it, if it is permanently lost: balsa status names it. If it is only catching up, keep the other nodes running."
-          runbook: docs/recovery.md#following-the-advice
+          runbook: docs/run/recovery.md#following-the-advice
 
       - alert: BalsaNodeNotReady
         expr: balsa_ready == 0 or up{job="balsa"} == 0
@@ -32,7 +32,7 @@ groups:
         annotations:
           summary: "The node at {{ $labels.instance }} is unreachable or not ready."
           action: "Start the node again, or remove it, if it is permanently lost. If it runs, balsa status shows what it is waiting for."
-          runbook: docs/recovery.md#following-the-advice
+          runbook: docs/run/recovery.md#following-the-advice
 
       - alert: BalsaNodeDiverged
         expr: balsa_raft_diverged == 1
@@ -41,7 +41,7 @@ groups:
         annotations:
           summary: "The log of the node at {{ $labels.instance }} conflicts with the leader's. The cluster may have lost acknowledged writes."
           action: "Do not delete the data of the node: it may be the only copy of these writes. balsa status shows how to save both histories."
-          runbook: docs/recovery.md#diverged-logs
+          runbook: docs/run/recovery.md#diverged-logs
 
       - alert: BalsaSlowDisk
         # The second part is for a sync that does not return: the histogram does not contain it.
@@ -52,7 +52,7 @@ groups:
         annotations:
           summary: "The disk of the node at {{ $labels.instance }} needs {{ $value | humanizeDuration }} to store a write."
           action: "Check the disk of the node. If the disk works again, the node continues by itself. Remove the node, if its disk is broken."
-          runbook: docs/recovery.md#slow-disks
+          runbook: docs/run/recovery.md#slow-disks
 
       - alert: BalsaDiskNearlyFull
         expr: balsa_storage_available_bytes < 1e9 + 0.1 * balsa_storage_size_bytes
@@ -62,7 +62,7 @@ groups:
         annotations:
           summary: "The disk of the node at {{ $labels.instance }} has only {{ $value | humanize1024 }}B left."
           action: "Free some space on the disk, or replace the node by one with a larger disk."
-          runbook: docs/operations.md#disk-space
+          runbook: docs/run/operations.md#disk-space
 
       - alert: BalsaNodeFull
         # A node can reach its quota while its disk has much space left.
@@ -73,7 +73,7 @@ groups:
         annotations:
           summary: "The node at {{ $labels.instance }} has no room for more data. If too few voters have room, writes fail."
           action: "Delete keys, free some space on the disk, or raise --storage-quota: balsa status shows which limit the node has reached."
-          runbook: docs/operations.md#disk-space
+          runbook: docs/run/operations.md#disk-space
 
       - alert: BalsaCertificateExpires
         expr: balsa_certificate_expiry_timestamp_seconds - time() < 30 * 86400
@@ -83,7 +83,7 @@ groups:
         annotations:
           summary: "The certificate of the node at {{ $labels.instance }} expires in {{ $value | humanizeDuration }}. The node then cannot connect to others."
           action: "Create a new certificate with balsa cert, and copy it to the node."
-          runbook: docs/operations.md#certificates
+          runbook: docs/run/operations.md#certificates
 
       - alert: BalsaNoBackup
         # Only a backup that a client has received completely has the code 200.
@@ -94,4 +94,4 @@ groups:
         annotations:
           summary: "No backup was made for two days."
           action: "See the log of the backups, on their machine: journalctl -u balsa-backup. Its certificate may have expired. If you need no backups, delete this alert."
-          runbook: docs/operations.md#back-up-and-restore
+          runbook: docs/run/operations.md#back-up-and-restore

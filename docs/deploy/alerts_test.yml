@@ -51,7 +51,7 @@ tests:
             exp_annotations:
               summary: "Writes work. If another voter fails, they stop."
               action: "Start the unreachable voter again, or remove it, if it is permanently lost: balsa status names it. If it is only catching up, keep the other nodes running."
-              runbook: docs/recovery.md#following-the-advice
+              runbook: docs/run/recovery.md#following-the-advice
       - alertname: BalsaNodeNotReady
         eval_time: 14m
         exp_alerts:
@@ -59,7 +59,7 @@ tests:
             exp_annotations:
               summary: "The node at n2 is unreachable or not ready."
               action: "Start the node again, or remove it, if it is permanently lost. If it runs, balsa status shows what it is waiting for."
-              runbook: docs/recovery.md#following-the-advice
+              runbook: docs/run/recovery.md#following-the-advice
       - alertname: BalsaNoLeader
         eval_time: 16m
         exp_alerts:
@@ -67,7 +67,7 @@ tests:
             exp_annotations:
               summary: "Writes fail: there is no leader."
               action: "Start the voters that are unreachable: balsa status names them. The cluster then elects a leader by itself."
-              runbook: docs/recovery.md#following-the-advice
+              runbook: docs/run/recovery.md#following-the-advice
 
   - name: no node responds
     interval: 30s
@@ -97,12 +97,12 @@ tests:
             exp_annotations:
               summary: "The disk of the node at n1 needs 280ms to store a write."
               action: "Check the disk of the node. If the disk works again, the node continues by itself. Remove the node, if its disk is broken."
-              runbook: docs/recovery.md#slow-disks
+              runbook: docs/run/recovery.md#slow-disks
           - exp_labels: {job: balsa, instance: n2, severity: warning}
             exp_annotations:
               summary: "The disk of the node at n2 needs 10m 0s to store a write."
               action: "Check the disk of the node. If the disk works again, the node continues by itself. Remove the node, if its disk is broken."
-              runbook: docs/recovery.md#slow-disks
+              runbook: docs/run/recovery.md#slow-disks
       - alertname: BalsaDiskNearlyFull
         eval_time: 10m
         exp_alerts:
@@ -110,7 +110,7 @@ tests:
             exp_annotations:
               summary: "The disk of the node at n3 has only 2.5GiB left."
               action: "Free some space on the disk, or replace the node by one with a larger disk."
-              runbook: docs/operations.md#disk-space
+              runbook: docs/run/operations.md#disk-space
 
   - name: one node has reached its quota
     interval: 30s
@@ -125,7 +125,7 @@ tests:
             exp_annotations:
               summary: "The node at n1 has no room for more data. If too few voters have room, writes fail."
               action: "Delete keys, free some space on the disk, or raise --storage-quota: balsa status shows which limit the node has reached."
-              runbook: docs/operations.md#disk-space
+              runbook: docs/run/operations.md#disk-space
 
   - name: the certificate of one node expires in ten days
     interval: 30s
@@ -139,7 +139,7 @@ tests:
             exp_annotations:
               summary: "The certificate of the node at n1 expires in 10d 0h 0m 0s. The node then cannot connect to others."
               action: "Create a new certificate with balsa cert, and copy it to the node."
-              runbook: docs/operations.md#certificates
+              runbook: docs/run/operations.md#certificates
 
   - name: the log of a node has diverged
     interval: 30s
@@ -154,4 +154,4 @@ tests:
             exp_annotations:
               summary: "The log of the node at n1 conflicts with the leader's. The cluster may have lost acknowledged writes."
               action: "Do not delete the data of the node: it may be the only copy of these writes. balsa status shows how to save both histories."
-              runbook: docs/recovery.md#diverged-logs
+              runbook: docs/run/recovery.md#diverged-logs

@@ -18,4 +18,4 @@ tests:
             exp_annotations:
               summary: "No backup was made for two days."
               action: "See the log of the backups, on their machine: journalctl -u balsa-backup. Its certificate may have expired. If you need no backups, delete this alert."
-              runbook: docs/operations.md#back-up-and-restore
+              runbook: docs/run/operations.md#back-up-and-restore

@@ -1,4 +1,4 @@
-# The volume for backups: see docs/kubernetes.md. It is not in kubernetes.yml, so that it remains if
+# The volume for backups: see docs/run/kubernetes.md. It is not in kubernetes.yml, so that it remains if
 # you delete that manifest.
 apiVersion: v1
 kind: PersistentVolumeClaim

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Starts the pod shell-CLAIM, which has a shell, /balsa, and the volume of the claim at /data: see
-# docs/kubernetes.md. It uses the current context and namespace of kubectl.
+# docs/run/kubernetes.md. It uses the current context and namespace of kubectl.
 set -eu
 claim=${1:?name a claim, such as data-balsa-0 or balsa-backups}
 kubectl get pvc "$claim" >/dev/null

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Replaces the pods of balsa that differ from the StatefulSet, one at a time: see docs/kubernetes.md.
+# Replaces the pods of balsa that differ from the StatefulSet, one at a time: see docs/run/kubernetes.md.
 # It uses the current context and namespace of kubectl. If it fails, you can run it again.
 # $WAIT is how long each step may take.
 set -eu

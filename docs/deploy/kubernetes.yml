@@ -1,4 +1,4 @@
-# A cluster of three nodes on Kubernetes: see docs/kubernetes.md. It needs cert-manager with its
+# A cluster of three nodes on Kubernetes: see docs/run/kubernetes.md. It needs cert-manager with its
 # csi-driver, the Secret "balsa", kubernetes-backups.yml, and the address of your image in place of
 # the placeholder.
 

@@ -19,7 +19,7 @@ import (
 // workflowCommands returns the commands of the workflow in checking.md.
 func workflowCommands(t *testing.T) string {
 	t.Helper()
-	page, err := os.ReadFile("checking.md")
+	page, err := os.ReadFile("check/checking.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,7 +117,7 @@ func TestWorkflowFindsStaleCache(t *testing.T) {
 
 // The commands in the shell blocks of the page test real stores under all faults.
 func TestCommandsTestRealStores(t *testing.T) {
-	page, err := os.ReadFile("checking.md")
+	page, err := os.ReadFile("check/checking.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -137,7 +137,7 @@ func fetch(ctx context.Context, t *testing.T, url string) string {
 
 func TestAlertsLinkToTheManual(t *testing.T) {
 	sections := map[string]bool{}
-	for _, page := range []string{"operations.md", "recovery.md"} {
+	for _, page := range []string{"run/operations.md", "run/recovery.md"} {
 		for _, heading := range regexp.MustCompile(`(?m)^##+ (.+)$`).FindAllStringSubmatch(readText(t, page), -1) {
 			sections[page+"#"+strings.ReplaceAll(strings.ToLower(heading[1]), " ", "-")] = true
 		}

@@ -108,11 +108,11 @@ const faultsIntroduction = `# Faults
 This page lists the faults that balsa must handle, the expected behavior, and the tests
 that inject them: Go tests, scripts for the Raft core, the simulator, and nemeses that
 attack real processes under load
-([` + "`linearizability_test`" + `](../linearizability_test)).
+([` + "`linearizability_test`" + `](../../linearizability_test)).
 
 The last column is generated from comments such as "Fault 34." in a test, in a script or
 above the name of a nemesis. To update the page, run
-` + "`go test ./docs -run Faults -update`" + `. A test fails if the page is out of date, if a fault
+` + "`go test ./docs/internal -run Faults -update`" + `. A test fails if the page is out of date, if a fault
 has neither a test nor a reason, or if a comment names an unknown fault.
 `
 
@@ -121,10 +121,10 @@ func TestFaultsAreCovered(t *testing.T) {
 	for _, problem := range problems {
 		t.Error(problem)
 	}
-	checkPage(t, "faults.md", page)
+	checkPage(t, "design/faults.md", page)
 }
 
-// faultsPage generates docs/faults.md from the markers, and returns problems with them.
+// faultsPage generates docs/design/faults.md from the markers, and returns problems with them.
 func faultsPage(found []marker) (page string, problems []string) {
 	places := map[string][]string{}
 	for _, m := range found {

@@ -13,7 +13,7 @@ import (
 )
 
 // The book's appendix quotes a line of code for each line of the paper's Figure 2. To update it
-// after a change: go test ./docs -run Quote -update
+// after a change: go test ./docs/internal -run Quote -update
 
 const figure2 = "book/figure-2.md"
 

@@ -160,7 +160,7 @@ func violations(p listedPackage) []string {
 	}
 	layer, ok := layers[owner]
 	if !ok {
-		return []string{"package " + p.ImportPath + " is not listed in docs/layers_test.go: add it with the packages that it may import"}
+		return []string{"package " + p.ImportPath + " is not listed in docs/internal/layers_test.go: add it with the packages that it may import"}
 	}
 	var bad []string
 	for _, imported := range p.Imports {

@@ -17,7 +17,7 @@ import (
 )
 
 // limitRow matches a row of limits.md: the number, its unit, the constant and its file.
-var limitRow = regexp.MustCompile("^\\| [^|]+ \\| ([0-9,]+) ?(\\w*) \\| [^|]+ \\| \\[`(\\w+)`\\]\\(\\.\\./(\\S+)\\) \\|$")
+var limitRow = regexp.MustCompile("^\\| [^|]+ \\| ([0-9,]+) ?(\\w*) \\| [^|]+ \\| \\[`(\\w+)`\\]\\(\\.\\./\\.\\./(\\S+)\\) \\|$")
 
 var units = map[string]int64{
 	"": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30,
@@ -27,7 +27,7 @@ var units = map[string]int64{
 func TestLimitsAreThoseOfTheSource(t *testing.T) {
 	packages := constants{}
 	rows := 0
-	for line := range strings.SplitSeq(readText(t, "limits.md"), "\n") {
+	for line := range strings.SplitSeq(readText(t, "reference/limits.md"), "\n") {
 		if !strings.HasPrefix(line, "| ") || strings.HasPrefix(line, "| Limit |") {
 			continue
 		}

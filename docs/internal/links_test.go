@@ -99,13 +99,13 @@ func anchors(text string) (names []string) {
 
 func TestIndexListsEveryPage(t *testing.T) {
 	index := readText(t, "README.md")
-	for _, pattern := range []string{"*.md", "reference/*.md"} {
+	for _, pattern := range []string{"course/*.md", "run/*.md", "use/*.md", "check/*.md", "reference/*.md", "design/*.md"} {
 		pages, err := filepath.Glob(pattern)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, page := range pages {
-			if page != "README.md" && !strings.Contains(index, "]("+filepath.ToSlash(page)+")") {
+			if !strings.Contains(index, "]("+filepath.ToSlash(page)+")") {
 				t.Errorf("docs/README.md does not list %s", page)
 			}
 		}

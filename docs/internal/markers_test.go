@@ -39,7 +39,7 @@ func (m marker) link() string {
 	if name == "" {
 		name = m.file
 	}
-	return fmt.Sprintf("[`%s`](../%s)", name, m.file)
+	return fmt.Sprintf("[`%s`](../../%s)", name, m.file)
 }
 
 func (m marker) place() string { return strings.TrimSpace(m.file + " " + m.name) }
@@ -206,7 +206,7 @@ func markersIn(where marker, lines []string) ([]marker, error) {
 				all = append(all, m)
 			}
 		default:
-			return all, fmt.Errorf("%s: invalid marker %q; see type marker in docs/markers_test.go", where.place(), paragraph)
+			return all, fmt.Errorf("%s: invalid marker %q; see type marker in docs/internal/markers_test.go", where.place(), paragraph)
 		}
 	}
 	return all, nil
@@ -245,7 +245,7 @@ func checkPage(t *testing.T, file, page string) {
 		t.Fatal(err)
 	}
 	if string(current) != page {
-		t.Errorf("docs/%s is out of date: %s\nupdate it with: go test ./docs -run '%s' -update", file, firstDifference(string(current), page), t.Name())
+		t.Errorf("docs/%s is out of date: %s\nupdate it with: go test ./docs/internal -run '%s' -update", file, firstDifference(string(current), page), t.Name())
 	}
 }
 

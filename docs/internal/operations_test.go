@@ -23,7 +23,7 @@ func TestBackupCommands(t *testing.T) {
 	restored := testcluster.FreeAddresses(t, 1)[0]
 	replace := strings.NewReplacer("127.0.0.1:3011", restored, "127.0.0.1:21011", "127.0.0.1:0", "127.0.0.1:20011", "127.0.0.1:0")
 	served := false
-	for _, block := range consoleBlocks(t, "operations.md", "Back up and restore") {
+	for _, block := range consoleBlocks(t, "run/operations.md", "Back up and restore") {
 		for _, s := range block {
 			if args, ok := strings.CutPrefix(s.command, "balsa serve "); ok {
 				start(t, dir, append([]string{"serve"}, strings.Fields(replace.Replace(args))...)...)

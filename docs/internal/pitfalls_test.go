@@ -297,7 +297,7 @@ reason why the mistake is impossible.
 
 The last column is generated from comments in the code: "Pitfall 30." in a test or script,
 or "Pitfall 20 cannot happen here: REASON." in other code. To update the page, run
-` + "`go test ./docs -run Pitfalls -update`" + `. A test fails if the page is out of date, if a
+` + "`go test ./docs/internal -run Pitfalls -update`" + `. A test fails if the page is out of date, if a
 pitfall has neither a test nor a reason, or if a comment names an unknown pitfall.
 `
 
@@ -307,10 +307,10 @@ func TestPitfallsAreCovered(t *testing.T) {
 	for _, problem := range problems {
 		t.Error(problem)
 	}
-	checkPage(t, "pitfalls.md", page)
+	checkPage(t, "course/pitfalls.md", page)
 }
 
-// pitfallsPage generates docs/pitfalls.md from the markers, and returns problems with them.
+// pitfallsPage generates docs/course/pitfalls.md from the markers, and returns problems with them.
 func pitfallsPage(found []marker) (page string, problems []string) {
 	known := map[string]bool{}
 	var b strings.Builder

@@ -54,7 +54,7 @@ func TestProductionCommands(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	command := exec.CommandContext(ctx, "unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc",
-		absolute("testdata/machines"), self)
+		absolute("internal/testdata/machines"), self)
 	command.Dir, command.Stdin = dir, strings.NewReader(script)
 	if out, err := command.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
@@ -63,7 +63,7 @@ func TestProductionCommands(t *testing.T) {
 
 // productionCommands returns the commands of the page as one script, with the events that they expect.
 func productionCommands(t *testing.T) string {
-	page, err := os.ReadFile("production.md")
+	page, err := os.ReadFile("run/production.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -106,8 +106,6 @@ func needTools(t *testing.T) {
 	}
 }
 
-func TestMain(m *testing.M) { os.Exit(testcluster.Main(m)) }
-
 // build returns a new directory with the program balsa, in which the commands of a page can run.
 func build(t *testing.T) (dir string) {
 	t.Helper()
@@ -193,7 +191,7 @@ func TestNodesStartByHand(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	needTools(t)
-	blocks := consoleBlocks(t, "installing.md", "Start three nodes by hand")
+	blocks := consoleBlocks(t, "run/installing.md", "Start three nodes by hand")
 	dir := build(t)
 
 	// Replace each address on the page by a free one.
@@ -230,7 +228,7 @@ func TestAPIPageBatchAndWatch(t *testing.T) {
 	needTools(t)
 	dir := build(t)
 	api := startNode(t, dir)
-	for _, s := range slices.Concat(consoleBlocks(t, "api.md", "Many operations in one request")[0], consoleBlocks(t, "api.md", "Follow changes")[0]) {
+	for _, s := range slices.Concat(consoleBlocks(t, "use/api.md", "Many operations in one request")[0], consoleBlocks(t, "use/api.md", "Follow changes")[0]) {
 		if arguments, ok := strings.CutPrefix(s.command, "./balsa watch "); ok {
 			// The watch does not end by itself.
 			watch := start(t, dir, append([]string{"watch", "--endpoints", api}, strings.Fields(arguments)...)...)
@@ -252,7 +250,7 @@ func TestAPIPageReadAndWrite(t *testing.T) {
 	needTools(t)
 	dir := build(t)
 	api := startNode(t, dir)
-	for _, s := range consoleBlocks(t, "api.md", "Read and write")[0] {
+	for _, s := range consoleBlocks(t, "use/api.md", "Read and write")[0] {
 		s.run(t, dir, strings.NewReplacer("localhost:3001", api), nil)
 	}
 }
@@ -265,7 +263,7 @@ func TestPagesAboutLocks(t *testing.T) {
 	api := startNode(t, dir)
 	env := []string{"BALSA_ENDPOINTS=" + api}
 	for _, section := range []string{"Run a job under a lock", "Elect a leader", "Register services"} {
-		for _, s := range consoleBlocks(t, "locks.md", section)[0] {
+		for _, s := range consoleBlocks(t, "use/locks.md", section)[0] {
 			s.run(t, dir, strings.NewReplacer(), env)
 		}
 	}
@@ -278,7 +276,7 @@ func TestDailyJobRunsOnce(t *testing.T) {
 	dir := build(t)
 	noon := fmt.Sprint("TZ=NOON", time.Now().UTC().Hour()-12) // so that the date does not change
 	env := []string{"BALSA_ENDPOINTS=" + startNode(t, dir), "PATH=" + dir + ":" + os.Getenv("PATH"), noon}
-	_, section, _ := strings.Cut(readText(t, "locks.md"), "\n## Run a job once a day\n")
+	_, section, _ := strings.Cut(readText(t, "use/locks.md"), "\n## Run a job once a day\n")
 	_, script, _ := strings.Cut(section, "```sh\n")
 	script, _, _ = strings.Cut(script, "```")
 	if err := os.WriteFile(filepath.Join(dir, "nightly.sh"), []byte(script), 0o600); err != nil {

@@ -15,24 +15,12 @@ import (
 	"testing"
 )
 
-// "go generate ./docs" writes all generated pages. The last step takes about half an hour; to leave
-// it out, add "-skip matrix".
-//
-//go:generate go test ../cmd/balsa -run TestCommandReferenceIsCurrent -update
-//go:generate go test . -run AreCovered|AreThoseOfTheSource|ReferenceIsCurrent|LanguagesPage -update
-//go:generate go test ../cmd/balsa-lab/internal/book -run AreThoseOfTheSource -update
-//go:generate env TEST_LEVEL=ci go test ../cmd/balsa-lab -run TestFigures -update
-//go:generate go test ../cmd/balsa-lab/internal/intro -run TestChapterIsCurrent -update
-//go:generate go test ../raft/mutants -run TestMutantsPageIsCurrent -rewrite
-//go:generate go test ../raft/sim -run TestScenarioPageIsCurrent -update
-//go:generate go -C .. run ./cmd/balsa-mutants/matrix
-
 const metricsIntroduction = `# Metrics
 
 Each node serves these metrics at ~/metrics~, in the format of Prometheus, along with the usual ~go_*~ and
 ~process_*~ metrics of a Go program. Those that describe Raft appear once the node belongs to a cluster.
-[Monitoring](../operations.md#monitoring) describes the alerts and the dashboard, and
-[Upgrading](../upgrading.md) lists former names, which are still served.
+[Monitoring](../run/operations.md#monitoring) describes the alerts and the dashboard, and
+[Upgrading](upgrading.md) lists former names, which are still served.
 
 This page is generated from [~metrics.go~](../../cmd/balsa/internal/server/metrics.go), by ~go generate ./docs~.
 
@@ -143,7 +131,7 @@ func TestRoutesAreListed(t *testing.T) {
 	if len(routes) < 20 {
 		t.Fatalf("found only %d routes; is the pattern still right?", len(routes))
 	}
-	for _, page := range []string{"api.md", "../api/doc.go"} {
+	for _, page := range []string{"use/api.md", "../api/doc.go"} {
 		text := readText(t, page)
 		for _, route := range routes {
 			method, path := strings.ToUpper(route[1]), route[2]

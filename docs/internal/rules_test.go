@@ -76,7 +76,7 @@ func skipHidden(err error) error {
 }
 
 func TestRulesAreCovered(t *testing.T) {
-	table, err := os.ReadFile("rules.md")
+	table, err := os.ReadFile("design/rules.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,12 +84,12 @@ func TestRulesAreCovered(t *testing.T) {
 	for _, problem := range problems {
 		t.Error(problem)
 	}
-	checkPage(t, "rules.md", page)
+	checkPage(t, "design/rules.md", page)
 }
 
 func TestTagsCiteSourceOfTheirRule(t *testing.T) {
 	sources := map[string][]string{}
-	for line := range strings.Lines(readText(t, "rules.md")) {
+	for line := range strings.Lines(readText(t, "design/rules.md")) {
 		if m := rowPattern.FindStringSubmatch(line); m != nil {
 			sources[m[1]] = strings.Split(m[3], ", ")
 		}
@@ -103,7 +103,7 @@ func TestTagsCiteSourceOfTheirRule(t *testing.T) {
 	})
 }
 
-// rulesPage returns the updated docs/rules.md, and problems that it found. It keeps the first
+// rulesPage returns the updated docs/design/rules.md, and problems that it found. It keeps the first
 // three columns of the table and generates the others. If mutants is nil, the page has no column
 // for them.
 func rulesPage(table string, tags map[string][]string, found []marker, mutants map[string][]string) (page string, problems []string) {
@@ -164,7 +164,7 @@ func rulesPage(table string, tags map[string][]string, found []marker, mutants m
 	for _, all := range []map[string][]string{tags, mutants} {
 		for rule, where := range all {
 			if !known[rule] {
-				wrong("unknown rule %s in %v: add it to docs/rules.md", rule, where)
+				wrong("unknown rule %s in %v: add it to docs/design/rules.md", rule, where)
 			}
 		}
 	}
@@ -269,7 +269,7 @@ func TestRulesPageFindsProblems(t *testing.T) {
 		found = append(found, marker{rule: rule, file: "raft/x_test.go", name: "TestX"})
 	}
 	page, problems := rulesPage(table.String(), tags, found, mutants)
-	if len(problems) > 0 || !strings.Contains(page, "| `area.rule-a` | It says. | §5.1, thesis 3.8 | [`raft/core.go`](../raft/core.go) | [`TestX`](../raft/x_test.go) | mutant |") {
+	if len(problems) > 0 || !strings.Contains(page, "| `area.rule-a` | It says. | §5.1, thesis 3.8 | [`raft/core.go`](../../raft/core.go) | [`TestX`](../../raft/x_test.go) | mutant |") {
 		t.Fatalf("%v\n%s", problems, page)
 	}
 	if again, _ := rulesPage(page, tags, found, mutants); again != page {

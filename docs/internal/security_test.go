@@ -9,11 +9,11 @@ import (
 
 // The tests that security.md names as proof exist.
 func TestSecurityPageNamesTests(t *testing.T) {
-	page, err := os.ReadFile("security.md")
+	page, err := os.ReadFile("run/security.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	links := regexp.MustCompile("\\[`(Test\\w+)`\\]\\(\\.\\./(\\S+)\\)").FindAllStringSubmatch(string(page), -1)
+	links := regexp.MustCompile("\\[`(Test\\w+)`\\]\\(\\.\\./\\.\\./(\\S+)\\)").FindAllStringSubmatch(string(page), -1)
 	if len(links) == 0 {
 		t.Error("security.md names no test")
 	}

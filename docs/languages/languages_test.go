@@ -1,4 +1,4 @@
-// Package languages_test runs the programs of docs/languages.md against real nodes. It needs
+// Package languages_test runs the programs of docs/use/languages.md against real nodes. It needs
 // python3, node, Chromium, and the packages from npm that ".ci/lint install" installs.
 package languages_test
 

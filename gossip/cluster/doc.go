@@ -1,7 +1,7 @@
 // Package cluster forms a Raft cluster. It connects the log, gossip, the transport, the Raft node
 // and the autopilot.
 //
-// [Replicate] runs a state machine with three methods on it: see docs/embedding.md. [Server] is the
+// [Replicate] runs a state machine with three methods on it: see docs/use/embedding.md. [Server] is the
 // layer below, for a program that brings its own log and [node.StateMachine], as balsa serve does.
 //
 // If the disk of the log fails, the process ends: see [logstore.Options].Fatal.

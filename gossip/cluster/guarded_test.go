@@ -49,7 +49,7 @@ func TestReplicaWithReplacedDirectoryIsReadAndClosed(t *testing.T) {
 	}
 	r.awaitMissingFile()
 	_, err := r.Propose(t.Context(), []byte("e"))
-	wantError(t, err, "nothing was written", "deleted, moved or replaced", "docs/embedding.md")
+	wantError(t, err, "nothing was written", "deleted, moved or replaced", "docs/use/embedding.md")
 	wantError(t, r.Close(), "stopped without closing the data directory")
 	if files, err := os.ReadDir(cfg.DataDir); err != nil || len(files) > 0 {
 		t.Errorf("the other directory has %v, %v", files, err)

@@ -116,7 +116,7 @@ func (replicaService) SetRoom(raft.Room, string)   {}
 
 func (s replicaService) SetMissingFile(path, problem string) string {
 	if path != "" {
-		problem += `. Otherwise see "Failures" in docs/embedding.md`
+		problem += `. Otherwise see "Failures" in docs/use/embedding.md`
 	}
 	s.disk.problem.Store(problem)
 	return problem

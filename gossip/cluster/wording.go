@@ -9,7 +9,7 @@ import (
 // The remedies in the messages of all parts name the flags and commands of balsa, and some arrive
 // from other nodes. For the user of a Replica, fieldNames replaces those with the names in Go.
 var fieldNames = strings.NewReplacer(
-	"run `balsa recover` with the --id and --data-dir of this node, which shows what can be saved", `call Restore with this data directory or a backup: see "A lost majority" in docs/embedding.md`,
+	"run `balsa recover` with the --id and --data-dir of this node, which shows what can be saved", `call Restore with this data directory or a backup: see "A lost majority" in docs/use/embedding.md`,
 	"run `balsa remove`", "call Replica.Remove",
 	"run balsa remove", "call Replica.Remove for node",
 	"balsa status shows on each node what to do", "if both should exist, give each a different Config.Gossip.Cluster; "+

@@ -101,7 +101,7 @@
 // give names to the numbers.
 //
 // This is what [Write] writes. [Read] also accepts names as "client" and "node", fractions
-// and dates as times, and any JSON as a key or value: see docs/histories.md.
+// and dates as times, and any JSON as a key or value: see docs/check/histories.md.
 //
 //	kind                input           output if ok        output if conflict
 //	get                 key             found value revision

@@ -5,7 +5,7 @@
 // Plain go test uses the files in testdata/COMMIT, which the released programs wrote. With
 // TEST_LEVEL=ci, further tests build each release from the git history.
 //
-// The files accepted-*.txt list the incompatible changes that docs/upgrading.md describes. Any other
+// The files accepted-*.txt list the incompatible changes that docs/reference/upgrading.md describes. Any other
 // one fails a test. An exported Go name stays for good, so testdata/added-api.txt must give the
 // reason for each one that the newest release lacks.
 //

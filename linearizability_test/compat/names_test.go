@@ -79,7 +79,7 @@ func compareWithAccepted(t *testing.T, changes []string, file string) {
 	}
 	for _, change := range accepted {
 		if !slices.Contains(changes, change) {
-			t.Errorf("this is compatible again; remove it from %s and docs/upgrading.md: %s", file, change)
+			t.Errorf("this is compatible again; remove it from %s and docs/reference/upgrading.md: %s", file, change)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-// Package course is what you need to write your own Raft: see docs/exercises.md.
+// Package course is what you need to write your own Raft: see docs/course/exercises.md.
 //
 // You implement [Server]. The simulator calls its methods one at a time, and reads the
 // [State] after each call. The server acts on the world only through its [Host]. In the second

@@ -84,7 +84,7 @@ func (d *Detector) CheckSnapshot(ctx context.Context, offer node.SnapshotOffer, 
 		_ = r.node.Stop() // the owner gets the reason from Err
 	case r.warned.Swap(uint64(offer.Term)) != uint64(offer.Term):
 		d.logger.Warn("refusing the snapshot of a leader that this node cannot identify as a member: "+
-			"see \"Diverged logs\" in docs/recovery.md", "reason", conflict)
+			"see \"Diverged logs\" in docs/run/recovery.md", "reason", conflict)
 	}
 	return fmt.Errorf("%w: %w", node.ErrSnapshotRefused, conflict)
 }

@@ -3,7 +3,7 @@
 //
 // The cluster consists of real cores (package raft), moved by hand in the simulator
 // ([sim.Hand]). Nothing happens until the reader chooses it. Each choice is a line of a
-// scenario, as in docs/scenarios.md, so a run can be repeated, shortened and sent to
+// scenario, as in docs/design/scenarios.md, so a run can be repeated, shortened and sent to
 // another reader as text. If a guarantee is violated, the run continues, to show the
 // consequences.
 //

@@ -53,7 +53,7 @@ func found(t *testing.T, scenario, actions, mutant string, step int) (all, atSte
 
 func TestLinksInDocumentationShowMutants(t *testing.T) {
 	instrumented(t)
-	page, err := os.ReadFile("../../docs/mutants.md")
+	page, err := os.ReadFile("../../docs/design/mutants.md")
 	if err != nil {
 		t.Fatal(err)
 	}

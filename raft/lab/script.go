@@ -18,9 +18,9 @@ type Run struct {
 	Title string `json:"title"`
 	// Intro explains the run.
 	Intro string `json:"intro"`
-	// Rules are the names of the rules that the run shows: see docs/rules.md.
+	// Rules are the names of the rules that the run shows: see docs/design/rules.md.
 	Rules []string `json:"rules,omitempty"`
-	// Mutant switches a rule off: see docs/mutants.md. In a challenge, it is off from the
+	// Mutant switches a rule off: see docs/design/mutants.md. In a challenge, it is off from the
 	// beginning. At the end of a lesson, the reader can switch it off.
 	Mutant string `json:"mutant,omitempty"`
 	// Scenario is the run as a scenario without actions. With the actions of the steps,

@@ -19,7 +19,7 @@
 //	missing.go           known mistakes without a mutant, and changes that are not bugs
 //	runner.go            builds a program with a mutant and runs its checks
 //	simulator_checks.go  checks of the simulator and the model checker beyond Figure 3
-//	table.go             generates docs/mutants.md
+//	table.go             generates docs/design/mutants.md
 //	runs                 scenarios: short runs that show the bugs of the exercises
 //
 // The programs that use the mutants are cmd/balsa-exercise and those in cmd/balsa-mutants.
@@ -27,12 +27,12 @@
 // # Usage
 //
 //	go test ./raft/mutants                                          check that all apply
-//	go test ./raft/mutants -rewrite                                 write docs/mutants.md
+//	go test ./raft/mutants -rewrite                                 write docs/design/mutants.md
 //	TEST_LEVEL=ci go test ./raft/mutants                            kill a few
 //	TEST_LEVEL=night go test ./raft/mutants -timeout 0              kill all
 //	TEST_LEVEL=night go test ./raft/mutants -run Killed/figure-8 -v kill one, and show the violation
 //	TEST_LEVEL=night go test ./raft/mutants -run Killed//scenario   prove the exercises
-//	go run ./cmd/balsa-mutants/matrix                  write docs/fault-matrix.md
+//	go run ./cmd/balsa-mutants/matrix                  write docs/design/fault-matrix.md
 //	go run ./cmd/balsa-mutants/run figure-8 ./cmd/balsa sim --trace
 //
 // # Checks

@@ -14,7 +14,7 @@ import (
 type Mutant struct {
 	// Name is unique and describes the bug.
 	Name string
-	// Rule is the rule in docs/rules.md that the bug breaks.
+	// Rule is the rule in docs/design/rules.md that the bug breaks.
 	Rule string
 	// Source is where the bug was found or described before, if anywhere. A number such as
 	// M4 groups the mutants of one well-known mistake, so that a test notices if the last

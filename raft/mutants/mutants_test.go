@@ -16,7 +16,7 @@ import (
 	"balsa/linearizability_test/level"
 )
 
-var rewriteFlag = flag.Bool("rewrite", false, "write docs/mutants.md")
+var rewriteFlag = flag.Bool("rewrite", false, "write docs/design/mutants.md")
 
 const root = "../.."
 
@@ -39,7 +39,7 @@ func TestMutantsApply(t *testing.T) {
 var rulePattern = regexp.MustCompile("(?m)^\\| `([a-z]+\\.[a-z-]+)` \\|")
 
 func TestRulesAndMutantsMatch(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(root, "docs", "rules.md"))
+	text, err := os.ReadFile(filepath.Join(root, "docs", "design", "rules.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +56,7 @@ func TestRulesAndMutantsMatch(t *testing.T) {
 	}
 	for _, m := range All() {
 		if !rules[m.Rule] {
-			t.Errorf("mutant %s breaks rule %q, which docs/rules.md does not list", m.Name, m.Rule)
+			t.Errorf("mutant %s breaks rule %q, which docs/design/rules.md does not list", m.Name, m.Rule)
 		}
 		delete(unbroken, m.Rule)
 	}
@@ -86,7 +86,7 @@ func TestKnownMistakesAreCovered(t *testing.T) {
 }
 
 func TestMutantsPageIsCurrent(t *testing.T) {
-	path := filepath.Join(root, "docs", "mutants.md")
+	path := filepath.Join(root, "docs", "design", "mutants.md")
 	if *rewriteFlag {
 		if err := os.WriteFile(path, []byte(Page()), 0o644); err != nil {
 			t.Fatal(err)
@@ -97,7 +97,7 @@ func TestMutantsPageIsCurrent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if expandLinks(t, string(text)) != expandLinks(t, Page()) {
-		t.Error("docs/mutants.md is out of date: run go test ./raft/mutants -rewrite")
+		t.Error("docs/design/mutants.md is out of date: run go test ./raft/mutants -rewrite")
 	}
 }
 

@@ -67,7 +67,7 @@ func (m Mutant) needsCheck() bool {
 	return named != "" && !slices.ContainsFunc(strings.Split(safety, "|"), func(property string) bool { return strings.Contains(named, property) })
 }
 
-// simulatorChecksPage returns the section of docs/mutants.md about mutants that the
+// simulatorChecksPage returns the section of docs/design/mutants.md about mutants that the
 // properties of Figure 3 do not detect.
 func simulatorChecksPage() string {
 	var (

@@ -10,7 +10,7 @@ import (
 	"balsa/raft/sim"
 )
 
-// Page returns docs/mutants.md.
+// Page returns docs/design/mutants.md.
 func Page() string {
 	var b strings.Builder
 	all := All()
@@ -28,7 +28,7 @@ A mutant is a deliberate bug: the real code with one rule broken, in all places 
 if it fails with the bug. Each of the %d mutants must be killed by all the checks listed here: %d by a scenario, %d by random runs of the
 simulator, %d by the model checker, %d by a Go test, and %d by a script whose trace
 changes. The real code passes the same checks. Package
-[raft/mutants](../raft/mutants/doc.go) contains the mutants and explains how to run them.
+[raft/mutants](../../raft/mutants/doc.go) contains the mutants and explains how to run them.
 This page is generated: `+"`go test ./raft/mutants -rewrite`"+`.
 
 Do not read on if you want to find such bugs yourself: `+"`balsa exercise`"+` gives you copies of the
@@ -37,7 +37,7 @@ code with one bug each, and checks your solutions.
 - **See it** opens the bug in the lab, at the step that shows its consequence. Start
   `+"`balsa lab`"+` first. For other mutants, run
   `+"`go run ./cmd/balsa-mutants/run NAME ./cmd/balsa sim --hunt 1m`"+`. If it prints a link, add `+"`/NAME`"+` to it.
-- **Scenario**: a short run in [`+"`raft/mutants/runs`"+`](../raft/mutants/runs), which `+"`balsa sim --scenario`"+`
+- **Scenario**: a short run in [`+"`raft/mutants/runs`"+`](../../raft/mutants/runs), which `+"`balsa sim --scenario`"+`
   can replay, violates a property.
 - **Simulator**: one of the given number of seeds, counted from 1, must show the violation.
   Faults have the names of `+"`balsa sim --faults`"+`; "any" means that each seed selects its own.

@@ -42,7 +42,7 @@ func (l *loop) logRefused(m raft.Message, reason error) {
 		return
 	}
 	l.node.cfg.Logger.Warn("raft: ignoring messages that no server of this cluster can have sent. Find the process that sends them and stop it; "+
-		"if it is a member, an old copy of a data directory is probably in use: see \"Diverged logs\" in docs/recovery.md",
+		"if it is a member, an old copy of a data directory is probably in use: see \"Diverged logs\" in docs/run/recovery.md",
 		"sender", m.From, "reason", reason, "count", r.count)
 	*r = refusedMessages{logged: now}
 }

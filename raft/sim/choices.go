@@ -70,7 +70,7 @@ const (
 )
 
 // choicePoints describes all points. The help texts, which include the defaults in
-// brackets, are for authors of scenarios (docs/scenarios.md).
+// brackets, are for authors of scenarios (docs/design/scenarios.md).
 var choicePoints = [...]struct {
 	name     string
 	location location

@@ -13,7 +13,7 @@ const LabAddress = "127.0.0.1:2014"
 
 // LabLink returns a link to a run in the lab. The run is the name of a script of package
 // raft, or comes from [Scenario.ForLink]. After it follow the number of a step and, if the
-// lab should put a bug into the servers, the name of a mutant (docs/mutants.md). If the
+// lab should put a bug into the servers, the name of a mutant (docs/design/mutants.md). If the
 // last part is "hidden", the lab does not show the source of the bug. cmd/balsa-lab/page/link.js
 // reads such links.
 func LabLink(run, step string, more ...string) string {

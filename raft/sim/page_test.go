@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// scenarioPage returns the generated tables of docs/scenarios.md.
+// scenarioPage returns the generated tables of docs/design/scenarios.md.
 func scenarioPage() string {
 	var b strings.Builder
 	b.WriteString("| action | | what happens |\n|---|---|---|\n")
@@ -46,9 +46,9 @@ func scenarioPage() string {
 	return b.String()
 }
 
-// Run the test with -update to generate the tables of docs/scenarios.md.
+// Run the test with -update to generate the tables of docs/design/scenarios.md.
 func TestScenarioPageIsCurrent(t *testing.T) {
-	const path, mark = "../../docs/scenarios.md", "<!-- what follows is generated: go test ./raft/sim -run Page -update -->\n"
+	const path, mark = "../../docs/design/scenarios.md", "<!-- what follows is generated: go test ./raft/sim -run Page -update -->\n"
 	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

@@ -92,7 +92,7 @@ func record(dir string) error {
 		}
 		all.Groups = append(all.Groups, listed)
 	}
-	text, err := os.ReadFile("docs/rules.md")
+	text, err := os.ReadFile("docs/design/rules.md")
 	if err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func record(dir string) error {
 	return write(filepath.Join(dir, "index.json"), all)
 }
 
-// rule is a rule of docs/rules.md, with the mutants that switch it off.
+// rule is a rule of docs/design/rules.md, with the mutants that switch it off.
 type rule struct {
 	Text    string   `json:"text"`
 	Source  string   `json:"source"`
@@ -116,7 +116,7 @@ type mutant struct {
 
 var ruleRow = regexp.MustCompile("(?m)^\\| `([a-z]+\\.[a-z-]+)` \\| ([^|]+) \\| ([^|]+) \\|")
 
-// rules reads the table of rules in docs/rules.md.
+// rules reads the table of rules in docs/design/rules.md.
 func rules(page string, mutants []probe.Mutant) (map[string]rule, error) {
 	all := map[string]rule{}
 	for _, row := range ruleRow.FindAllStringSubmatch(page, -1) {
@@ -129,7 +129,7 @@ func rules(page string, mutants []probe.Mutant) (map[string]rule, error) {
 		all[row[1]] = r
 	}
 	if len(all) == 0 {
-		return nil, errors.New("docs/rules.md contains no table of rules")
+		return nil, errors.New("docs/design/rules.md contains no table of rules")
 	}
 	return all, nil
 }

@@ -1,4 +1,4 @@
-// Command matrix writes docs/fault-matrix.md. It simulates each mutant of the core with
+// Command matrix writes docs/design/fault-matrix.md. It simulates each mutant of the core with
 // different combinations of faults, and records which of them expose the bug.
 //
 //	go run ./cmd/balsa-mutants/matrix
@@ -49,7 +49,7 @@ func main() {
 		seeds        = flag.Int("seeds", 40, "simulate the seeds 1 to `N` for each cell")
 		only         = flag.String("only", "", "include only mutants whose name matches this regular `expression`")
 		consequences = flag.Bool("consequences", false, "ignore violations that no client can observe, to find their consequences")
-		out          = flag.String("o", "docs/fault-matrix.md", "output `file`")
+		out          = flag.String("o", "docs/design/fault-matrix.md", "output `file`")
 	)
 	flag.Parse()
 	if err := run(*seeds, *only, *consequences, *out); err != nil {

@@ -16,7 +16,7 @@ import (
 
 func main() {
 	if len(os.Args) < 3 {
-		fmt.Fprintln(os.Stderr, "usage: go run ./cmd/balsa-mutants/run MUTANT ./PACKAGE [ARGUMENT ...]; docs/mutants.md lists the mutants")
+		fmt.Fprintln(os.Stderr, "usage: go run ./cmd/balsa-mutants/run MUTANT ./PACKAGE [ARGUMENT ...]; docs/design/mutants.md lists the mutants")
 		os.Exit(2)
 	}
 	err := run(os.Args[1], os.Args[2], os.Args[3:])
@@ -33,7 +33,7 @@ func run(name, pkg string, arguments []string) error {
 	all := mutants.All()
 	i := slices.IndexFunc(all, func(m mutants.Mutant) bool { return m.Name == name })
 	if i < 0 {
-		return fmt.Errorf("unknown mutant %q; docs/mutants.md lists all", name)
+		return fmt.Errorf("unknown mutant %q; docs/design/mutants.md lists all", name)
 	}
 	dir, err := os.MkdirTemp("", "mutant")
 	if err != nil {

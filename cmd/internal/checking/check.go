@@ -45,7 +45,7 @@ are linearizable. If they are not, the command prints the few operations that co
 each other. The store need not be balsa.
 
 FILE is one of these, or - for standard input:
-  - a history in balsa's format: lines of JSON, described in docs/histories.md
+  - a history in balsa's format: lines of JSON, described in docs/check/histories.md
   - the history.edn, history.txt or log of a test by Jepsen or Maelstrom
 It may be compressed with gzip.
 

@@ -127,11 +127,11 @@ var storeMistakes = map[string]struct {
 	"state-not-restored":        {7, restores},      // NodeDB-Lab/nodedb#162
 	"older-snapshot-saved":      {7, snapshotGrows}, // hashicorp/raft#248
 	"labeled-with-current-term": {7, compacts},      // microsoft/CCF#2648
-	"labeled-with-commit":       {7, compacts},      // docs/pitfalls.md, 58
-	"sessions-not-in-snapshot":  {7, keepsSessions}, // atomix/atomix#417; docs/pitfalls.md, 72
-	"conflicting-log-kept":      {7, discardsLog},   // docs/pitfalls.md, 55
-	"matching-log-discarded":    {7, keepsSuffix},   // docs/pitfalls.md, 55
-	"stale-snapshot-unanswered": {7, sendsSnapshot}, // docs/pitfalls.md, 56 and 57
+	"labeled-with-commit":       {7, compacts},      // docs/course/pitfalls.md, 58
+	"sessions-not-in-snapshot":  {7, keepsSessions}, // atomix/atomix#417; docs/course/pitfalls.md, 72
+	"conflicting-log-kept":      {7, discardsLog},   // docs/course/pitfalls.md, 55
+	"matching-log-discarded":    {7, keepsSuffix},   // docs/course/pitfalls.md, 55
+	"stale-snapshot-unanswered": {7, sendsSnapshot}, // docs/course/pitfalls.md, 56 and 57
 
 	// The book and the skeleton warn of these.
 	"checked-at-request":       {6, executesOnce},

@@ -1,5 +1,5 @@
 // Package protocol makes a program in any language look like a [course.Server]. It translates
-// calls into the JSON lines of docs/course-protocol.md, and the answers into changes of the State
+// calls into the JSON lines of docs/course/protocol.md, and the answers into changes of the State
 // and calls of the Host. It starts no process, so the lab can use it in a browser: see package program.
 //
 // Files: client.go (one exchange), server.go (the calls and their effects), wire.go (the JSON
@@ -22,7 +22,7 @@ import (
 const Version = 1
 
 // Page describes the protocol.
-const Page = "docs/course-protocol.md"
+const Page = "docs/course/protocol.md"
 
 // Error means that a program cannot be used any more.
 type Error struct {

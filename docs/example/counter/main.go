@@ -1,4 +1,4 @@
-// Counter replicates named counters: see docs/embedding.md.
+// Counter replicates named counters: see docs/use/embedding.md.
 package main
 
 import (

@@ -15,7 +15,7 @@ import (
 	"balsa/raft"
 )
 
-// Examples of operating a replica, to which docs/embedding.md links.
+// Examples of operating a replica, to which docs/use/embedding.md links.
 
 func describe(ctx context.Context, replica *cluster.Replica) (string, error) {
 	s, err := replica.Status(ctx)

@@ -24,7 +24,7 @@ func readText(t *testing.T, file string) string {
 
 // blocks returns the code blocks of the page that have a language.
 func blocks(t *testing.T, language string) (all []string) {
-	for _, m := range regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```").FindAllStringSubmatch(readText(t, "../../embedding.md"), -1) {
+	for _, m := range regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```").FindAllStringSubmatch(readText(t, "../../use/embedding.md"), -1) {
 		all = append(all, m[1])
 	}
 	return all
@@ -33,12 +33,12 @@ func blocks(t *testing.T, language string) (all []string) {
 func TestPageShowsTheSource(t *testing.T) {
 	code := blocks(t, "go")
 	if len(code) == 0 {
-		t.Fatal("docs/embedding.md shows no Go code")
+		t.Fatal("docs/use/embedding.md shows no Go code")
 	}
 	tested := readText(t, "main.go") + readText(t, "../../../cmd/balsa/balsatest/balsatest_test.go")
 	for _, block := range code {
 		if !strings.Contains(tested, "\n\n"+block) {
-			t.Errorf("this block of docs/embedding.md is neither in main.go nor in balsatest_test.go:\n%s", block)
+			t.Errorf("this block of docs/use/embedding.md is neither in main.go nor in balsatest_test.go:\n%s", block)
 		}
 	}
 }
@@ -76,7 +76,7 @@ func TestCounterPassesTorture(t *testing.T) {
 
 func TestTortureFindsLocalReads(t *testing.T) {
 	level.Night(t)
-	replacement := regexp.MustCompile("replace `(.*?)`\\swith `(.*?)`").FindStringSubmatch(readText(t, "../../embedding.md"))
+	replacement := regexp.MustCompile("replace `(.*?)`\\swith `(.*?)`").FindStringSubmatch(readText(t, "../../use/embedding.md"))
 	if replacement == nil {
 		t.Fatal("the page does not show how to read locally")
 	}

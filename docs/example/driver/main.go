@@ -1,4 +1,4 @@
-// Driver connects balsa-check torture to the counter: see docs/embedding.md. Its arguments are the
+// Driver connects balsa-check torture to the counter: see docs/use/embedding.md. Its arguments are the
 // HTTP addresses of the nodes.
 package main
 

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// TestLifeOfACluster follows the parts of docs/kubernetes.md that need no API server.
+// TestLifeOfACluster follows the parts of docs/run/kubernetes.md that need no API server.
 func TestLifeOfACluster(t *testing.T) {
 	if !isolated(t) {
 		return

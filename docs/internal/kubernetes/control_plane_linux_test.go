@@ -108,7 +108,7 @@ func (k *controlPlane) newWorkplace() (dir string, command func(script string) *
 	t, dir, bin := k.t, k.dir+"/operator", k.dir+"/bin"
 	kubectl, err := exec.LookPath("kubectl")
 	check(t, err)
-	docs, err := filepath.Abs("..")
+	docs, err := filepath.Abs("../..")
 	check(t, err, os.Mkdir(dir, 0o755), os.Symlink(docs, dir+"/docs"), os.Mkdir(bin, 0o755), os.Symlink(os.Getenv(programVariable), bin+"/balsa"),
 		os.WriteFile(bin+"/kubectl", fmt.Appendf(nil, `#!/bin/sh
 			[ "$1" = exec ] || exec %q --kubeconfig %q "$@"

@@ -1,4 +1,4 @@
-module balsa/docs/kubernetes
+module balsa/docs/internal/kubernetes
 
 go 1.26.0
 

@@ -52,7 +52,7 @@ func decode(text string) (objects []runtime.Object, err error) {
 }
 
 func manifest(t *testing.T) string {
-	text, err := os.ReadFile("../deploy/kubernetes.yml")
+	text, err := os.ReadFile("../../deploy/kubernetes.yml")
 	check(t, err)
 	return string(text)
 }

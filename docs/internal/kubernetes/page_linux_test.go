@@ -23,7 +23,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// operator follows docs/kubernetes.md.
+// operator follows docs/run/kubernetes.md.
 type operator struct {
 	*machines
 	workplace string
@@ -67,7 +67,7 @@ func TestPageWithControlPlane(t *testing.T) {
 
 // block returns the first code block after a heading of the page.
 func (o *operator) block(heading string) string {
-	page, err := os.ReadFile("../kubernetes.md")
+	page, err := os.ReadFile("../../run/kubernetes.md")
 	check(o.t, err)
 	found := regexp.MustCompile("(?s)# " + heading + "\n.*?```\\w+\n(.*?)```").FindSubmatch(page)
 	if found == nil {

@@ -47,7 +47,7 @@ func isolated(t *testing.T) bool {
 		t.Skip("starts pods: needs root and ip")
 	}
 	program := filepath.Join(t.TempDir(), "balsa")
-	run(t, "go", "build", "-C", "../..", "-o", program, "./cmd/balsa")
+	run(t, "go", "build", "-C", "../../..", "-o", program, "./cmd/balsa")
 	t.Setenv(programVariable, program)
 	cmd := exec.Command("unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc",
 		os.Args[0], "-test.v", "-test.timeout=25m", "-test.run=^"+t.Name()+"$")

@@ -31,7 +31,7 @@ type Line struct {
 	Text   string `json:"text"`
 	// Change is "+" if a mutant adds the line, and "-" if it removes it.
 	Change string `json:"change,omitempty"`
-	// Rule is the rule of docs/rules.md that the line implements.
+	// Rule is the rule of docs/design/rules.md that the line implements.
 	Rule string `json:"rule,omitempty"`
 }
 

@@ -1,6 +1,6 @@
 // Package supervise runs a command of the user, which it calls a job, as a shell does. The job
 // behaves as it does alone, but can be tied to a lease, and does not outlive this process.
-// "How balsa runs a job" in docs/locks.md describes the behaviour.
+// "How balsa runs a job" in docs/use/locks.md describes the behaviour.
 //
 // Files: supervise.go, lease.go (stops a job in time), job_unix.go (signals, and the end of a job),
 // terminal_unix.go (prompts and Ctrl-Z), processes_unix.go (finds all processes of a job),

@@ -1,4 +1,4 @@
-"""Runs the class Server of server.py in the working directory: see docs/course-protocol.md."""
+"""Runs the class Server of server.py in the working directory: see docs/course/protocol.md."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The JSON forms of docs/course-protocol.md, for the types of course.py."""
+"""The JSON forms of docs/course/protocol.md, for the types of course.py."""
 
 from __future__ import annotations
 

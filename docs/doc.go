@@ -1,0 +1,12 @@
+// Package docs contains no code. "go generate ./docs" writes all generated pages. Its last step takes
+// about half an hour; to leave it out, add "-skip matrix". The tests of the pages are in internal.
+package docs
+
+//go:generate go test ../cmd/balsa/internal/cli -run TestCommandReferenceIsCurrent -update
+//go:generate go test ./internal -run AreCovered|AreThoseOfTheSource|ReferenceIsCurrent|LanguagesPage -update
+//go:generate go test ../cmd/balsa-lab/internal/book -run AreThoseOfTheSource -update
+//go:generate env TEST_LEVEL=ci go test ../cmd/balsa-lab -run TestFigures -update
+//go:generate go test ../cmd/balsa-lab/internal/intro -run TestChapterIsCurrent -update
+//go:generate go test ../raft/mutants -run TestMutantsPageIsCurrent -rewrite
+//go:generate go test ../raft/sim -run TestScenarioPageIsCurrent -update
+//go:generate go -C .. run ./cmd/balsa-mutants/matrix
