@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"balsa/cmd/internal/judge"
+	"balsa/cmd/internal/course/judge"
 	"balsa/raft/mutants"
 	"balsa/raft/platform"
 	"balsa/raft/sim"

@@ -17,8 +17,8 @@ import (
 	"strings"
 	"time"
 
-	"balsa/cmd/internal/judge"
-	"balsa/cmd/internal/program"
+	"balsa/cmd/internal/course/judge"
+	"balsa/cmd/internal/course/program"
 	"balsa/raft/lab/instrument"
 	"balsa/raft/mutants"
 	"balsa/raft/platform"
@@ -61,7 +61,7 @@ func startCourse(out io.Writer, f folder) error {
 
 // startGo writes the skeleton in Go. The file go.mod only lets an editor find package raft.
 func startGo(f folder) (first string, err error) {
-	skeleton, err := platform.ReadText(filepath.Join(f.Root, "cmd", "internal", "yourraft", "server.go"))
+	skeleton, err := platform.ReadText(filepath.Join(f.Root, "cmd", "internal", "course", "yourraft", "server.go"))
 	if err != nil {
 		return "", err
 	}
@@ -317,7 +317,7 @@ var (
 	// fatalError is how the Go runtime ends a program.
 	fatalError = regexp.MustCompile(`(?m)^(fatal error|panic): .*`)
 	// studentLine is a line of the student's package in a stack trace.
-	studentLine = regexp.MustCompile(`(?m)^balsa/cmd/internal/yourraft\..*\n.*?([^/\\]+\.go:\d+)`)
+	studentLine = regexp.MustCompile(`(?m)^balsa/cmd/internal/course/yourraft\..*\n.*?([^/\\]+\.go:\d+)`)
 )
 
 // explainFatal describes an error from which the judge cannot recover, so that there is no run.

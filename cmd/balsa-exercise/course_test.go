@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"balsa/cmd/internal/judge"
+	"balsa/cmd/internal/course/judge"
 	"balsa/linearizability_test/level"
 )
 
@@ -116,7 +116,7 @@ func TestStudentFinishesCourse(t *testing.T) {
 	if out, err := s.run("hint", "your-raft"); err != nil || !strings.Contains(out, "Stage 1") {
 		t.Errorf("the first hint: %v\n%s", err, out)
 	}
-	s.write(string(windowsText([]byte(s.read("../internal/judge/testdata/frugal/server.go")))))
+	s.write(string(windowsText([]byte(s.read("../internal/course/judge/testdata/frugal/server.go")))))
 	out, err := s.run("check", "your-raft", "--json", "--seeds", "9000-9004")
 	var r result
 	if err != nil || json.Unmarshal([]byte(out), &r) != nil || !r.Solved || len(r.Checks) != 5 || r.Seeds != "9000-9004" {

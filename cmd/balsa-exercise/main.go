@@ -14,8 +14,8 @@
 // Files: exercises.go (the exercises), folder.go (what "start" writes), source.go (the broken
 // copy), check.go, hint.go, course.go (the same three commands for your-raft), result.go (the
 // result of a check), judge (the program that runs the stages of the course), run.go (run and
-// torture), cluster (the program that they build), internal/node (a real node around a server).
-// program.go has the parts for a server in another language.
+// torture), cluster (the program that they build). program.go has the parts for a server in another
+// language. The engine of the course is in cmd/internal/course.
 package main
 
 import (
@@ -27,7 +27,7 @@ import (
 	"slices"
 	"strings"
 
-	"balsa/cmd/internal/judge"
+	"balsa/cmd/internal/course/judge"
 )
 
 const usage = `usage: balsa exercise [list] [--dir DIR]

@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"runtime/debug"
 
-	"balsa/cmd/internal/judge"
-	"balsa/cmd/internal/program"
-	"balsa/cmd/internal/protocol"
+	"balsa/cmd/internal/course/judge"
+	"balsa/cmd/internal/course/program"
+	"balsa/cmd/internal/course/protocol"
 	"balsa/raft/platform"
 	"balsa/raft/sim"
 )

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"balsa/cmd/internal/judge"
-	figure2 "balsa/cmd/internal/judge/testdata/figure2"
+	"balsa/cmd/internal/course/judge"
+	figure2 "balsa/cmd/internal/course/judge/testdata/figure2"
 	"balsa/linearizability_test/level"
 	"balsa/raft/sim"
 )

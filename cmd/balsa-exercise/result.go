@@ -6,7 +6,7 @@ import (
 	"io"
 	"strings"
 
-	"balsa/cmd/internal/judge"
+	"balsa/cmd/internal/course/judge"
 	"balsa/kv/history"
 )
 

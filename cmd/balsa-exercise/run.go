@@ -17,8 +17,8 @@ import (
 	"strings"
 	"syscall"
 
-	"balsa/cmd/internal/judge"
-	"balsa/cmd/internal/program"
+	"balsa/cmd/internal/course/judge"
+	"balsa/cmd/internal/course/program"
 	"balsa/raft/lab/instrument"
 	"balsa/raft/platform"
 )
@@ -153,7 +153,7 @@ func (f folder) buildWithServer(ctx context.Context, dir, built string) error {
 	if err != nil {
 		return err
 	}
-	skeleton := filepath.Join(root, "cmd", "internal", "yourraft")
+	skeleton := filepath.Join(root, "cmd", "internal", "course", "yourraft")
 	replace := map[string]string{filepath.Join(skeleton, "server.go"): "", filepath.Join(skeleton, "store.go"): ""}
 	for name, text := range files {
 		plain := filepath.Join(dir, "plain-"+name)
@@ -166,7 +166,7 @@ func (f folder) buildWithServer(ctx context.Context, dir, built string) error {
 		return err
 	}
 	// Optimized code can have no line for an endless loop.
-	return f.buildCluster(ctx, built, "-overlay="+overlay, "-gcflags=./cmd/internal/yourraft=-N -l")
+	return f.buildCluster(ctx, built, "-overlay="+overlay, "-gcflags=./cmd/internal/course/yourraft=-N -l")
 }
 
 // buildCluster builds the program cluster. Its own flags are those of the judge, so that both share

@@ -56,7 +56,7 @@ type store struct{} // the skeleton of your-store has this name, too
 
 // writeCorrect gives the student a correct server, with some texts replaced.
 func (s student) writeCorrect(oldAndNew ...string) {
-	text := s.read("../internal/judge/testdata/figure2/server.go")
+	text := s.read("../internal/course/judge/testdata/figure2/server.go")
 	for i := 0; i < len(oldAndNew); i += 2 {
 		if !strings.Contains(text, oldAndNew[i]) {
 			s.Fatalf("the server lacks %q", oldAndNew[i])

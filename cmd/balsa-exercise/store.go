@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"balsa/cmd/internal/judge"
+	"balsa/cmd/internal/course/judge"
 	"balsa/raft/platform"
 )
 
@@ -39,7 +39,7 @@ func startStore(out io.Writer, f folder) error {
 	if err != nil {
 		return err
 	}
-	skeleton, err := platform.ReadText(filepath.Join(f.Root, "cmd", "internal", "yourraft", "store.go"))
+	skeleton, err := platform.ReadText(filepath.Join(f.Root, "cmd", "internal", "course", "yourraft", "store.go"))
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 	"io"
 	"net/http"
 
-	"balsa/cmd/internal/program"
+	"balsa/cmd/internal/course/program"
 	"balsa/raft/lab"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"sync"
 
-	"balsa/cmd/internal/program"
+	"balsa/cmd/internal/course/program"
 	"balsa/raft/lab/instrument"
 	"balsa/raft/platform"
 )

@@ -86,7 +86,7 @@ func TestStudentSeesMistakeInBrowser(t *testing.T) {
 	if summary, _ := c.check("your-raft"); !strings.HasPrefix(summary, "Begin with ElectionTimeout") {
 		t.Errorf("the skeleton gets %q", summary)
 	}
-	solution, err := os.ReadFile("../internal/judge/testdata/figure2/server.go")
+	solution, err := os.ReadFile("../internal/course/judge/testdata/figure2/server.go")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ func TestStoreIsShownInBrowser(t *testing.T) {
 	level.CI(t)
 	c := newCourse(t)
 	solution := func(name string) string {
-		text, err := os.ReadFile(filepath.Join("../internal/judge/testdata/figure2", name))
+		text, err := os.ReadFile(filepath.Join("../internal/course/judge/testdata/figure2", name))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -23,7 +23,7 @@ func recordExercises(t *testing.T, program, module, archive string) {
 	exercise("start", "vote.once")
 	exercise("hint", "vote.once")
 	exercise("start", "your-raft")
-	writeFile(t, filepath.Join(dir, "your-raft", "server.go"), readFile(t, filepath.Join(module, "cmd/internal/judge/testdata/figure2/server.go")))
+	writeFile(t, filepath.Join(dir, "your-raft", "server.go"), readFile(t, filepath.Join(repository, "cmd/internal/course/judge/testdata/figure2/server.go")))
 	exercise("check", "your-raft")
 	zipDir(t, dir, archive)
 }
@@ -95,7 +95,8 @@ func TestProtocolOfCourseRemains(t *testing.T) {
 	for _, r := range releases[3:] {
 		dir := t.TempDir()
 		unzip(t, r.file(pythonArchive), dir)
-		host := filepath.Join(r.source(t), "cmd/internal/program/python/balsa_host.py")
+		// By name, because its folder differs between the releases.
+		host := filepath.Join(r.source(t), strings.TrimSpace(mustRun(t, r.source(t), "find", ".", "-name", "balsa_host.py")))
 		writeFile(t, filepath.Join(dir, "your-raft", "program.json"), fmt.Sprintf(`{"command": ["python3", "-B", %q]}`, host))
 		mustRun(t, repository, "go", "run", "./cmd/balsa-exercise", "check", "your-raft", "--seeds", "1", "--dir", dir)
 	}

@@ -18,10 +18,10 @@ import (
 	"strconv"
 	"syscall"
 
-	"balsa/cmd/balsa-exercise/internal/node"
 	"balsa/cmd/internal/child"
-	"balsa/cmd/internal/program"
-	yourraft "balsa/cmd/internal/yourraft" // the student may have renamed the package
+	"balsa/cmd/internal/course/node"
+	"balsa/cmd/internal/course/program"
+	yourraft "balsa/cmd/internal/course/yourraft" // the student may have renamed the package
 	"balsa/raft"
 )
 

@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 	"os"
 
-	"balsa/cmd/balsa-exercise/internal/node"
-	"balsa/cmd/internal/program"
-	"balsa/cmd/internal/protocol"
+	"balsa/cmd/internal/course/node"
+	"balsa/cmd/internal/course/program"
+	"balsa/cmd/internal/course/protocol"
 )
 
 // runWithProgram runs a node whose server is a program in another language. described is the value

@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"time"
 
-	"balsa/cmd/balsa-exercise/internal/node"
 	"balsa/cmd/internal/child"
+	"balsa/cmd/internal/course/node"
 	"balsa/cmd/internal/logqueue"
 	"balsa/kv/history"
 	"balsa/raft/platform"

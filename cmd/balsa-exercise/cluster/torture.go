@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"balsa/cmd/balsa-exercise/internal/node"
 	"balsa/cmd/internal/child"
+	"balsa/cmd/internal/course/node"
 	"balsa/cmd/internal/shell"
 	"balsa/kv/history"
 	"balsa/raft/platform"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"balsa/cmd/balsa-exercise/internal/node"
+	"balsa/cmd/internal/course/node"
 	"balsa/raft"
 )
 

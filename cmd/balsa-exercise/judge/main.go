@@ -16,8 +16,8 @@ import (
 	"os"
 	"runtime/debug"
 
-	"balsa/cmd/internal/judge"
-	_ "balsa/cmd/internal/yourraft"
+	"balsa/cmd/internal/course/judge"
+	_ "balsa/cmd/internal/course/yourraft"
 )
 
 func main() {

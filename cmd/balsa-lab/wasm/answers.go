@@ -8,7 +8,7 @@ import (
 	"strings"
 	"syscall/js"
 
-	"balsa/cmd/internal/protocol"
+	"balsa/cmd/internal/course/protocol"
 	"balsa/raft/sim"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	_ "balsa/cmd/internal/yourraft" // with a student's files, it sets sim.CourseServer
+	_ "balsa/cmd/internal/course/yourraft" // with a student's files, it sets sim.CourseServer
 	"balsa/raft/lab"
 	"balsa/raft/lab/probe"
 	"balsa/raft/view"

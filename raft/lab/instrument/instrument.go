@@ -107,7 +107,7 @@ func (l *loader) describe() []byte {
 func (l *loader) instrument(p *goPackage, f *file) string {
 	f.insertions = []insertion{{f.offset(f.syntax.Name.End()), `; import probe_ "balsa/raft/lab/probe"`}}
 	if f.student {
-		f.insertions[0].text += `; import effects_ "balsa/cmd/internal/effects"`
+		f.insertions[0].text += `; import effects_ "balsa/cmd/internal/course/effects"`
 		f.makeRepeatable()
 	}
 	for _, d := range f.syntax.Decls {

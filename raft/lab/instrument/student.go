@@ -20,7 +20,7 @@ import (
 )
 
 // skeleton is the package that a student's files replace.
-const skeleton = "cmd/internal/yourraft"
+const skeleton = "cmd/internal/course/yourraft"
 
 // studentPackage is the path under which the types of these files are checked.
 const studentPackage = "yourraft"
@@ -44,7 +44,7 @@ func (l *loader) addServer(o *overlay, folder string) error {
 		create = "effects_.WatchStore(New, NewStore)"
 	}
 	return o.write(skeleton+"/balsa_probes.go", fmt.Sprintf(
-		"package %s\n\nimport (\n\teffects_ \"balsa/cmd/internal/effects\"\n\tprobe_ \"balsa/raft/lab/probe\"\n\tsim_ \"balsa/raft/sim\"\n)\n\nfunc init() { probe_.Generated, sim_.CourseServer = %q, %s }\n",
+		"package %s\n\nimport (\n\teffects_ \"balsa/cmd/internal/course/effects\"\n\tprobe_ \"balsa/raft/lab/probe\"\n\tsim_ \"balsa/raft/sim\"\n)\n\nfunc init() { probe_.Generated, sim_.CourseServer = %q, %s }\n",
 		p.types.Name(), l.describe(), create))
 }
 

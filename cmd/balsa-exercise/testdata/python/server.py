@@ -1,4 +1,4 @@
-"""A correct server that does what cmd/internal/judge/testdata/figure2 does. The tests edit mistakes into it."""
+"""A correct server that does what cmd/internal/course/judge/testdata/figure2 does. The tests edit mistakes into it."""
 
 from course import (
     AppendEntries,

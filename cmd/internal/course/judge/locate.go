@@ -5,7 +5,7 @@ import (
 	"strings"
 	"unicode"
 
-	"balsa/cmd/internal/effects"
+	"balsa/cmd/internal/course/effects"
 )
 
 // mistake is where a run has gone wrong.

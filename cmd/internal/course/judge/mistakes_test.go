@@ -183,12 +183,12 @@ func TestMistakesAreFoundAtTheirLine(t *testing.T) {
 
 // checkWithProbes runs a program of testdata with the servers of a folder, for some of their mistakes.
 func checkWithProbes(t *testing.T, dir, program string, mistakes []string) (reports map[string]Report) {
-	const root = "../../.."
+	const root = "../../../.."
 	overlay, _, err := instrument.Build{Server: dir}.Generate(root, t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	command := exec.Command("go", append([]string{"run", "-overlay", overlay, "./cmd/internal/judge/testdata/" + program}, mistakes...)...)
+	command := exec.Command("go", append([]string{"run", "-overlay", overlay, "./cmd/internal/course/judge/testdata/" + program}, mistakes...)...)
 	command.Dir = root
 	out, err := command.CombinedOutput()
 	if err != nil || json.Unmarshal(out, &reports) != nil {

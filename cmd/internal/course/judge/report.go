@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"balsa/cmd/internal/effects"
+	"balsa/cmd/internal/course/effects"
 	"balsa/raft"
 	"balsa/raft/lab"
 	"balsa/raft/sim"

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	figure2 "balsa/cmd/internal/judge/testdata/figure2"
-	"balsa/cmd/internal/judge/testdata/frugal"
+	figure2 "balsa/cmd/internal/course/judge/testdata/figure2"
+	"balsa/cmd/internal/course/judge/testdata/frugal"
 	"balsa/linearizability_test/level"
 	"balsa/raft/course"
 	"balsa/raft/sim"

@@ -65,7 +65,7 @@ func (w *watchdog) watch() error {
 }
 
 // studentLine is a line of the student's package in a stack trace.
-var studentLine = regexp.MustCompile(`(?m)^balsa/cmd/internal/yourraft\..*\n.*?([^/\\]+\.go:\d+)`)
+var studentLine = regexp.MustCompile(`(?m)^balsa/cmd/internal/course/yourraft\..*\n.*?([^/\\]+\.go:\d+)`)
 
 // blame returns an error with the innermost line of the student that is running.
 func blame(method, problem string) error {

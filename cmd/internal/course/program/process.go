@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"balsa/cmd/internal/protocol"
+	"balsa/cmd/internal/course/protocol"
 	"balsa/cmd/internal/shell"
 )
 

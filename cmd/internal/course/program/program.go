@@ -18,7 +18,7 @@ import (
 	"slices"
 	"strings"
 
-	"balsa/cmd/internal/protocol"
+	"balsa/cmd/internal/course/protocol"
 	"balsa/raft/platform"
 )
 
@@ -28,7 +28,7 @@ const (
 	// Variable is the environment variable that gives the nodes of a real cluster their [Program], as JSON.
 	Variable = "BALSA_EXERCISE_PROGRAM"
 	// PythonDir contains the skeleton in Python, relative to the root of the module.
-	PythonDir = "cmd/internal/program/python"
+	PythonDir = "cmd/internal/course/program/python"
 )
 
 // Program is a student's program.

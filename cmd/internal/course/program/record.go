@@ -5,7 +5,7 @@ import (
 	"io"
 	"path/filepath"
 
-	"balsa/cmd/internal/protocol"
+	"balsa/cmd/internal/course/protocol"
 	"balsa/raft/sim"
 )
 

@@ -47,7 +47,7 @@ func converse(answers ...string) (h *host, requests []string, problem string) {
 const follower = `"State":{"Role":"follower","CurrentTerm":1,"Keep":2,"Log":[],"CommitIndex":0}`
 
 func TestConversationOfThePageWorks(t *testing.T) {
-	page, err := os.ReadFile("../../../" + Page)
+	page, err := os.ReadFile("../../../../" + Page)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"balsa/cmd/internal/effects"
+	"balsa/cmd/internal/course/effects"
 	"balsa/raft/course"
 	"balsa/raft/lab/probe"
 )

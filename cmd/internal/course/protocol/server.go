@@ -3,7 +3,7 @@ package protocol
 import (
 	"encoding/base64"
 
-	"balsa/cmd/internal/effects"
+	"balsa/cmd/internal/course/effects"
 	"balsa/raft"
 	"balsa/raft/course"
 )

@@ -6,8 +6,8 @@ import (
 	"os"
 	"runtime/debug"
 
-	"balsa/cmd/internal/judge"
-	"balsa/cmd/internal/yourraft"
+	"balsa/cmd/internal/course/judge"
+	"balsa/cmd/internal/course/yourraft"
 )
 
 func main() {
