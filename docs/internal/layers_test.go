@@ -188,8 +188,8 @@ func within(path, root string) bool { return path == root || strings.HasPrefix(p
 
 func TestPackagesRespectLayers(t *testing.T) {
 	packages := listPackages(t)
-	if p := packages["balsa/cmd/balsa"]; p.Name != "main" || !slices.Contains(p.Imports, "github.com/spf13/cobra") {
-		t.Fatalf("cmd/balsa is listed as %+v, want a program that imports cobra", p)
+	if p := packages["balsa/cmd/balsa-check"]; p.Name != "main" || !slices.Contains(p.Imports, "github.com/spf13/cobra") {
+		t.Fatalf("cmd/balsa-check is listed as %+v, want a program that imports cobra", p)
 	}
 	for _, p := range packages {
 		for _, v := range violations(p) {

@@ -1,8 +1,9 @@
-package main
+package cli
 
 import (
 	"compress/gzip"
 	"encoding/binary"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -30,7 +31,9 @@ func TestInputCanBeReadTwice(t *testing.T) {
 	const text = "żółw 🐢\n"
 	long := strings.Repeat("x", maxSpoolMemory+100_000)
 	file := filepath.Join(t.TempDir(), "file")
-	noErrors(t, os.WriteFile(file, []byte(inGzip(text)), 0o600))
+	if err := os.WriteFile(file, []byte(inGzip(text)), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	for i, test := range []struct{ name, stdin, want, progress string }{
 		{"-", text, text, "writing: 13 B"},
 		{"-", "\ufeff\xfc", "\xfc", "writing: 4 B"},
@@ -48,7 +51,9 @@ func TestInputCanBeReadTwice(t *testing.T) {
 		first, err1 := io.ReadAll(asUTF8(in))
 		_, err2 := in.Seek(0, io.SeekStart)
 		second, err3 := io.ReadAll(asUTF8(in))
-		noErrors(t, err1, err2, err3)
+		if err := errors.Join(err1, err2, err3); err != nil {
+			t.Fatal(err)
+		}
 		if line := in.progress("writing"); string(first) != test.want || string(second) != test.want || !strings.Contains(line, test.progress) {
 			t.Errorf("input %d: %.20q, then %.20q, with the progress %q", i, first, second, line)
 		}

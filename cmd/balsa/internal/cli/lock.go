@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"context"
@@ -137,7 +137,7 @@ $` + lockVariable + ` applies here, too.
 // run holds the lock while it runs the program or, if there is none, until a signal arrives.
 func (l *lockCommand) run(cmd *cobra.Command, key, value string, words []string) error {
 	l.retry = true // a lost response must not leave a lock that no process knows to have
-	c, err := l.openLasting(cmd)
+	c, err := l.openLongLived(cmd)
 	if err != nil {
 		return err
 	}
@@ -177,7 +177,7 @@ type lockLease struct {
 func (l lockLease) Deadlines() (stop, kill time.Time) { return l.session.Deadlines() }
 
 // checkHeld asks the cluster for a lock. It returns ErrLockLost if that is no longer held.
-func checkHeld(c *lastingClient, lock *client.Lock) error {
+func checkHeld(c *longLivedClient, lock *client.Lock) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	holder, err := c.Get(ctx, lock.Key())
@@ -188,7 +188,7 @@ func checkHeld(c *lastingClient, lock *client.Lock) error {
 }
 
 // whyLost returns the end of a sentence about a lost lock: the error of the cluster, if there is one.
-func (l *lockCommand) whyLost(c *lastingClient, lock *client.Lock) string {
+func (l *lockCommand) whyLost(c *longLivedClient, lock *client.Lock) string {
 	if err := checkHeld(c, lock); err != nil && !errors.Is(err, client.ErrLockLost) {
 		return fmt.Sprintf(" (%v)", l.withAdvice(err))
 	}
@@ -196,7 +196,7 @@ func (l *lockCommand) whyLost(c *lastingClient, lock *client.Lock) string {
 }
 
 // leadWithoutProgram returns when a signal arrives or the lock is lost.
-func (l *lockCommand) leadWithoutProgram(ctx context.Context, cmd *cobra.Command, c *lastingClient, lock *client.Lock) error {
+func (l *lockCommand) leadWithoutProgram(ctx context.Context, cmd *cobra.Command, c *longLivedClient, lock *client.Lock) error {
 	fmt.Fprintf(logqueue.LastWords{Out: cmd.OutOrStdout()}, "elected, revision %d\n", lock.Token())
 	select {
 	case <-ctx.Done():
@@ -208,7 +208,7 @@ func (l *lockCommand) leadWithoutProgram(ctx context.Context, cmd *cobra.Command
 }
 
 // acquire waits for the lock. The caller must close the session.
-func (l *lockCommand) acquire(ctx context.Context, c *lastingClient, key, value []byte) (*client.Session, *client.Lock, error) {
+func (l *lockCommand) acquire(ctx context.Context, c *longLivedClient, key, value []byte) (*client.Session, *client.Lock, error) {
 	waiting := ctx
 	if l.wait != nil {
 		var cancel context.CancelFunc
@@ -235,7 +235,7 @@ func (l *lockCommand) acquire(ctx context.Context, c *lastingClient, key, value 
 
 // acquireIn waits for the lock in a session, and tells the user who has it. It tries once even if
 // the time for waiting is over.
-func (l *lockCommand) acquireIn(ctx, waiting context.Context, c *lastingClient, session *client.Session, key, value []byte) (*client.Lock, error) {
+func (l *lockCommand) acquireIn(ctx, waiting context.Context, c *longLivedClient, session *client.Session, key, value []byte) (*client.Lock, error) {
 	lock, err := session.TryLock(ctx, key, value)
 	if !errors.Is(err, client.ErrConflict) {
 		return lock, err
@@ -268,7 +268,7 @@ func (e *lockError) Error() string { return e.text }
 func (e *lockError) Unwrap() error { return e.err }
 
 // closeSession ends a session that the command no longer needs, and everything that belongs to it.
-func (l *lastingClient) closeSession(session *client.Session) {
+func (l *longLivedClient) closeSession(session *client.Session) {
 	if session.Context().Err() != nil {
 		return // the cluster ends it, too
 	}

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"context"
@@ -14,8 +14,8 @@ import (
 	"balsa/cmd/internal/logqueue"
 )
 
-// lastingClient is the client of a command that can run for months: lock, elect, register or watch.
-type lastingClient struct {
+// longLivedClient is the client of a command that can run for months: lock, elect, register or watch.
+type longLivedClient struct {
 	*client.Client
 	// notices goes to stderr. It never blocks, so a reader that hangs delays no job.
 	notices *logqueue.Queue
@@ -28,13 +28,13 @@ type lastingClient struct {
 	checking sync.WaitGroup
 }
 
-// openLasting returns a client that follows the changes of its credentials.
-func (c *connection) openLasting(cmd *cobra.Command) (*lastingClient, error) {
+// openLongLived returns a client that follows the changes of its credentials.
+func (c *connection) openLongLived(cmd *cobra.Command) (*longLivedClient, error) {
 	opened, err := c.open(cmd)
 	if err != nil {
 		return nil, err
 	}
-	l := &lastingClient{notices: logqueue.New(cmd.ErrOrStderr(), nil), timeout: c.timeout}
+	l := &longLivedClient{notices: logqueue.New(cmd.ErrOrStderr(), nil), timeout: c.timeout}
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop
 	if c.usesTLS() || c.tokenFile != "" {
@@ -50,7 +50,7 @@ func (c *connection) openLasting(cmd *cobra.Command) (*lastingClient, error) {
 }
 
 // use replaces the client. No operation may be in progress.
-func (l *lastingClient) use(opened *client.Client) {
+func (l *longLivedClient) use(opened *client.Client) {
 	if l.Client != nil {
 		l.Client.Close()
 	}
@@ -61,7 +61,7 @@ func (l *lastingClient) use(opened *client.Client) {
 }
 
 // Close closes the client, and writes the remaining notices.
-func (l *lastingClient) Close() {
+func (l *longLivedClient) Close() {
 	l.stop()
 	l.checking.Wait()
 	l.Client.Close()
@@ -73,7 +73,7 @@ const retryPause = time.Second
 
 // waitsAfter reports whether a command that has reached the cluster before should try again after
 // an error. If so, it tells the user, and pauses.
-func (l *lastingClient) waitsAfter(ctx context.Context, err error) bool {
+func (l *longLivedClient) waitsAfter(ctx context.Context, err error) bool {
 	switch {
 	case errors.Is(err, client.ErrUnauthenticated):
 		// While credentials are replaced, a node may get the new files before this client does.
@@ -96,7 +96,7 @@ func (l *lastingClient) waitsAfter(ctx context.Context, err error) bool {
 }
 
 // served notes that the cluster has served a request.
-func (l *lastingClient) served() {
+func (l *longLivedClient) served() {
 	l.unavailable.end(l.notices, "the cluster answers again")
 	l.refused = outage{}
 }

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"bytes"
@@ -89,7 +89,7 @@ func runAt(nodes []*fakeNode, args ...string) (out, errs string, code int) {
 	for _, n := range nodes {
 		args = append(args, "--endpoints", n.URL)
 	}
-	code = run(args, strings.NewReader(""), &stdout, &stderr)
+	code = Run(args, strings.NewReader(""), &stdout, &stderr)
 	return stdout.String(), stderr.String(), code
 }
 

@@ -1,11 +1,10 @@
-package main
+package cli
 
 import (
-	"context"
 	"encoding/json"
-	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"balsa/api/wire"
 )
@@ -124,13 +123,15 @@ func TestMemberIDCompletion(t *testing.T) {
 		"transfer": "2\tfollower\n:4\n",
 	} {
 		t.Setenv("BALSA_ENDPOINTS", n.URL)
-		eventually(t, "completion of "+command, func(context.Context) error { // its own timeout is short
+		for deadline := time.Now().Add(testTimeout); ; time.Sleep(20 * time.Millisecond) { // its own timeout is short
 			out, errs, code := runAt(nil, "__complete", command, "")
-			if out != want || code != exitOK {
-				return fmt.Errorf("exit code %d, %q, %q; want %q", code, out, errs, want)
+			if out == want && code == exitOK {
+				break
 			}
-			return nil
-		})
+			if time.Now().After(deadline) {
+				t.Fatalf("%s: exit code %d, %q, %q; want %q", command, code, out, errs, want)
+			}
+		}
 		if out, _, _ := runAt(nil, "__complete", command, "4", ""); out != ":4\n" {
 			t.Errorf("%s: a second id is proposed: %q", command, out)
 		}

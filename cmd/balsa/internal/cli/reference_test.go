@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"cmp"
@@ -64,7 +64,7 @@ var flagGroups = []struct {
 var machineDefaults = map[string]string{"balsa sim --jobs": "the number of cores"}
 
 func TestCommandReferenceIsCurrent(t *testing.T) {
-	const path = "../../docs/reference/commands.md"
+	const path = "../../../../docs/reference/commands.md"
 	page := commandsPage(newRoot())
 	if *updateReference {
 		if err := os.WriteFile(path, []byte(page), 0o644); err != nil {
@@ -76,7 +76,7 @@ func TestCommandReferenceIsCurrent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(current) != page {
-		t.Errorf("docs/reference/commands.md is out of date: run go test ./cmd/balsa -run %s -update", t.Name())
+		t.Errorf("docs/reference/commands.md is out of date: run go test ./cmd/balsa/internal/cli -run %s -update", t.Name())
 	}
 }
 

@@ -1,10 +1,7 @@
-// Command balsa runs the nodes of a replicated key-value store. It also contains
-// the client, and tools to administer, benchmark, test and simulate a cluster.
+// Package cli defines the commands of the program balsa. Package server runs a node, package demo a
+// cluster on one machine, and package e2e has the tests that start the program. Reading order:
 //
-// Package internal/server runs a node, and internal/demo a cluster on one machine.
-// The files here define the commands. Reading order:
-//
-//	main.go, exit.go           the root command, exit codes
+//	root.go, exit.go           the root command, exit codes
 //	arguments.go, escape.go    flags before the command; control characters on a terminal
 //	settings.go, values.go     flags, environment variables, configuration file; paths.go replaces ~
 //	logging.go, repeats.go     the log: flags, colours, and a limit for repeated messages
@@ -15,28 +12,27 @@
 //	credentials.go             the certificates and the token of a client
 //	txn.go                     balsa txn
 //	list.go                    balsa list
-//	export.go, import.go       balsa export and import; internal/dump has their files
+//	export.go, import.go       balsa export and import; package dump has their files
 //	input.go                   files and stdin that commands read
 //	bulk.go                    writing or deleting many keys
 //	watch.go                   balsa watch
 //	lock.go, services.go       balsa lock, elect, register and services
-//	lasting.go                 the client of a command that runs for months
-//	program.go                 a program of the user; internal/supervise runs it
+//	long_lived_client.go       the client of a command that runs for months
+//	program.go                 a program of the user; package supervise runs it
 //	members.go                 membership commands; members_view.go prints their tables, members_wait.go is --wait
 //	backup.go                  balsa backup, inspect and restore; rotate.go deletes old backups
 //	recover.go                 balsa recover
-//	bench.go                   balsa bench; see also internal/bench
+//	bench.go                   balsa bench; see also package bench
 //	torture.go                 balsa torture and balsa check; see also package checking
-//	sim.go                     balsa sim; see also internal/simreport
+//	sim.go                     balsa sim; see also package simreport
 //	checkout.go                commands that need the source code: lab.go, exercise.go; source.go finds it
 //	progress.go, version.go    small helpers
-package main
+package cli
 
 import (
 	"context"
 	"errors"
 	"io"
-	"os"
 	"os/signal"
 	"slices"
 	"strings"
@@ -50,12 +46,8 @@ import (
 	"balsa/cmd/internal/logqueue"
 )
 
-func main() {
-	os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
-}
-
-// run runs the program and returns its exit code. Tests call it in their own process.
-func run(args []string, in io.Reader, out, errs io.Writer) int {
+// Run runs the program and returns its exit code.
+func Run(args []string, in io.Reader, out, errs io.Writer) int {
 	ctx, stop := untilStopped(context.Background())
 	defer stop()
 

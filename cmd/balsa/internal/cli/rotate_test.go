@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"errors"
@@ -14,6 +14,7 @@ import (
 
 	"balsa/api/client"
 	"balsa/api/wire"
+	"balsa/cmd/balsa/balsatest"
 	"balsa/kv"
 	"balsa/linearizability_test/level"
 )
@@ -48,11 +49,20 @@ func namesIn(t *testing.T, dir string) (names []string) {
 	return names
 }
 
+// runOn runs a command against a cluster in this process.
+func runOn(c *balsatest.Cluster, args ...string) (out, errs string, code int) {
+	var stdout, stderr strings.Builder
+	code = Run(append(args, "--endpoints", c.Addresses()[0]), strings.NewReader(""), &stdout, &stderr)
+	return stdout.String(), stderr.String(), code
+}
+
 // nextBackup returns a backup with a higher revision than the last one.
-func (n *node) nextBackup(t *testing.T) string {
+func nextBackup(t *testing.T, c *balsatest.Cluster) string {
 	t.Helper()
-	n.write(t, "", "put", "key", "value")
-	out, errs, code := n.balsa(t, "", "backup", "-")
+	if _, err := c.Client().Put(t.Context(), []byte("key"), []byte("value")); err != nil {
+		t.Fatal(err)
+	}
+	out, errs, code := runOn(c, "backup", "-")
 	if code != exitOK {
 		t.Fatalf("exit code %d, %s", code, errs)
 	}
@@ -65,9 +75,9 @@ func TestRotationFreesFullDisk(t *testing.T) {
 		t.Skip("Windows has another error for a full disk")
 	}
 	t.Parallel()
-	n := aloneNode(t)
-	a, b, c, latest := n.nextBackup(t), n.nextBackup(t), n.nextBackup(t), n.nextBackup(t)
-	foreign := aloneNode(t).nextBackup(t)
+	n := balsatest.Start(t, 1)
+	a, b, c, latest := nextBackup(t, n), nextBackup(t, n), nextBackup(t, n), nextBackup(t, n)
+	foreign := nextBackup(t, balsatest.Start(t, 1))
 	contents, err := kv.VerifyBackup(strings.NewReader(a))
 	if err != nil {
 		t.Fatal(err)
@@ -123,11 +133,11 @@ func TestRotationFreesFullDisk(t *testing.T) {
 func TestBackupRotates(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
-	n := aloneNode(t)
-	dir := directoryWith(t, agedFile{"expired.backup", n.nextBackup(t), 31}, agedFile{"recent.backup", n.nextBackup(t), 29})
+	n := balsatest.Start(t, 1)
+	dir := directoryWith(t, agedFile{"expired.backup", nextBackup(t, n), 31}, agedFile{"recent.backup", nextBackup(t, n), 29})
 	file := filepath.Join(dir, "today.backup")
 	for _, args := range [][]string{{"-", "30d"}, {filepath.Join(dir, "today"), "30d"}, {file, "0s"}, {file, "-1h"}, {file, "30"}} {
-		if _, errs, code := n.balsa(t, "", "backup", args[0], "--rotate", args[1]); code != exitUsage {
+		if _, errs, code := runOn(n, "backup", args[0], "--rotate", args[1]); code != exitUsage {
 			t.Errorf("%q: exit code %d, %s", args, code, errs)
 		}
 	}
@@ -135,7 +145,7 @@ func TestBackupRotates(t *testing.T) {
 		{"today.backup", "30d", "recent.backup today.backup"},
 		{"z.backup", "1ns", "z.backup"},
 	} {
-		_, errs, code := n.balsa(t, "", "backup", filepath.Join(dir, test.file), "--rotate", test.age)
+		_, errs, code := runOn(n, "backup", filepath.Join(dir, test.file), "--rotate", test.age)
 		if got := strings.Join(namesIn(t, dir), " "); code != exitOK || got != test.want || !strings.Contains(errs, "deleted ") {
 			t.Errorf("--rotate %s: exit code %d, files %s, %s", test.age, code, got, errs)
 		}

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"fmt"
@@ -20,9 +20,9 @@ const (
 	lossDetectionLazy   = "lazy"
 )
 
-// stateVersion is the highest state version that this program knows. Tests change it, to act as
+// StateVersion is the highest state version that this program knows. Tests change it, to act as
 // an older program.
-var stateVersion = kv.NewestVersion
+var StateVersion = kv.NewestVersion
 
 // idOrPod is a flag value that also accepts the host name of a pod in a StatefulSet.
 type idOrPod struct{ *ownID }
@@ -88,7 +88,7 @@ balsa remove first, then start the new node with an empty data directory.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg.ID, cfg.MaxValue, cfg.SnapshotRate, cfg.Version = raft.NodeID(id), int(maxValue), int(rate), version()
-			cfg.StateVersion = stateVersion
+			cfg.StateVersion = StateVersion
 			if cfg.DataDir == "" {
 				cfg.DataDir = filepath.Join("balsa-data", fmt.Sprintf("n%d", id))
 			}

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"cmp"
@@ -79,7 +79,7 @@ func (r *registerCommand) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	r.retry = true
-	c, err := r.openLasting(cmd)
+	c, err := r.openLongLived(cmd)
 	if err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (r *registerCommand) run(cmd *cobra.Command, args []string) error {
 
 // register writes the record of the instance in a new session. It replaces the record of an earlier
 // process, which may have been killed a moment ago.
-func (r *registerCommand) register(ctx context.Context, c *lastingClient, key, value []byte) (*client.Session, error) {
+func (r *registerCommand) register(ctx context.Context, c *longLivedClient, key, value []byte) (*client.Session, error) {
 	session, err := c.OpenSession(ctx, r.ttl)
 	if err != nil {
 		return nil, err
@@ -127,7 +127,7 @@ func (r *registerCommand) register(ctx context.Context, c *lastingClient, key, v
 // keepRegistered registers the instance again whenever its session or its key is lost. The key can
 // be deleted by hand, or by another process with the same instance name that has ended. When ctx
 // ends, keepRegistered returns the last session.
-func (r *registerCommand) keepRegistered(ctx context.Context, cmd *cobra.Command, c *lastingClient, session *client.Session, key, value []byte) *client.Session {
+func (r *registerCommand) keepRegistered(ctx context.Context, cmd *cobra.Command, c *longLivedClient, session *client.Session, key, value []byte) *client.Session {
 	var unlisted outage
 	for {
 		var err error
@@ -159,7 +159,7 @@ func (r *registerCommand) keepRegistered(ctx context.Context, cmd *cobra.Command
 
 // followReplacement lets the client open sessions in a cluster that has replaced the first one, as
 // after a restore. Reads go to that cluster only if all endpoints belong to it.
-func (r *registerCommand) followReplacement(ctx context.Context, cmd *cobra.Command, c *lastingClient, key []byte) {
+func (r *registerCommand) followReplacement(ctx context.Context, cmd *cobra.Command, c *longLivedClient, key []byte) {
 	if _, err := c.Get(ctx, key); err != nil && !errors.Is(err, client.ErrNotFound) {
 		return
 	}

@@ -1,6 +1,6 @@
 //go:build !unix
 
-package main
+package cli
 
 // createPrivateFiles does nothing: new files have the permissions of their directory.
 func createPrivateFiles() {}

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"cmp"
@@ -9,14 +9,14 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// tag is set by .ci/release. Go cannot find it, because it is on the renamed copy of the commit.
-var tag string
+// Tag is the version of a release, or empty.
+var Tag string
 
 // version returns the version of the module: a tag such as v1.2.0, or the time and the beginning
 // of the commit. It is "devel" if this program was built without Git.
 func version() string {
-	if tag != "" {
-		return tag
+	if Tag != "" {
+		return Tag
 	}
 	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" && info.Main.Version != "(devel)" {
 		return info.Main.Version

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"bytes"
@@ -57,7 +57,7 @@ func (w *watchCommand) run(cmd *cobra.Command, prefix []byte) error {
 	if _, err := w.newProgram(cmd, w.program); err != nil {
 		return err // now, and not at the first change
 	}
-	c, err := w.openLasting(cmd)
+	c, err := w.openLongLived(cmd)
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package main
+package e2e
 
 import (
 	"bytes"
@@ -18,6 +18,9 @@ import (
 	"balsa/kv"
 	"balsa/linearizability_test/level"
 )
+
+// inspected is the description of a backup, as balsa prints it in JSON.
+type inspected struct{ Revision, Keys uint64 }
 
 // saveCluster runs balsa backup and returns the description of the file.
 func saveCluster(t *testing.T, file string, nodes ...*node) inspected {

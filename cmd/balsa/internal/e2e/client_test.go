@@ -1,4 +1,4 @@
-package main
+package e2e
 
 import (
 	"encoding/json"
@@ -10,10 +10,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
-	"balsa/api/client"
 	"balsa/api/wire"
 	"balsa/cmd/balsa/internal/bench"
 	"balsa/linearizability_test/level"
@@ -176,7 +174,8 @@ func TestStatusOfOneNode(t *testing.T) {
 	if report.LeaderID != 1 || report.ClusterID == "" || len(report.Members) != 1 {
 		t.Fatalf("report %+v", report)
 	}
-	if m := report.Members[0]; !m.Voter || !m.Responds || m.Role != "leader" || m.Version != version() || m.CommitIndex != m.LastIndex || m.LastIndex == 0 {
+	version, _ := runBalsa(t, "--version")
+	if m := report.Members[0]; !m.Voter || !m.Responds || m.Role != "leader" || "balsa "+m.Version+"\n" != version || m.CommitIndex != m.LastIndex || m.LastIndex == 0 {
 		t.Errorf("member %+v", m)
 	}
 	out, _, _ = n.balsa(t, "", "status")
@@ -260,22 +259,5 @@ func TestClientCommandsNameTheProxy(t *testing.T) {
 			t.Errorf("the proxy is %s: %swant %q", state, out, want)
 		}
 		proxy.Close()
-	}
-}
-
-// A user whose cluster is down needs no other one.
-func TestDemoIsSuggestedOnlyWithoutEndpoints(t *testing.T) {
-	down := &client.Error{Kind: client.ErrUnavailable, Address: "http://127.0.0.1:3001", Cause: syscall.ECONNREFUSED}
-	for _, test := range []struct {
-		endpoints []string
-		want      string
-	}{
-		{defaultEndpoints, "Start a cluster with balsa demo, or set --endpoints"},
-		{[]string{"10.0.0.1:8080"}, "tried 10.0.0.1:8080. Start these nodes, or set --endpoints"},
-	} {
-		c := connection{endpoints: test.endpoints}
-		if err := c.withAdvice(down); !strings.Contains(err.Error(), test.want) {
-			t.Errorf("%v: %v; want %q", test.endpoints, err, test.want)
-		}
 	}
 }

@@ -1,6 +1,6 @@
 //go:build unix
 
-package main
+package e2e
 
 import (
 	"context"
@@ -10,7 +10,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"balsa/api/access"
 	"balsa/linearizability_test/level"
@@ -107,21 +106,4 @@ func TestCommandsSurviveNewCredentials(t *testing.T) {
 	write("tokens", strings.Replace(read("tokens"), "alice write certificate\n", "", 1))
 	reload()
 	service.printed(t, "may not be registered")
-}
-
-func TestUnreadableCredentialsAreReported(t *testing.T) {
-	var notices strings.Builder
-	path := filepath.Join(t.TempDir(), "token")
-	c := &credentials{tokenFile: path, token: "old", notices: &notices}
-	if _, token := c.current(); token != "old" || notices.Len() > 0 {
-		t.Errorf("while the file is being replaced: token %q, notices %q", token, &notices)
-	}
-	c.unreadable.since = time.Now().Add(-time.Hour)
-	c.current()
-	c.current()
-	noErrors(t, os.WriteFile(path, []byte("\ufeffnew\r\n"), 0o600))
-	_, token := c.current()
-	if lines := strings.Split(notices.String(), "\n"); token != "new" || len(lines) != 3 || !strings.Contains(lines[0], path) || !strings.Contains(lines[1], "again") {
-		t.Errorf("token %q, notices %q; want the new one, one warning and its end", token, lines)
-	}
 }

@@ -1,4 +1,4 @@
-package main
+package e2e
 
 import (
 	"bufio"
@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"balsa/cmd/balsa/internal/ptytest"
 	"balsa/linearizability_test/level"
 )
 
@@ -16,7 +17,7 @@ func TestStoredEscapeCodesDoNotReachTerminal(t *testing.T) {
 	const code = "\x1b[2K\u009b"
 	n.write(t, "", "put", "services/web/"+code, `{"address":"a\nweb \u001b[2K\u009b"}`)
 	start(t, "elect", "lock", code, "--endpoints", n.api).printed(t, "elected")
-	user, terminal := openTerminal(t)
+	user, terminal := ptytest.Open(t)
 	shown := bufio.NewReader(user)
 	onTerminal := func(args ...string) string {
 		cmd := exec.Command("balsa", append([]string{"--endpoints", n.api}, args...)...)

@@ -1,4 +1,4 @@
-package main
+package e2e
 
 import (
 	"context"
@@ -116,9 +116,8 @@ func TestRemoveExchangesVoterForWaitingNode(t *testing.T) {
 	nodes := grow(t, 3)
 	added := startNode(t, 4, filepath.Join(t.TempDir(), "n4"), "--stabilization-time", "1s", "--seed-gossip-addrs", nodes[0].gossip)
 	added.ready(t)
-	var out strings.Builder
-	if code := run([]string{"remove", "1", "--endpoints", added.api}, strings.NewReader(""), &out, &out); code != exitOK {
-		t.Fatalf("exit code %d: %s", code, &out)
+	if out, code := runBalsa(t, "remove", "1", "--endpoints", added.api); code != exitOK {
+		t.Fatalf("exit code %d: %s", code, out)
 	}
 	added.waitForVoters(t, 3)
 	eventually(t, "the leader has logged the exchange", func(context.Context) error {

@@ -1,9 +1,12 @@
-package main
+package e2e
 
 import (
+	"compress/gzip"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -155,7 +158,7 @@ func TestCopiesAreCompleteAndHaveNoLocks(t *testing.T) {
 		older := inFrontOf(t, n, func(w http.ResponseWriter, r *http.Request) bool {
 			if r.URL.Query().Has("sessions") {
 				w.WriteHeader(http.StatusUnprocessableEntity)
-				_ = printJSON(w, wire.NewProblem(wire.InvalidRequest, "unknown query parameter"))
+				_ = json.NewEncoder(w).Encode(wire.NewProblem(wire.InvalidRequest, "unknown query parameter"))
 			}
 			return r.URL.Query().Has("sessions")
 		})
@@ -205,7 +208,11 @@ func TestCopiesAreCompleteAndHaveNoLocks(t *testing.T) {
 			out, _ := cmd.CombinedOutput()
 			return string(out), cmd.ProcessState.ExitCode()
 		}
-		if out, code := restore(inGzip(backup)); code != exitOK || !strings.Contains(out, "RESTORED") {
+		var packed strings.Builder
+		w := gzip.NewWriter(&packed)
+		_, err := io.WriteString(w, backup)
+		noErrors(t, err, w.Close())
+		if out, code := restore(packed.String()); code != exitOK || !strings.Contains(out, "RESTORED") {
 			t.Errorf("exit code %d, %s", code, out)
 		}
 		// The second endpoint must not append its backup to the beginning of the first one's.

@@ -1,30 +1,49 @@
-package main
+// Package e2e contains only tests. They run the whole program balsa, as processes.
+package e2e
 
 import (
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"strconv"
 	"testing"
 
+	"balsa/cmd/balsa/internal/cli"
 	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
+// The exit codes and a flag, which scripts depend on.
+const (
+	exitOK = iota
+	exitError
+	exitUsage
+	exitNotFound
+	exitConflict
+	exitUnavailable
+	exitOutcomeUnknown
+	exitRemoved
+
+	recoverFlag = "i-know-data-may-be-lost"
+)
+
+func balsa() { os.Exit(cli.Run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) }
+
 // TestMain makes this test binary available as the program balsa, first in the PATH. So tests
 // can start real processes.
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){
-		"balsa": main,
+		"balsa": balsa,
 		"balsa-old": func() { // a program that knows only the first state version
-			stateVersion = 1
-			main()
+			cli.StateVersion = 1
+			balsa()
 		},
 		"balsa-previous": func() { // one that knows the second, too
-			stateVersion = 2
-			main()
+			cli.StateVersion = 2
+			balsa()
 		},
 	})
 }

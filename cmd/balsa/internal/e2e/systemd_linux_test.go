@@ -1,4 +1,4 @@
-package main
+package e2e
 
 import (
 	"context"
@@ -89,7 +89,7 @@ func TestNodeThatWaitsForOthersReportsItsStart(t *testing.T) {
 func TestSystemdRestartsNodeThatCrashes(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
-	unit, err := os.ReadFile("../../docs/deploy/balsa.service")
+	unit, err := os.ReadFile("../../../../docs/deploy/balsa.service")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +113,7 @@ func TestSystemdRestartsNodeThatCrashes(t *testing.T) {
 
 // A node with one of these exit codes would otherwise fail again every few seconds.
 func TestSystemdDoesNotRestartHopelessNodes(t *testing.T) {
-	unit, err := os.ReadFile("../../docs/deploy/balsa.service")
+	unit, err := os.ReadFile("../../../../docs/deploy/balsa.service")
 	if err != nil {
 		t.Fatal(err)
 	}

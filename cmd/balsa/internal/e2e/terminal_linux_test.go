@@ -1,9 +1,7 @@
-package main
+package e2e
 
 import (
 	"bufio"
-	"context"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -11,10 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
-	"golang.org/x/sys/unix"
-
+	"balsa/cmd/balsa/internal/ptytest"
 	"balsa/linearizability_test/level"
 )
 
@@ -58,51 +54,9 @@ func TestDemoStopsWhileOutputIsNotRead(t *testing.T) {
 	defer reader.Close()
 	defer writer.Close()
 	p, dir := startOneNodeDemo(t, reader, writer, nil)
-	fill(t, writer)
+	ptytest.Fill(t, writer)
 	p.signal(syscall.SIGINT)
 	wantCleanEnd(t, p, dir)
-}
-
-// fill writes to a pipe until it is full.
-func fill(t *testing.T, pipe *os.File) {
-	t.Helper()
-	fd := int(pipe.Fd())
-	if err := unix.SetNonblock(fd, true); err != nil {
-		t.Fatal(err)
-	}
-	var err error
-	for err == nil {
-		_, err = unix.Write(fd, []byte("\n"))
-	}
-	if err != unix.EAGAIN {
-		t.Fatal(err)
-	}
-	if err := unix.SetNonblock(fd, false); err != nil { // the demo has the same file
-		t.Fatal(err)
-	}
-}
-
-// openTerminal opens a pseudo terminal: the side of the user, and the file for processes.
-func openTerminal(t *testing.T) (user, terminal *os.File) {
-	t.Helper()
-	user, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
-	if err != nil {
-		t.Skip("this system has no pseudo terminals: ", err)
-	}
-	t.Cleanup(func() { user.Close() })
-	if err := unix.IoctlSetPointerInt(int(user.Fd()), unix.TIOCSPTLCK, 0); err != nil {
-		t.Fatal(err)
-	}
-	number, err := unix.IoctlGetInt(int(user.Fd()), unix.TIOCGPTN)
-	if err != nil {
-		t.Fatal(err)
-	}
-	terminal, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|syscall.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { terminal.Close() })
-	return user, terminal
 }
 
 // Both a demo and a node get SIGHUP when their terminal is closed.
@@ -114,31 +68,11 @@ func TestClosedTerminalStopsDemo(t *testing.T) {
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)
-	user, terminal := openTerminal(t)
+	user, terminal := ptytest.Open(t)
 	p, dir := startOneNodeDemo(t, user, terminal, &syscall.SysProcAttr{Setsid: true, Setctty: true})
 	terminal.Close()
 	user.Close()
 	wantCleanEnd(t, p, dir)
-}
-
-// While a terminal is paused with Ctrl-S, balsa torture must still stop its workload in time.
-func TestPausedTerminalDoesNotDelayCommand(t *testing.T) {
-	level.CI(t)
-	t.Parallel()
-	_, terminal := openTerminal(t)
-	fill(t, terminal)
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	shown := make(chan struct{})
-	go func() {
-		defer close(shown)
-		showProgress(ctx, terminal, func() string { cancel(); return "a line that must be written" })
-	}()
-	select {
-	case <-shown:
-	case <-time.After(testTimeout):
-		t.Error("the command waits for the terminal")
-	}
 }
 
 // A command under a lock can ask questions, although it has a process group of its own.
@@ -146,7 +80,7 @@ func TestCommandUnderLockReadsTerminal(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	n := aloneNode(t)
-	user, terminal := openTerminal(t)
+	user, terminal := ptytest.Open(t)
 	cmd := exec.Command("balsa", "lock", "a", "--endpoints", n.api, "--", "sh", "-c", "echo continue?; read answer; [ $answer = yes ]")
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = terminal, terminal, terminal, &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	p := startCommand(t, cmd)

@@ -1,6 +1,6 @@
 //go:build unix
 
-package main
+package e2e
 
 import (
 	"bufio"
@@ -119,13 +119,5 @@ func TestNodeSurvivesEndOfLogReaderAndSignals(t *testing.T) {
 	n.signal(syscall.SIGTERM)
 	if code := n.exitCode(); code != exitOK {
 		t.Errorf("exit code %d after SIGTERM", code)
-	}
-}
-
-func TestNodeEndsIfItsErrorIsNotRead(t *testing.T) {
-	t.Parallel()
-	_, unread := io.Pipe()
-	if code := run([]string{"serve"}, nil, io.Discard, unread); code != exitUsage {
-		t.Errorf("exit code %d, want %d", code, exitUsage)
 	}
 }

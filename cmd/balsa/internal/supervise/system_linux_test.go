@@ -11,8 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
+	"balsa/cmd/balsa/internal/ptytest"
 	"balsa/linearizability_test/level"
 )
 
@@ -123,22 +122,7 @@ func startShell(t *testing.T) *shell {
 	if isIgnored(syscall.SIGINT) {
 		t.Skip("the test runs with SIGINT ignored")
 	}
-	user, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
-	if err != nil {
-		t.Skip("this system has no pseudo terminals: ", err)
-	}
-	t.Cleanup(func() { user.Close() })
-	number, err := unix.IoctlGetInt(int(user.Fd()), unix.TIOCGPTN)
-	if err == nil {
-		err = unix.IoctlSetPointerInt(int(user.Fd()), unix.TIOCSPTLCK, 0)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	terminal, err := os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|syscall.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	user, terminal := ptytest.Open(t)
 	defer terminal.Close()
 	cmd := exec.Command("bash", "--norc", "--noediting", "-ib")
 	cmd.Env = append(os.Environ(), "PS1=prompt> ", "HISTFILE=", "LC_ALL=C")

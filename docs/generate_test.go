@@ -1,6 +1,6 @@
-// Package docs contains no code. "go generate ./docs" writes all generated pages. Its last step takes
-// about half an hour; to leave it out, add "-skip matrix". The tests of the pages are in internal.
-package docs
+// "go generate ./docs" writes all generated pages. The last step takes about half an hour; to leave
+// it out, add "-skip matrix". The tests of the pages are in the folder internal.
+package docs_test
 
 //go:generate go test ../cmd/balsa/internal/cli -run TestCommandReferenceIsCurrent -update
 //go:generate go test ./internal -run AreCovered|AreThoseOfTheSource|ReferenceIsCurrent|LanguagesPage -update

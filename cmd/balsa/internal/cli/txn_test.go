@@ -1,11 +1,10 @@
-package main
+package cli
 
 import (
 	"encoding/json"
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -25,10 +24,9 @@ func TestTxnSendsFlagsOrJSON(t *testing.T) {
 	}))
 	defer server.Close()
 	run := func(stdin string, args ...string) (string, int) {
-		cmd := exec.Command("balsa", append([]string{"txn", "--endpoints", server.URL}, args...)...)
-		cmd.Stdin = strings.NewReader(stdin)
-		out, _ := cmd.CombinedOutput()
-		return string(out), cmd.ProcessState.ExitCode()
+		var out strings.Builder
+		code := Run(append([]string{"txn", "--endpoints", server.URL}, args...), strings.NewReader(stdin), &out, &out)
+		return out.String(), code
 	}
 	flags := []string{"--if", "a@b@12", "--if", "c@0", "--put", "d=e=f", "--delete", "g"}
 	for _, test := range []struct {
