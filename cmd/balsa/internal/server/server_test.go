@@ -165,7 +165,7 @@ func TestAdvertisedAddress(t *testing.T) {
 	}
 }
 
-// The scripts of cmd/balsa test all other settings.
+// The scripts of package e2e test all other settings.
 func TestPublicPortsNeedSecurity(t *testing.T) {
 	cfg := Config{
 		ID: 1, DataDir: "d", RPCAddr: "0.0.0.0:1", APIAddr: "127.0.0.1:2", GossipAddr: "127.0.0.1:3",
