@@ -4,7 +4,8 @@
 //
 //	go test ./linearizability_test                                half a minute: kills, pauses and partitions
 //	go test ./linearizability_test -duration=4s                   also a sample of the other faults, and overload
-//	go test ./linearizability_test -full -v -timeout=0            all tests
+//	go test ./linearizability_test -full -v                       under ten minutes: all faults
+//	go test ./linearizability_test -full -v -timeout=0            all tests, also of memory and of planted bugs
 //	go test ./linearizability_test -night=8h -timeout=0 -v        all tests repeatedly, with random seeds
 //	go test ./linearizability_test -full -v -run '/leader_paused' tests with one nemesis
 //

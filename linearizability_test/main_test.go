@@ -1,6 +1,7 @@
 package linearizability_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -16,7 +17,7 @@ var (
 	full     = flag.Bool("full", false, "run all nemeses, not only the fast ones that need no privileges")
 	notQuick = flag.Bool("not-quick", false, "with -full: omit the nemeses that also run without flags")
 	night    = flag.Duration("night", 0, "repeat all nemeses with random seeds for this long")
-	duration = flag.Duration("duration", 0, "how long each nemesis injects faults (default 2s, with -full 6s, with -night 10s)")
+	duration = flag.Duration("duration", 0, "how long each nemesis injects faults (default 2s, with -full up to 6s, with -night 10s)")
 	plain    = flag.Bool("plain", false, "run the nodes without TLS, gossip key and access control")
 	seedFlag = flag.Uint64("seed", 1, "seed for the random choices of clients and nemeses")
 	fresh    = flag.Bool("fresh", false, "give each run a random seed, which is printed; -night implies it")
@@ -45,9 +46,23 @@ func raiseLevel(f *flag.Flag) {
 	}
 }
 
+// fitIntoTimeout selects the part of -full that ends within the timeout of go test, which is ten minutes by
+// default. A test cannot extend it, and all tests together can take an hour.
+func fitIntoTimeout() {
+	timeout := flag.Lookup("test.timeout").Value.(flag.Getter).Get().(time.Duration)
+	run := flag.Lookup("test.run").Value
+	if !*full || *night > 0 || run.String() != "" || timeout == 0 || timeout >= time.Hour {
+		return
+	}
+	_ = run.Set("^TestGuaranteesHoldDuring$") // any string is valid
+	*duration = cmp.Or(*duration, min(6*time.Second, timeout/600))
+	fmt.Printf("all nemeses, for at least %v each; add -timeout=0 to run the other tests, too\n", *duration)
+}
+
 func TestMain(m *testing.M) {
 	flag.Parse()
 	flag.Visit(raiseLevel)
+	fitIntoTimeout()
 	if *duration == 0 {
 		switch {
 		case *night > 0:
