@@ -53,6 +53,7 @@ func namespacesMissing() string {
 // inNamespaces puts each node of the cluster into its own namespace.
 func inNamespaces(c *cluster) {
 	n := &namespaces{t: c.t, nodes: map[int]*namespace{}}
+	defer func() { c.cleanups = append(c.cleanups, n.close) }() // after those of forward, whose goroutines enter the hub
 	n.hub = n.make()
 	n.in(n.hub, "ip link add br0 type bridge", "ip addr add "+hubIP+"/24 dev br0", "ip link set br0 up")
 	for _, p := range c.nodes {
@@ -165,8 +166,16 @@ func (n *namespaces) make() *namespace {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	n.t.Cleanup(func() { ns.file.Close() })
 	return ns
+}
+
+func (n *namespaces) close() {
+	if n.hub != nil {
+		n.hub.file.Close()
+	}
+	for _, ns := range n.nodes {
+		ns.file.Close()
+	}
 }
 
 func newNamespace() (*namespace, error) {
