@@ -91,6 +91,9 @@ func TestLocksAreServedUnderOverload(t *testing.T) {
 // Fault 67.
 func TestRenewalUnderOverloadOfConnectionToLeader(t *testing.T) {
 	level.Alone(t)
+	if nodesDetectRaces {
+		t.Skip("with the race detector, the paused leader can be replaced before the connection is full")
+	}
 	c := startCluster(t, 3, "--election-timeout", "5s", "--request-timeout", "25s")
 	leader := c.waitForLeader()
 	follower := c.others(leader)[0]
