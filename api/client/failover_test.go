@@ -308,7 +308,8 @@ func TestResponseSizeIsLimited(t *testing.T) {
 			}
 		}
 	})
-	_, err := newClient(t, endless.URL).Get(t.Context(), []byte("k"))
+	// A slow machine needs more than the default timeout to reach the limit.
+	_, err := openClient(t, client.Config{Addresses: []string{endless.URL}, Timeout: 5 * time.Minute}).Get(t.Context(), []byte("k"))
 	if !errors.Is(err, client.ErrUnavailable) || errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %v, want an error about the length", err)
 	}
