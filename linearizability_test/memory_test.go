@@ -107,7 +107,7 @@ var readersOfLargeValues = memoryTable{budget: 128, flags: []string{"--max-value
 		const body = `{"operations":[{"op":"get","key":"large/text"}]}`
 		m.stall(150, "POST /api/batch", body, len(body))
 	}},
-	{name: "snapshot", run: (*memoryRun).snapshotOfLargeValues},
+	{name: "snapshot", margin: true, run: (*memoryRun).snapshotOfLargeValues},
 }}
 
 // With less memory, a node warns of this load.
