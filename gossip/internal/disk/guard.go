@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"sync"
@@ -218,7 +219,11 @@ func (g *guard) find(name string) *guardedFile {
 	return nil
 }
 
-// Lock implements [vfs.FS]. A store locks its directory while it is open, so the files in it are
+// pebbleFile matches the names of Pebble's files. Other programs leave files in its directory, too, and
+// delete them again.
+var pebbleFile = regexp.MustCompile(`^(\d+\.(log|sst|blob)|MANIFEST-\d+|marker\.[a-z-]+\.\d+\.(MANIFEST-)?\d+)$`)
+
+// Lock implements [vfs.FS]. A store locks its directory while it is open, so its files there are
 // listed for that time.
 func (d *Disk) Lock(name string) (io.Closer, error) {
 	lock, err := d.FS.Lock(name)
@@ -235,7 +240,9 @@ func (d *Disk) Lock(name string) (io.Closer, error) {
 	d.guard.dirs[dir] = newGuardedDir()
 	d.guard.mu.Unlock()
 	for _, name := range names {
-		d.add(filepath.Join(dir, name))
+		if pebbleFile.MatchString(name) {
+			d.add(filepath.Join(dir, name))
+		}
 	}
 	return directoryLock{lock, d, dir}, nil
 }

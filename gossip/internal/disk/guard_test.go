@@ -7,10 +7,12 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -21,12 +23,18 @@ func must(t *testing.T, errs ...error) {
 	}
 }
 
+// strayFiles are in the directory of the store when it is opened.
+var strayFiles = []string{".DS_Store", "._000002.log", "notes.log", "000001.sst.bak", "MANIFEST-000001 copy"}
+
 // guardedStore returns a guarded disk with an open store that has a table from an earlier run, and
 // its open write-ahead log.
 func guardedStore(t *testing.T) (d *Disk, dir string, wal vfs.File) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "data")
 	must(t, os.MkdirAll(dir+"/log", 0o700), os.WriteFile(dir+"/log/1.sst", []byte("table"), 0o600), os.WriteFile(dir+"/log/OPTIONS-1", nil, 0o600))
+	for _, name := range strayFiles {
+		must(t, os.WriteFile(filepath.Join(dir, "log", name), nil, 0o600))
+	}
 	d = newDisk(vfs.Default, dir, slog.New(slog.DiscardHandler))
 	d.KeepOpen(1)
 	lock, err := d.Lock(dir + "/log/LOCK")
@@ -101,6 +109,9 @@ func TestFullSyncOfRangeWaitsForMissingFiles(t *testing.T) {
 func TestFilesThatStoresRemoveOrDoNotNeedAreNotMissing(t *testing.T) {
 	d, dir, wal := guardedStore(t)
 	d.Guard(func(path string) { t.Fatalf("%s is missing", path) })
+	for _, name := range strayFiles {
+		must(t, os.Remove(filepath.Join(dir, "log", name)))
+	}
 	must(t, os.Remove(dir+"/log/OPTIONS-1"), d.Link(dir+"/log/1.sst", dir+"/log/3.sst"), d.Remove(dir+"/log/1.sst"),
 		d.Rename(dir+"/log/3.sst", dir+"/log/4.sst"), wal.Sync())
 	if name := d.Missing(); name != "" {
@@ -109,5 +120,20 @@ func TestFilesThatStoresRemoveOrDoNotNeedAreNotMissing(t *testing.T) {
 	must(t, os.Remove(dir+"/log/4.sst"))
 	if name := d.Missing(); name != dir+"/log/4.sst" {
 		t.Errorf("the renamed table was deleted, and %q is missing", name)
+	}
+}
+
+// The names come from Pebble itself, because they may change with its version.
+func TestFilesOfPebbleFromEarlierRunAreGuarded(t *testing.T) {
+	dir := t.TempDir()
+	db, err := pebble.Open(dir, &pebble.Options{FormatMajorVersion: pebble.FormatNewest})
+	must(t, err)
+	must(t, db.Set([]byte("a"), nil, pebble.NoSync), db.Flush(), db.Close())
+	names, err := vfs.Default.List(dir)
+	must(t, err)
+	for _, name := range names {
+		if name != "LOCK" && !strings.HasPrefix(name, "OPTIONS-") && !pebbleFile.MatchString(name) {
+			t.Errorf("%s is not guarded", name)
+		}
 	}
 }
