@@ -112,19 +112,21 @@ func (b *inbox) close() {
 	b.next = inputs{}
 }
 
-// deliver queues messages and drops those that exceed the limit: Raft tolerates lost
-// messages, but a process that runs out of memory dies. It also drops InstallSnapshot:
-// such a message is useless without its data, which arrives through the receiver. The
-// receiver tells the loop.
+// deliver queues messages until the limit is reached, and drops the others: Raft tolerates lost
+// messages, but a process that runs out of memory dies. The last one may exceed the limit.
+// Otherwise an entry that is larger than the limit would never arrive.
+//
+// It also drops InstallSnapshot: such a message is useless without its data, which arrives
+// through the receiver. The receiver tells the loop.
 func (b *inbox) deliver(messages []raft.Message) {
 	_ = b.add(func(next *inputs) {
 		for _, m := range messages {
 			if _, ok := m.Body.(*raft.InstallSnapshot); ok {
 				continue
 			}
-			if size := m.Size(); next.messageBytes+size <= b.maxBytes {
+			if next.messageBytes < b.maxBytes {
 				next.messages = append(next.messages, m)
-				next.messageBytes += size
+				next.messageBytes += m.Size()
 			}
 		}
 	})
