@@ -27,8 +27,8 @@ const (
 	// maxHeadStart limits how much longer a leader waits because the other voters were slow, too. They may
 	// only have been down.
 	maxHeadStart = 30
-	// snapshotPatience is how long a leader waits if it takes a snapshot for a follower. The next leader
-	// would have to begin that again, and be just as slow.
+	// snapshotPatience is how long a leader waits if it takes a snapshot. That is no sign of a slow
+	// machine: the next leader would take snapshots, too, and be just as slow.
 	snapshotPatience = 100
 	// transferMemory is for how many times its patience a node remembers that it has transferred leadership.
 	transferMemory = 30
@@ -59,7 +59,7 @@ type race struct {
 	// seen to have applied it, or 0.
 	goal    raft.Index
 	reached int64
-	// snapshot reports whether a snapshot for a follower has delayed the job.
+	// snapshot reports whether a snapshot has delayed the job.
 	snapshot bool
 }
 
@@ -106,7 +106,7 @@ func (l *loop) checkMachine() {
 // recent transfer doubles the patience of this node, until it is enough.
 func (l *loop) leaveSlowMachine() {
 	m, r, election := &l.machine, &l.machine.race, l.ticks(l.node.cfg.Election)
-	r.snapshot = r.snapshot || l.node.senders.taking()
+	r.snapshot = r.snapshot || l.node.senders.taking() || l.node.cfg.BusyWith() == marshaling
 	if r.nextCommitted == 0 && l.core.CommitIndex() > m.last {
 		r.nextCommitted = l.now
 	}
