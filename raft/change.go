@@ -148,7 +148,7 @@ func (c Configuration) after(change Change) (Configuration, error) {
 func (c *Configuration) set(m Member) error {
 	m = Member{ID: m.ID, Instance: m.Instance, Address: m.Address, Voter: m.Voter, StayLearner: m.StayLearner}
 	if c.WasRemoved(m.ID, m.Instance) { // rule:member.removed balsa
-		return fmt.Errorf("%s was removed with this data directory and stays out; start it with an empty one to bring it back", m.ID)
+		return fmt.Errorf("%s was removed with this data directory and stays out; start it with a new one to bring it back", m.ID)
 	}
 	i, found := slices.BinarySearchFunc(c.Members, m.ID, compareMember)
 	switch {

@@ -40,7 +40,7 @@ func (r Room) String() string {
 }
 
 // ErrNoRoom means that too few servers have room for a command that adds data.
-var ErrNoRoom = errors.New("most voters have no room for more data: nothing was written; delete keys, or free space on their disks")
+var ErrNoRoom = errors.New("most voters have no room for more data: nothing was written; free space on their disks")
 
 // SetRoom tells the core how much room its server has. A core starts with [RoomForAll].
 func (c *Core) SetRoom(room Room) { c.room = room }

@@ -31,7 +31,8 @@ import (
 //
 // The state machine usually decides by itself when to flush. When it lags by more than
 // Config.MaxLogEntries or MaxLogBytes, the compactor makes it flush. This limits the
-// size of the log, and the time to start after a crash.
+// size of the log, and the time to start after a crash. If the disk is full, no further
+// commands arrive to reach these limits, so the compactor does not wait for them.
 //
 // Only the transfer of a snapshot can make the log grow beyond that. The log keeps the
 // entries after the snapshot while it is being sent, and afterwards for as long again,
@@ -55,6 +56,9 @@ type compactor struct {
 	// triggered. Only the applier uses them.
 	appliedEntries, appliedBytes int
 
+	// failedAt is when a flush last failed. Only the checks use it.
+	failedAt time.Time
+
 	mu    sync.Mutex
 	saved savedLog
 }
@@ -69,7 +73,7 @@ type compaction struct {
 }
 
 // compactionCheck asks the compactor to check how much of the log can be deleted.
-type compactionCheck struct{}
+type compactionCheck struct{ diskFull bool }
 
 // mark records the size of the log up to an index. Bytes are counted from an arbitrary
 // start.
@@ -98,6 +102,10 @@ const (
 	tailDivisor = 16
 	// marksPerTail is the number of marks in a full tail.
 	marksPerTail = 64
+	// fullDiskInterval is the time between two checks while the disk is full. If the flush fails, the next
+	// one waits for fullDiskPause, because each attempt takes the remaining space for a moment.
+	fullDiskInterval = time.Second
+	fullDiskPause    = 30 * time.Second
 )
 
 func newCompactor(n *Node, last raft.Index) *compactor {
@@ -128,6 +136,14 @@ func (c *compactor) applied(entries []raft.Entry) {
 		c.appliedBytes >= cfg.TailBytes/checksPerTail {
 		c.appliedEntries, c.appliedBytes = 0, 0
 		c.checks.add(compactionCheck{})
+	}
+}
+
+// checkFullDisk triggers checks while the disk is full. It runs in each tick.
+func (l *loop) checkFullDisk() {
+	if l.room >= raft.OnlyReserve && l.now >= l.nextFullDiskCheck {
+		l.nextFullDiskCheck = l.now + l.ticks(fullDiskInterval)
+		l.node.compactor.checks.add(compactionCheck{diskFull: true})
 	}
 }
 
@@ -199,15 +215,17 @@ func (s *savedLog) forget(i raft.Index) {
 // check determines how much can be deleted and tells the loop. If the state machine
 // cannot report what it has flushed, or cannot flush, the log grows. No data is lost,
 // and the next check tries again.
-func (c *compactor) check([]compactionCheck) error {
+func (c *compactor) check(checks []compactionCheck) error {
 	cfg := &c.node.cfg
 	flushed, err := cfg.StateMachine.FlushedIndex()
-	if err == nil && c.flushOverdue(flushed) {
+	needsSpace := slices.Contains(checks, compactionCheck{diskFull: true}) && time.Since(c.failedAt) >= fullDiskPause
+	if err == nil && c.flushOverdue(flushed, needsSpace) {
 		if err = cfg.StateMachine.Flush(); err == nil {
 			flushed, err = cfg.StateMachine.FlushedIndex()
 		}
 	}
 	if err != nil {
+		c.failedAt = time.Now()
 		remedy := "check the disk"
 		if errors.As(err, new(machineError)) {
 			remedy = "correct the state machine"
@@ -228,12 +246,16 @@ func (c *compactor) check([]compactionCheck) error {
 }
 
 // flushOverdue reports whether the log has too much that the state machine has not
-// flushed.
-func (c *compactor) flushOverdue(flushed raft.Index) bool {
+// flushed. If the node needs space, that is all beyond the short tail.
+func (c *compactor) flushOverdue(flushed raft.Index, needsSpace bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	entries, bytes := c.saved.after(flushed)
-	return entries > c.node.cfg.MaxLogEntries || bytes > uint64(c.node.cfg.MaxLogBytes)
+	cfg := &c.node.cfg
+	if needsSpace && (bytes > uint64(cfg.TailBytes/tailDivisor) || entries > cfg.TailEntries/tailDivisor) {
+		return true
+	}
+	return entries > cfg.MaxLogEntries || bytes > uint64(cfg.MaxLogBytes)
 }
 
 // compact deletes the beginning of the log, except the entries that followers with a

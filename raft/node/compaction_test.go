@@ -374,3 +374,15 @@ func TestLogSizeEstimate(t *testing.T) {
 		t.Errorf("a tail of five entries begins after %d, want 515", tail)
 	}
 }
+
+func TestPreloadedStateIsSavedWhenStartReturns(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		m := c.kvs[1]
+		m.lazy = true
+		check(t, c.start(func(_ raft.NodeID, cfg *Config) { cfg.Preloaded = true }).nodes[1].Stop())
+		if flushed, _ := m.FlushedIndex(); flushed != 1 {
+			t.Errorf("the state is saved up to entry %d", flushed)
+		}
+	})
+}

@@ -16,6 +16,8 @@ const (
 	DefaultHeartbeat   = raft.DefaultHeartbeatTicks * defaultTick
 	DefaultElection    = raft.DefaultElectionTicks * defaultTick
 	DefaultTailEntries = 50_000
+	DefaultTailBytes   = 64 << 20
+	DefaultMaxLogBytes = 256 << 20
 )
 
 // Config configures a [Node]. ID, Log, Transport and StateMachine are required.
@@ -32,10 +34,12 @@ type Config struct {
 	WasApplied raft.EntryID
 	// Preloaded means that the state machine may contain data before its first command. New members
 	// then get a snapshot instead of the beginning of the log: see preloaded.go. The members that
-	// bootstrap a cluster together must still have the same data.
+	// bootstrap a cluster together must still have the same data. It is lost if the process ends
+	// between the first write of the log and Start, so save it before that write, as package cluster does.
 	Preloaded bool
 	// BusyWith, if set, names the code that keeps the state machine busy at the moment, or returns "".
-	// Warnings and errors contain the result. It must not block. See [InMemory.BusyWith].
+	// Warnings and errors contain the result. It must not block. Default: [InMemory.BusyWith], if the
+	// state machine has that method.
 	BusyWith func() string
 
 	// Tick is the unit of Heartbeat and Election. Default 10 ms.
@@ -54,13 +58,13 @@ type Config struct {
 
 	// TailEntries and TailBytes limit the end of the log that compaction keeps for
 	// members that lack some of it; the smaller of the two applies. Defaults
-	// [DefaultTailEntries] and 64 MiB. See compaction.go.
+	// [DefaultTailEntries] and [DefaultTailBytes]. See compaction.go.
 	TailEntries int
 	TailBytes   int
 	// MaxLogEntries and MaxLogBytes limit the part of the log that the state machine
-	// has not flushed to disk; beyond either limit the node makes it flush. They also
-	// limit how much must be applied again after a crash. Defaults 250,000 entries and
-	// 256 MiB.
+	// has not flushed to disk; beyond either limit the node makes it flush, and sooner if
+	// its disk is full. They also limit how much must be applied again after a crash.
+	// Defaults 250,000 entries and [DefaultMaxLogBytes].
 	MaxLogEntries int
 	MaxLogBytes   int
 	// MaxSnapshots limits how many snapshots are sent at the same time; other followers
@@ -71,8 +75,8 @@ type Config struct {
 	// Beyond it, callers get raft.ErrBusy. Requests whose callers have given up count
 	// until the node removes them. Default 16384.
 	MaxWaiting int
-	// MaxInboxBytes limits the messages that wait to be processed. Beyond it they are
-	// dropped, as a network would do. Default 64 MiB.
+	// MaxInboxBytes limits the messages that wait to be processed. Once they reach it, further
+	// ones are dropped, as a network would do. Default 64 MiB.
 	MaxInboxBytes int
 	// Limits are the limits of the core; see raft.Config. Only CacheBytes and the
 	// fields that begin with Max are used.
@@ -99,12 +103,15 @@ func (cfg Config) withDefaults() (Config, error) {
 	cfg.Heartbeat = orDefault(cfg.Heartbeat, DefaultHeartbeat)
 	cfg.Election = orDefault(cfg.Election, DefaultElection)
 	cfg.TailEntries = orDefault(cfg.TailEntries, DefaultTailEntries)
-	cfg.TailBytes = orDefault(cfg.TailBytes, 64<<20)
+	cfg.TailBytes = orDefault(cfg.TailBytes, DefaultTailBytes)
 	cfg.MaxLogEntries = orDefault(cfg.MaxLogEntries, 250_000)
-	cfg.MaxLogBytes = orDefault(cfg.MaxLogBytes, 256<<20)
+	cfg.MaxLogBytes = orDefault(cfg.MaxLogBytes, DefaultMaxLogBytes)
 	cfg.MaxSnapshots = orDefault(cfg.MaxSnapshots, 2)
 	cfg.MaxWaiting = orDefault(cfg.MaxWaiting, 16384)
 	cfg.MaxInboxBytes = orDefault(cfg.MaxInboxBytes, 64<<20)
+	if m, ok := cfg.StateMachine.(interface{ BusyWith() string }); ok && cfg.BusyWith == nil {
+		cfg.BusyWith = m.BusyWith
+	}
 	if cfg.BusyWith == nil {
 		cfg.BusyWith = func() string { return "" }
 	}

@@ -17,7 +17,7 @@ var (
 	// so later. It does not mean that the request failed. A command that is sent again
 	// may be applied twice, unless it is sent as the same request of a session.
 	ErrOutcomeUnknown = errors.New("outcome unknown: the request may or may not take effect; " +
-		"before you repeat it, read the key or, after a change of members, list the members")
+		"before you repeat it, read the state or, after a change of members, list the members")
 	// ErrNoQuorum means that a linearizable read was not confirmed in time, because no
 	// leader was known or the leader could not reach a majority.
 	ErrNoQuorum = errors.New("no leader confirmed the read in time: check that a majority of the voters is running and connected")

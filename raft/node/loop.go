@@ -22,6 +22,8 @@ type loop struct {
 	room      raft.Room
 	machine   machineCheck
 	followers followers
+	// nextFullDiskCheck is a tick: see checkFullDisk.
+	nextFullDiskCheck int64
 
 	comparison comparison
 	diverged   *raft.DivergedError // ends the loop before the output of this turn
@@ -104,6 +106,7 @@ func (l *loop) advance(clock *clock, in inputs) {
 		l.reads.ask(l.core)
 		l.reads.refuse(l.core)
 		l.checkMachine()
+		l.checkFullDisk()
 	}
 	l.node.abandoned.prune(raft.Index(l.node.appliedIndex.Load()), l.core.Role() == raft.Leader)
 }

@@ -160,9 +160,8 @@ func (n *Node) newCore() (*raft.Core, error) {
 	})
 	if errors.Is(err, raft.ErrStateBeyondLog) {
 		err = fmt.Errorf("%w; if the log or the state machine was copied from another node or an older backup, put the matching pair back. "+
-			"Otherwise keep the data directory: if a majority of the voters runs without this node, run `balsa remove` with the ID of this node there, "+
-			"and then start this node with an empty --data-dir and the gossip address of a member as --seed-gossip-addrs. "+
-			"Otherwise run `balsa recover` with the --id and --data-dir of this node, which shows what can be saved", err)
+			"Otherwise keep the data directory: if a majority of the voters runs without this node, remove this node from the cluster, "+
+			"and let it join again with a new directory. Otherwise recover a cluster from this directory", err)
 	}
 	return core, err
 }

@@ -153,11 +153,10 @@ func (n *Node) syncMarkers(jobs []markerJob) error {
 }
 
 // applyJob is a range of committed entries. If install is set, the job instead installs a
-// snapshot. For savePreloaded, see preloaded.go.
+// snapshot.
 type applyJob struct {
-	apply         raft.Apply
-	install       *incomingSnapshot
-	savePreloaded bool
+	apply   raft.Apply
+	install *incomingSnapshot
 }
 
 const (
@@ -178,8 +177,6 @@ func (n *Node) applyJobs(jobs []applyJob) error {
 	for _, job := range jobs {
 		var err error
 		switch {
-		case job.savePreloaded:
-			n.savePreloaded()
 		case job.install != nil:
 			err = n.installSnapshot(job.install)
 		case job.apply.Entries != nil:

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
@@ -43,5 +44,47 @@ func TestFullNodesDoNotStopCluster(t *testing.T) {
 			t.Errorf("with all disks full: %v, want ErrNoRoom", err)
 		}
 		c.propose(c.leader(), 1, "deletion")
+	})
+}
+
+// No further command arrives that could make the log reach its limit.
+func TestFullDiskMakesNodeCompactItsLog(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		m := c.kvs[1]
+		m.lazy = true
+		n := c.start(func(_ raft.NodeID, cfg *Config) { cfg.TailEntries = 160 }).leader()
+		c.propose(n, 100, "x")
+		flushesAfter := func(d time.Duration) int {
+			time.Sleep(d)
+			return m.count(&m.flushes)
+		}
+		n.SetRoom(raft.OverQuota) // the log does not count for that
+		if flushes := flushesAfter(time.Minute); flushes > 0 {
+			t.Errorf("%d flushes, although the disk has room", flushes)
+		}
+
+		m.set(func() { m.flushErr = errDisk })
+		n.SetRoom(raft.OnlyReserve)
+		flushesAfter(fullDiskPause / 2)
+		m.set(func() { m.flushErr = nil })
+		if flushes := flushesAfter(fullDiskPause / 2); flushes > 0 {
+			t.Errorf("%d flushes directly after a failure", flushes)
+		}
+		flushes := flushesAfter(2 * fullDiskPause)
+		if _, stored := c.lengths(n); flushes != 1 || stored > 160/tailDivisor {
+			t.Errorf("the log has %d entries after %d flushes", stored, flushes)
+		}
+	})
+}
+
+func TestEntryLargerThanInboxArrives(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3).start(func(_ raft.NodeID, cfg *Config) { cfg.MaxInboxBytes = 10_000 })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		_, err := c.leader().Propose(ctx, make([]byte, 20_000))
+		check(t, err)
+		c.agree(1, 2, 3)
 	})
 }
