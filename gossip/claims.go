@@ -136,6 +136,7 @@ func (g *Gossip) checkClaims(ctx context.Context) {
 			}
 			if r.reply == answered && r.run != g.view.run && r.instance == g.config.InstanceID {
 				g.join(ctx, []string{r.addr}) // to learn its seniority
+				g.join(ctx, []string{r.addr}) // and its log, which it describes once it knows this run
 			}
 		})
 	}

@@ -66,6 +66,9 @@ type Config struct {
 	// [NextGeneration]. It tells which of two runs of a node is the later one. A clock
 	// could not, because it may be set back. 0 means that there is no counter.
 	Generation uint64
+	// Log, if set, describes the Raft log of this node when gossip finds a copy of its data
+	// directory. It must be quick, and must not call gossip.
+	Log func() LogSummary
 	// Expect is the number of nodes, including this one, that bootstrap a cluster
 	// together, up to 255. 0 means that this node does not bootstrap one.
 	Expect int
@@ -156,8 +159,8 @@ func (c Config) resolve(ctx context.Context) (bind, advertise netip.AddrPort, er
 	}
 	switch ip := advertise.Addr(); {
 	case c.Advertise == "" && ip.IsUnspecified():
-		err = fmt.Errorf("gossip: %s means all interfaces, so other nodes do not know where to reach this one: "+
-			"set --advertise-gossip-addr as well", bind)
+		err = &FieldError{"Advertise", fmt.Errorf("gossip: %s means all interfaces, so other nodes do not know where to reach this one: "+
+			"set the advertised address as well", bind)}
 	case ip.IsUnspecified() || ip.IsMulticast():
 		err = fmt.Errorf("gossip: cannot advertise %s: no node can send to it; use the address at which the other nodes reach this one", advertise)
 	case ip.IsLoopback() && !bind.Addr().IsLoopback() && !bind.Addr().IsUnspecified():

@@ -34,7 +34,7 @@ type Conflict struct {
 	// is 0 if unknown.
 	ID uint64
 	// Addr is the gossip address of the conflicting node, as ip:port. Of two that claim one
-	// ID, it is the one that joined later. It is empty for ConflictKey: any process can cause
+	// ID, it is the one that must stop. It is empty for ConflictKey: any process can cause
 	// that conflict, so only the last one is listed.
 	Addr string
 	// Cluster is the ID of the other cluster, for ConflictCluster.
@@ -117,8 +117,9 @@ func (v *view) recordIDConflict(older, newer *record) {
 	if older.instance == newer.instance {
 		c.Kind = ConflictInstance
 		c.Message = fmt.Sprintf("node %d runs twice from copies of one data directory (%s), at %s and at %s; "+
-			"the second one joined or returned later and must stay stopped: to add its machine to the cluster, "+
-			"start it with an empty data directory and an ID that no node has used, "+
+			"the second one must stay stopped, because it joined or returned later, or has the older log. "+
+			"Do not delete its directory, which may have acknowledged writes that the first one lacks: set it aside. "+
+			"To add its machine to the cluster, start it with a new data directory and an ID that no node has used, "+
 			"or with the same ID after you have stopped the first one and removed the member",
 			older.id, older.instance, older.addr, newer.addr)
 		delete(v.conflicts, conflictKey{ConflictInstance, older.addr}) // from before the order was known
@@ -133,7 +134,8 @@ func (v *view) recordOtherCluster(addr string, m meta) {
 	v.recordConflict(Conflict{
 		Kind: ConflictCluster, ID: m.id, Addr: addr, Cluster: m.cluster,
 		Message: fmt.Sprintf("node %d at %s belongs to cluster %s, this node to cluster %s: two clusters meet in gossip; "+
-			"balsa status shows on each node what to do", m.id, addr, m.cluster, v.own.cluster),
+			"if both should exist, give each its own cluster name; if one was created by mistake, "+
+			"set its data directories aside, and let its nodes join the other", m.id, addr, m.cluster, v.own.cluster),
 	})
 }
 

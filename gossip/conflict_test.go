@@ -110,7 +110,7 @@ func TestClustersWithDifferentNamesDoNotMeet(t *testing.T) {
 		if len(a.Members()) != 1 || len(b.Members()) != 1 {
 			t.Fatalf("they see %+v and %+v", a.Members(), b.Members())
 		}
-		if log.count("most likely it has another --cluster-name") != 1 {
+		if log.count("most likely it has another cluster name") != 1 {
 			t.Errorf("the reason why the seed does not answer was not logged exactly once:\n%s", log.buf.String())
 		}
 	})

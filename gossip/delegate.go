@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"slices"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -52,7 +53,7 @@ func (d delegate) NotifyPingComplete(*memberlist.Node, time.Duration, []byte) { 
 
 // LocalState returns the data that is added to a push/pull exchange.
 func (d delegate) LocalState(bool) []byte {
-	return encodeLeaves(append([]string{d.view.encodeSeniority()}, d.view.leaves()...))
+	return encodeLeaves(slices.Concat([]string{d.view.encodeSeniority()}, d.view.encodeLogs(), d.view.leaves()))
 }
 
 // MergeRemoteState receives the LocalState of another node. Undecodable data is

@@ -51,7 +51,7 @@
 //	member.go     one run of a node in the table
 //	view.go       the table, filled by memberlist's callbacks
 //	claims.go     which run counts if several have the same ID
-//	seniority.go  which one continues if two use copies of a data directory
+//	seniority.go  which one continues if two use copies of a data directory; seniority_log.go compares their logs
 //	leave.go      how a node that left is told from one that died
 //	conflict.go   duplicate IDs, copied data directories, other clusters
 //	delegate.go   memberlist's callbacks

@@ -58,6 +58,7 @@ func Start(ctx context.Context, config Config) (*Gossip, error) {
 		config: config, log: config.Logger, view: newView(newRun(config.Name), config.meta()),
 		opened: make(chan struct{}), turn: make(chan struct{}, 1),
 	}
+	g.view.log = config.Log
 	if err := g.initKeys(); err != nil {
 		return nil, &FieldError{"Keys", fmt.Errorf("gossip: %w", err)}
 	}
@@ -262,7 +263,7 @@ func (g *Gossip) Close() error {
 
 // errNoAnswer explains a common mistake in a first setup. memberlist checks the cluster
 // name first, and closes the connection without an error message if it differs.
-var errNoAnswer = errors.New("it closed the connection without an answer: most likely it has another --cluster-name")
+var errNoAnswer = errors.New("it closed the connection without an answer: most likely it has another cluster name")
 
 // joinError makes a readable error of memberlist's, which contains only the text of the
 // underlying one.

@@ -129,7 +129,7 @@ type keyError string
 func (e keyError) Error() string { return "the other node " + string(e) }
 
 const (
-	errNoKey    keyError = "has no gossip key, but this node has one: start that node with --certs-dir"
-	errNeedsKey keyError = "has a gossip key, but this node has none: start this node with --certs-dir"
+	errNoKey    keyError = "has no gossip key, but this node has one: give that node the certificates and the key of the cluster"
+	errNeedsKey keyError = "has a gossip key, but this node has none: give this node the certificates and the key of the cluster"
 	errOtherKey keyError = "has another gossip key than this node: copy the same gossip.key to both"
 )

@@ -52,7 +52,7 @@ func TestOverRealSockets(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := `it closed the connection without an answer: most likely it has another --cluster-name; this node's is "another"`
+	want := `it closed the connection without an answer: most likely it has another cluster name; this node's is "another"`
 	if err := unknown.join(t.Context(), c.Seeds)[c.Seeds[0]]; err == nil || err.Error() != want {
 		t.Errorf("joining with another cluster name: %v", err)
 	}

@@ -56,6 +56,8 @@ type record struct {
 	reply   reply
 	// order is known only for runs with the data directory of this node; see seniority.go.
 	order order
+	// ownLog is how this run has described its log to that copy; see seniority_log.go.
+	ownLog *LogSummary
 	// inFirstTable reports whether the cluster knew the run when this one joined.
 	inFirstTable bool
 }

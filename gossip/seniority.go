@@ -3,6 +3,7 @@ package gossip
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -11,9 +12,10 @@ import (
 // because each copy counts its own restarts. Clocks cannot either: that of a cloned machine is
 // often wrong. So the two runs tell each other for how long they have taken part.
 //
-// There is one exception. If a run returns after it was frozen or cut off, a copy may have taken its
+// There are two exceptions. If a run returns after it was frozen or cut off, a copy may have taken its
 // place, and acknowledged writes. That happens when a pod moves to another machine, and the old machine
-// wakes up again. The copy then counts as the one that joined first.
+// wakes up again. The copy then counts as the one that joined first. So does a run whose log is needed:
+// see seniority_log.go.
 //
 // Older versions of balsa send no seniority. They take the run with the lower generation for the
 // original. So a run announces a generation above all of theirs, which never makes one of them
@@ -105,13 +107,21 @@ func (v *view) recordProbe() {
 
 // seniorityFormat has the name of a run and its seniority. The text is sent in the list of leaving
 // runs. It is not a valid name, so older versions ignore it.
-const seniorityFormat = "%s %d %d %d"
+// A run that compares logs adds comparesLogs.
+const (
+	seniorityFormat = "%s %d %d %d"
+	comparesLogs    = " log"
+)
 
 func (v *view) encodeSeniority() string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	s := v.seniority()
-	return fmt.Sprintf(seniorityFormat, v.run, s.contact, s.uptime, s.unbroken)
+	text := fmt.Sprintf(seniorityFormat, v.run, s.contact, s.uptime, s.unbroken)
+	if v.log != nil {
+		text += comparesLogs
+	}
+	return text
 }
 
 // applySeniority is called after each exchange of tables, with the texts that the other node has
@@ -136,8 +146,15 @@ func (v *view) applySeniority(texts []string) {
 			own.unbroken = 0 // its version does not know the exception, and both must decide alike
 		}
 		r := v.runs[run]
+		byLog, known := 0, true
+		if v.log != nil && strings.HasSuffix(text, comparesLogs) {
+			byLog, known = v.compareLogs(r, texts)
+		}
+		if !known {
+			continue
+		}
 		r.order = joinedLater
-		if cmp.Or(s.compare(own), cmp.Compare(v.own.generation, r.generation), cmp.Compare(run, v.run)) > 0 {
+		if cmp.Or(byLog, s.compare(own), cmp.Compare(v.own.generation, r.generation), cmp.Compare(run, v.run)) > 0 {
 			r.order = joinedEarlier
 		}
 	}

@@ -36,6 +36,8 @@ type view struct {
 	// lastProbe is when it last received a probe or the answer to one, and probedSince when it first
 	// did after a silence.
 	probedSince, lastProbe time.Time
+	// log is Config.Log.
+	log func() LogSummary
 	// calls counts the exchanges in progress that this node has begun.
 	calls atomic.Int32
 }
