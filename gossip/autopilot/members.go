@@ -43,14 +43,14 @@ func (d *planner) mustNotAdd(s *server) bool {
 	other, isMember := d.status.Configuration.Member(s.id)
 	switch {
 	case isOtherCluster(s.seen, d.cfg.ClusterID):
-		s.warn("refused", "rejected: it belongs to another cluster, %s; start it with an empty data directory to let it join this one", s.seen.ClusterID)
+		s.warn("refused", "rejected: it belongs to another cluster, %s; set its data directory aside to let it join this one", s.seen.ClusterID)
 	case isMember && s.id == d.status.ID:
 		s.warn("refused", "rejected: the leader has the same ID and another data directory; start this node with an ID that no node has used")
 	case isMember:
 		s.warn("refused", "rejected: ID %d is a member with another data directory, %s; if that directory is lost, remove the member, "+
 			"and this node will be added; otherwise start it with an ID that no node has used", s.id, gossip.UUID(other.Instance))
 	case d.status.Configuration.WasRemoved(s.id, s.instance):
-		s.warn("refused", "rejected: it was removed with this data directory and stays out; start it with an empty one to let it rejoin")
+		s.warn("refused", "rejected: it was removed with this data directory and stays out; set the directory aside to let it rejoin")
 	case s.duplicateID:
 		s.warn("refused", "rejected: another node claims ID %d as well; stop one of them, and start it with an ID that no node has used", s.id)
 	default:

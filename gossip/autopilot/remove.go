@@ -25,7 +25,11 @@ func (a *Autopilot) Remove(ctx context.Context, id raft.NodeID) error {
 	if err != nil {
 		return err
 	}
-	err = a.config.Raft.ChangeMembers(ctx, removal.change)
+	return a.executeRemoval(ctx, id, removal)
+}
+
+func (a *Autopilot) executeRemoval(ctx context.Context, id raft.NodeID, removal *action) error {
+	err := a.config.Raft.ChangeMembers(ctx, removal.change)
 	switch {
 	case errors.Is(err, raft.ErrNotCaughtUp):
 		return removalError{raft.ErrChangePending, fmt.Sprintf("node %d was not removed yet, because its successor has fallen behind: try again", id)}
@@ -34,6 +38,33 @@ func (a *Autopilot) Remove(ctx context.Context, id raft.NodeID) error {
 	}
 	return err
 }
+
+// HandOver makes another node the leader, so that it can remove this one, whose ID is self. A leader that
+// removed itself would lose its connections while clients wait for it.
+//
+// If a learner is waiting for a vote, HandOver waits for it as [Autopilot.Remove] does, with the same errors.
+// It must not leave that to the next leader, which would begin to wait anew, and may be leaving, too. It
+// then exchanges votes with the learner, which ends its leadership (§6).
+func (a *Autopilot) HandOver(ctx context.Context, self raft.NodeID) error {
+	removal, err := a.planRemoval(ctx, self)
+	switch {
+	case err != nil:
+		return err
+	case len(removal.parts) == 0:
+		return a.config.Raft.TransferLeadership(ctx, raft.None)
+	}
+	leader, successor := removal.parts[0].server, removal.parts[1].server
+	// The others go first, because the next leader does not know for how long the learners have kept up.
+	if successor.healthyFor < a.config.StabilizationTime+leaderGoesLast*a.config.Interval {
+		return removalError{raft.ErrChangePending, fmt.Sprintf("node %d was not removed yet, because it leads, and other removals go first: try again", self)}
+	}
+	removal.change.Remove, removal.change.Set = nil, append(removal.change.Set, leader.setVote(false))
+	removal.parts[0].outcome = "demoted before its removal"
+	return a.executeRemoval(ctx, self, removal)
+}
+
+// leaderGoesLast is a number of checks. It is enough for the other callers of Remove to try again.
+const leaderGoesLast = 2
 
 func (a *Autopilot) planRemoval(ctx context.Context, id raft.NodeID) (*action, error) {
 	a.observing.Lock()
