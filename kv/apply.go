@@ -139,8 +139,14 @@ func (s *State) publish(entries []raft.Entry) {
 	for i := range entries {
 		size += entries[i].Size()
 	}
+	if len(s.batch.changes) > 0 {
+		s.changed.Store(true)
+	}
 	s.changes.Add(s.batch.changes, uint64(entries[len(entries)-1].Index), size)
 }
+
+// HasChanged reports whether a key was written or a snapshot installed since OpenState.
+func (s *State) HasChanged() bool { return s.changed.Load() }
 
 func (s *State) commit(batch *pebble.Batch) error {
 	size := batch.Len()

@@ -80,6 +80,7 @@ func (s *State) replaceTables(tables []string, last raft.EntryID) error {
 		return err
 	}
 	s.forgetSessions() // allSessions reads those of the snapshot
+	s.changed.Store(true)
 	s.changes.Reset(uint64(last.Index))
 	s.setApplied(last)
 	return nil

@@ -161,6 +161,8 @@ type State struct {
 	changes *changes.History
 	visible atomic.Uint64
 
+	// changed is the result of HasChanged.
+	changed atomic.Bool
 	// complete caches the result of checkComplete.
 	complete atomic.Bool
 	// version is a [StateVersion] that the state has reached, or 0. The version never falls.
@@ -268,7 +270,7 @@ func (s *State) load() error {
 		return err
 	}
 	if found != s.identity {
-		return fmt.Errorf("%w: it holds the state of %s, and this is %s; check --data-dir and --id",
+		return fmt.Errorf("%w: it holds the state of %s, and this is %s; check the data directory and the ID of this node",
 			ErrWrongIdentity, found, s.identity)
 	}
 	if err := s.checkVersion(s.db); err != nil {
@@ -293,7 +295,7 @@ func (s *State) create() error {
 		return err
 	}
 	if !empty {
-		return fmt.Errorf("%w: it is a Pebble store without an identity; check --data-dir", ErrWrongIdentity)
+		return fmt.Errorf("%w: it is a Pebble store without an identity; check the data directory", ErrWrongIdentity)
 	}
 	if err := s.db.Set(identityKey, encodeIdentity(s.identity), pebble.NoSync); err != nil {
 		return err

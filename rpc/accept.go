@@ -66,6 +66,9 @@ func (t *Transport) receive(tcp net.Conn) {
 	defer t.inbound.endHandshake(tcp)
 	nc, h, err := t.handshake(tcp)
 	if refusal, refused := errors.AsType[*Refusal](err); refused {
+		if refusal.Code == WrongCluster && !refusal.joining && !h.class.isQuestion() && t.config.OnWrongCluster != nil {
+			t.config.OnWrongCluster(h.from)
+		}
 		t.rejectPeer(nc, h, refusal)
 		return
 	}
@@ -103,7 +106,7 @@ func (t *Transport) handshake(tcp net.Conn) (net.Conn, hello, error) {
 	if first, ok := errors.AsType[tls.RecordHeaderError](err); ok {
 		refusal := checkMagic(first.RecordHeader)
 		if refusal == nil {
-			refusal = refuse(WrongCertificate, "node %s uses TLS, and the node that connects to it does not; start that one with --certs-dir, too", t.config.Node)
+			refusal = refuse(WrongCertificate, "node %s uses TLS, and the node that connects to it does not; give that one its certificates, too", t.config.Node)
 		}
 		return nc, hello{}, refusal
 	}

@@ -92,6 +92,9 @@ type Config struct {
 	// one of the nodes rejects the other. It is called once for each change of the
 	// reason. It must be quick and must not call Close.
 	OnRefused func(peer raft.NodeID, refusal *Refusal)
+	// OnWrongCluster, if set, is called when this node rejects a node of another cluster that
+	// takes it for a member. It must be quick and must not call Close.
+	OnWrongCluster func(peer Identity)
 	// OnReceiving, if set, is called while a long call with Raft messages is arriving:
 	// for each part that is not the last, but at most every 10 ms. Over a slow link, one
 	// message can take longer than an election timeout, and its first bytes already

@@ -244,7 +244,7 @@ func checkMagic(first [recordHeader]byte) *Refusal {
 	case [4]byte(first[:]) == magic:
 		return nil
 	case first[0] == tlsHandshake && first[1] == tlsVersion:
-		return refuse(WrongCertificate, "this node does not use TLS, and the node that connects to it does; start this one with --certs-dir, too")
+		return refuse(WrongCertificate, "this node does not use TLS, and the node that connects to it does; give this one its certificates, too")
 	}
 	return refuse(NotBalsa, "this is balsa's rpc port, which is only for other nodes; clients must use the API port")
 }
@@ -260,7 +260,7 @@ func (t *Transport) checkHello(h hello, self Identity) *Refusal {
 	case h.from.Instance == self.Instance && h.from.Node == self.Node:
 		return refuse(SelfConnection, "node %s has connected to itself; configure the addresses of the other nodes", self.Node)
 	case h.from.Node == self.Node:
-		return refuse(DuplicateID, "two nodes run with ID %s; give each its own --id", self.Node)
+		return refuse(DuplicateID, "two nodes run with ID %s; give each its own", self.Node)
 	case h.to != raft.None && h.to != self.Node:
 		return refuse(WrongNode, "this is node %s, not node %s; check the addresses of both", self.Node, h.to)
 	}
@@ -276,7 +276,7 @@ func (t *Transport) checkHello(h hello, self Identity) *Refusal {
 		r.joining = true
 		return r
 	case h.from.Cluster != self.Cluster:
-		return refuse(WrongCluster, "node %s belongs to %s and node %s to %s; if one has created its cluster by mistake, start it with its old data, or with an empty data directory and --seed-gossip-addrs",
+		return refuse(WrongCluster, "node %s belongs to %s and node %s to %s; if one has created its cluster by mistake, start it with its old data, or set its data directory aside and let it join the other cluster",
 			self.Node, clusterName(self.Cluster), h.from.Node, clusterName(h.from.Cluster))
 	case h.class == classQuestion:
 		return nil

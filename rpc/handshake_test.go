@@ -58,12 +58,12 @@ func TestHandshakeRefusals(t *testing.T) {
 		want             RefusalCode
 		message          string
 	}{
-		{"another cluster", cluster(1), cluster(2), WrongCluster, "an empty data directory"},
+		{"another cluster", cluster(1), cluster(2), WrongCluster, "set its data directory aside"},
 		{"dialler has no cluster", cluster(0), cluster(2), WrongCluster, "no cluster yet"},
 		{"dialled has no cluster", cluster(1), cluster(0), WrongCluster, "no cluster yet"},
 		{"neither has a cluster", cluster(0), cluster(0), WrongCluster, "no cluster yet"},
 		{"another node at the address", nothing, node(3), WrongNode, "this is node n3, not node n2"},
-		{"the same ID twice", nothing, node(1), DuplicateID, "its own --id"},
+		{"the same ID twice", nothing, node(1), DuplicateID, "its own"},
 		{"itself", nothing, func(c *Config) { c.Node, c.Instance = 1, instanceOf(1) }, SelfConnection, "connected to itself"},
 		{"dialler was wiped", instance, admit(wiped), WrongInstance, "lost its disk"},
 		{"dialled was wiped", admit(wiped), instance, WrongInstance, "lost its disk"},

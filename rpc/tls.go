@@ -78,7 +78,7 @@ func checkCertificate(nc net.Conn, claimed raft.NodeID) *Refusal {
 		return refuse(WrongCertificate, "%v", err)
 	}
 	if raft.NodeID(id) != claimed {
-		return refuse(WrongCertificate, "node %s uses the certificate of node %d; start it with --certs-dir and the directory of its own certificate", claimed, id)
+		return refuse(WrongCertificate, "node %s uses the certificate of node %d; start it with its own", claimed, id)
 	}
 	return nil
 }

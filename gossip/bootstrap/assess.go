@@ -38,7 +38,7 @@ type assessment struct {
 // assessGossip draws the conclusion for a node that wants to bootstrap a cluster of
 // expect nodes.
 //
-// Nodes without --bootstrap-expect are ignored: they were started to join an existing
+// Nodes that expect no others are ignored: they were started to join an existing
 // cluster. So are nodes that are not alive, because a plan needs an answer from each of
 // its nodes.
 func assessGossip(self Server, expect int, members []gossip.Member, conflicts []gossip.Conflict) assessment {
@@ -55,10 +55,10 @@ func assessGossip(self Server, expect int, members []gossip.Member, conflicts []
 			a.bootstrapped = append(a.bootstrapped, s)
 		case m.Expect == 0:
 		case m.Expect != expect:
-			a.state = statef("cannot bootstrap: %s was started with --bootstrap-expect %d, this node with %d; restart the nodes with the same number",
+			a.state = statef("cannot bootstrap: %s expects %d nodes, and this node %d; restart the nodes with the same number",
 				serverName(m.ID), m.Expect, expect)
 		case seen[m.ID]:
-			a.state = statef("cannot bootstrap: two nodes claim ID %d; give each node its own --id", m.ID)
+			a.state = statef("cannot bootstrap: two nodes claim ID %d; give each node its own", m.ID)
 		default:
 			plan.Servers = append(plan.Servers, s)
 			seen[m.ID] = true
@@ -76,9 +76,9 @@ func assessGossip(self Server, expect int, members []gossip.Member, conflicts []
 		a.state = statef("%s already belongs to a cluster", serverName(a.bootstrapped[0].ID))
 	case a.state != state{}:
 	case have < expect:
-		a.state = statef("waiting for %d nodes to appear in gossip: have %d (%s); if this lasts, check that the others run and that --seed-gossip-addrs is correct", expect, have, plan)
+		a.state = statef("waiting for %d nodes to appear in gossip: have %d (%s); if this lasts, check that the others run and that the seeds are correct", expect, have, plan)
 	case have > expect:
-		a.state = statef("cannot bootstrap: %d nodes (%s) were started with --bootstrap-expect %d; stop the extra ones, or restart all with the correct number",
+		a.state = statef("cannot bootstrap: %d nodes (%s) take part, but %d are expected; stop the extra ones, or restart all with the correct number",
 			have, plan, expect)
 	case !found || me.InstanceID != self.InstanceID:
 		a.state = statef("cannot bootstrap: gossip shows %s, but not this node (%s) with its data directory; check that no other node uses its ID", plan, serverName(self.ID))

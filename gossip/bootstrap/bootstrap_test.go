@@ -172,14 +172,14 @@ func TestInconsistentGossipIsRejected(t *testing.T) {
 
 		w.show(s[:3], s...)
 		pass(time.Minute)
-		wantState(t, w, s[0], "cannot bootstrap: n4 was started with --bootstrap-expect 5, this node with 3")
+		wantState(t, w, s[0], "cannot bootstrap: n4 expects 5 nodes, and this node 3")
 
 		w.crash(s[3])
 		s[3].expect = 3
 		w.start(s[3])
 		w.show(s[:3], s...)
 		pass(time.Minute)
-		wantState(t, w, s[0], "cannot bootstrap: 4 nodes (n1, n2, n3, n4) were started with --bootstrap-expect 3")
+		wantState(t, w, s[0], "cannot bootstrap: 4 nodes (n1, n2, n3, n4) take part, but 3 are expected")
 
 		// The extra node dies. Its data directory is not part of the plan, and neither
 		// is the node that only joins.
@@ -395,7 +395,7 @@ func TestFailedBootstrapWriteIsRetried(t *testing.T) {
 		startAll(w, s...)
 		w.showAll()
 		pass(time.Minute)
-		wantState(t, w, s[1], "cannot write the new cluster to the data directory; trying again: disk full")
+		wantState(t, w, s[1], "has not written the new cluster to the data directory yet; trying again: disk full")
 		w.setWrite(nil)
 		pass(5 * time.Second)
 		wantBootstrapped(t, w, s...)

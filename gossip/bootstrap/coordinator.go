@@ -85,7 +85,7 @@ func Start(config Config) (*Coordinator, error) {
 	case config.Expect < 0 || config.Expect > MaxServers:
 		return nil, fmt.Errorf("bootstrap: cannot bootstrap a cluster of %d nodes: use 1 to %d", config.Expect, MaxServers)
 	case config.Plan != nil && config.Plan.ClusterID() != config.ClusterID:
-		return nil, errors.New("bootstrap: the plan in the data directory belongs to another cluster; restore the whole directory, or start with an empty one")
+		return nil, errors.New("bootstrap: the plan in the data directory belongs to another cluster; restore the whole directory, or set it aside")
 	case config.ID == 0 || config.InstanceID == gossip.UUID{} || config.Logger == nil:
 		return nil, errors.New("bootstrap: ID, InstanceID and Logger are required")
 	}
@@ -101,7 +101,7 @@ func Start(config Config) (*Coordinator, error) {
 	case config.ClusterID != gossip.UUID{}:
 		c.state = statef("this node belongs to cluster %s", config.ClusterID)
 	case config.Expect == 0:
-		c.state = statef("waiting to be added to a cluster; to create one instead, start the nodes with --bootstrap-expect")
+		c.state = statef("waiting to be added to a cluster; to create one instead, tell the nodes how many of them to expect")
 	default:
 		c.state = statef("starting")
 		c.wg.Go(func() { c.run(ctx) })
@@ -163,7 +163,7 @@ func (c *Coordinator) Answer(wanted gossip.UUID) []byte {
 // assess returns the conclusion from gossip alone.
 func (c *Coordinator) assess() assessment {
 	if c.config.Expect == 0 {
-		return assessment{state: statef("this node was started without --bootstrap-expect")}
+		return assessment{state: statef("this node was started to join a cluster, not to bootstrap one")}
 	}
 	return assessGossip(c.self, c.config.Expect, c.config.View.Members(), c.config.View.Conflicts())
 }
@@ -230,7 +230,7 @@ func (c *Coordinator) tryOnce(ctx context.Context) (bootstrapped bool) {
 		return false
 	}
 	if err := c.config.Bootstrap(ctx, *d.plan); err != nil {
-		c.setState(state{text: "cannot write the new cluster to the data directory; trying again", detail: err.Error()})
+		c.setState(state{text: "has not written the new cluster to the data directory yet; trying again", detail: err.Error()})
 		return false
 	}
 	c.mu.Lock()

@@ -15,12 +15,15 @@ var (
 	// ErrInUse means that another process has locked the directory.
 	ErrInUse = errors.New("the directory is in use by another balsa process: " +
 		"stop that one first, or give this node a data directory of its own")
+	// ErrUnusable matches a [CorruptError] or [MarkerError] after which the node cannot run with this
+	// log. It must be replaced, or a cluster must be recovered from it.
+	ErrUnusable = errors.New("the node cannot run with this log")
 	// ErrClosed means that the store is closed.
 	ErrClosed = errors.New("the log store is closed")
 	// ErrNotEmpty means that this data directory already belongs to a cluster, so it
 	// cannot be used to bootstrap a new one.
 	ErrNotEmpty = errors.New("the data directory already holds the state of a cluster member: " +
-		"start the node without bootstrapping a cluster, or bootstrap the cluster with an empty data directory")
+		"start the node without bootstrapping a cluster, or bootstrap the cluster with a new data directory")
 	// ErrNothingToRecover means that the data directory has no log to recover a cluster
 	// from.
 	ErrNothingToRecover = errors.New("the data directory has no log to recover a cluster from: " +
@@ -35,7 +38,7 @@ type WrongNodeError struct {
 
 func (e *WrongNodeError) Error() string {
 	return fmt.Sprintf("%q is the log of node %d, but this node was started as node %d: "+
-		"start it with --id %d, or give node %d a data directory of its own",
+		"start it as node %d, or give node %d a data directory of its own",
 		e.Dir, uint64(e.Stored), uint64(e.Given), uint64(e.Stored), uint64(e.Given))
 }
 
@@ -48,7 +51,7 @@ type WrongClusterError struct {
 
 func (e *WrongClusterError) Error() string {
 	return fmt.Sprintf("%q belongs to cluster %s and cannot join cluster %s: "+
-		"correct the addresses of the seed nodes, or give this node an empty data directory",
+		"correct the addresses of the seed nodes, or give this node a new data directory",
 		e.Dir, formatUUID(e.Stored), formatUUID(e.Given))
 }
 
@@ -87,13 +90,12 @@ type CorruptError struct {
 
 const (
 	remedyReplace = "Keep the data directory, and do not start an older copy of it, which lacks votes and entries that this node has acknowledged. " +
-		"If a majority of the voters runs without this node, run `balsa remove` with the ID of this node there, " +
-		"and then start this node with an empty --data-dir and the gossip address of a member as --seed-gossip-addrs. " +
-		"Otherwise run `balsa recover` with the --id and --data-dir of this node, which shows what can be saved"
+		"If a majority of the voters runs without this node, remove this node from the cluster, " +
+		"and let it join again with a new directory. Otherwise recover a cluster from this directory"
 	remedyOthers = "Start this node again: it truncates its log there and receives the removed entries from the leader. " +
 		"Until then, it votes only for nodes that have them"
 	remedyAlone = "No other server votes, so none could send the entry again, and the log is not truncated. " +
-		"Keep the data directory, and run `balsa recover` with the --id and --data-dir of this node, which shows what can be saved"
+		"Keep the data directory, and recover a cluster from it"
 )
 
 func (e *CorruptError) Error() string {
@@ -111,6 +113,11 @@ func (e *CorruptError) Error() string {
 }
 
 func (e *CorruptError) Unwrap() error { return e.Err }
+
+// Is reports whether the error is an [ErrUnusable]. It is not if a restart repairs the log.
+func (e *CorruptError) Is(target error) bool {
+	return target == ErrUnusable && e.remedy != remedyOthers
+}
 
 // readError describes an error from reading an entry or, if index is zero, other data.
 // Damage becomes a [CorruptError]; other errors, such as a device that does not

@@ -104,3 +104,6 @@ func (e *MarkerError) Error() string {
 	return fmt.Sprintf("the tail marker %q of the log in %q %s, so the log may be incomplete. "+
 		"If the marker or the log was moved, put the matching pair back. %s", e.File, e.Dir, e.Problem, remedyReplace)
 }
+
+// Is reports that the error is an [ErrUnusable].
+func (e *MarkerError) Is(target error) bool { return target == ErrUnusable }

@@ -111,7 +111,7 @@ func TestMissingMarkerIsRejected(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			_, fs, err := openImage(t, test.image, false)
 			wrong, ok := errors.AsType[*MarkerError](err)
-			if !ok || wrong.Dir != testDir || wrong.File != testMarker || !strings.Contains(err.Error(), test.problem) || !strings.Contains(err.Error(), "balsa recover") {
+			if !ok || wrong.Dir != testDir || wrong.File != testMarker || !strings.Contains(err.Error(), test.problem) || !errors.Is(err, ErrUnusable) {
 				t.Fatalf("Open: %v", err)
 			}
 			// Opening for recovery changes nothing.

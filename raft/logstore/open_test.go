@@ -170,7 +170,7 @@ func TestStoreOfOtherNodeIsRejected(t *testing.T) {
 	}
 	_, err := Open(testDir, Options{NodeID: 2, FS: fs})
 	wrong, ok := errors.AsType[*WrongNodeError](err)
-	if !ok || wrong.Stored != 1 || wrong.Given != 2 || !strings.Contains(err.Error(), "--id 1") {
+	if !ok || wrong.Stored != 1 || wrong.Given != 2 || !strings.Contains(err.Error(), "start it as node 1") {
 		t.Fatalf("Open as node 2: %v", err)
 	}
 	mustContain(t, openForTest(t, fs), inTerm(1), commands(1, 1, 3))

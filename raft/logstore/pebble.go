@@ -22,7 +22,8 @@ import (
 // On disk, the write-ahead logs permanently take up to (memTables+2) * Options.MemTableBytes,
 // because Pebble reuses their files.
 const (
-	defaultMemTableBytes = 32 << 20
+	// DefaultMemTableBytes is the default of Options.MemTableBytes.
+	DefaultMemTableBytes = 32 << 20
 	memTables            = 4
 	blockCache           = 1 << 20
 

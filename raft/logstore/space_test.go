@@ -66,7 +66,7 @@ func TestCompactionFreesSpaceWithoutWrites(t *testing.T) {
 		synctest.Wait()
 		after := tableBytes(t, fs, testDir)
 		t.Logf("%d MiB in tables before, %d MiB after", before>>20, after>>20)
-		if before < defaultMemTableBytes || after > reclaimBytes {
+		if before < DefaultMemTableBytes || after > reclaimBytes {
 			t.Errorf("%d bytes in tables before the compaction, %d after it", before, after)
 		}
 		if got, err := s.Entries(next-9, next, 1<<30); err != nil || len(got) != 9 {
@@ -158,7 +158,7 @@ func TestRepeatedlyCompactedLogStaysSmall(t *testing.T) {
 		rounds = 75
 		// The limit is the sum of the tail, the entries of a flush before space is
 		// freed, and freed files that are not removed yet.
-		bound = tail + 4*defaultMemTableBytes
+		bound = tail + 4*DefaultMemTableBytes
 	)
 	dir := filepath.Join(t.TempDir(), "log")
 	s, err := Open(dir, Options{NodeID: 1})

@@ -41,7 +41,7 @@ type Options struct {
 	// same part of the log is damaged, too.
 	LazyMarker bool
 	// MemTableBytes is the size of one memtable. The store usually has two, and up to four if
-	// the disk is slow. Zero means 32 MiB.
+	// the disk is slow. Zero means [DefaultMemTableBytes].
 	MemTableBytes int
 	// OnSync is called after each synced write to the log or its tail marker, with the time
 	// that it took. Writes of both files wait for it, so it must be fast. It is called for both
@@ -133,7 +133,7 @@ func Open(dir string, opts Options) (*Store, error) {
 	}
 
 	s := &Store{
-		dir: dir, log: log, failure: newFailure(dir), onSync: opts.OnSync, memTableBytes: cmp.Or(opts.MemTableBytes, defaultMemTableBytes),
+		dir: dir, log: log, failure: newFailure(dir), onSync: opts.OnSync, memTableBytes: cmp.Or(opts.MemTableBytes, DefaultMemTableBytes),
 		wake: make(chan struct{}, 1), stop: make(chan struct{}),
 	}
 	files, closer := watchDisk(opts.FS, log, s.failure)

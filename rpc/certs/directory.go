@@ -83,13 +83,16 @@ func (f Files) complete(k kind) Files {
 	return f
 }
 
+// ErrIncomplete means that [Files] names neither a directory nor all files that are needed.
+var ErrIncomplete = errors.New("not all files for TLS are set")
+
 func (f Files) open(k kind) (*Directory, error) {
 	d := &Directory{files: f.complete(k), kind: k, optional: k == kindClient && f.Cert == "" && f.Key == ""}
 	switch {
 	case d.files.CA == "":
-		return nil, errors.New("--ca-file is missing: set it to the certificate of the CA of the cluster")
+		return nil, fmt.Errorf("%w: the certificate of the CA of the cluster is missing", ErrIncomplete)
 	case !d.optional && (d.files.Cert == "" || d.files.Key == ""):
-		return nil, errors.New("the certificate or its key is missing: set both --cert-file and --key-file")
+		return nil, fmt.Errorf("%w: the certificate or its key is missing", ErrIncomplete)
 	}
 	if err := d.Reload(); err != nil {
 		return nil, err
@@ -152,7 +155,7 @@ func (d *Directory) explainRead(err error, command string) error {
 	case d.files.Dir == "":
 		return err
 	}
-	return fmt.Errorf("%w: %s creates a directory with this file; for files with other names, set --ca-file, --cert-file and --key-file", err, command)
+	return fmt.Errorf("%w: %s creates a directory with this file", err, command)
 }
 
 // loadOwn reads the own certificate and key into c. It reports the same faults that others would find in

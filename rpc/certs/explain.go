@@ -39,7 +39,7 @@ func Explain(err error) string {
 }
 
 const (
-	withoutTLS = "the other side does not use TLS: set --certs-dir on both sides or on neither"
+	withoutTLS = "the other side does not use TLS: use certificates on both sides or on neither"
 	oldTLS     = "the other side does not support TLS 1.3: update it"
 )
 
@@ -84,7 +84,7 @@ func explainText(err error) string {
 	}
 	text := err.Error()
 	for _, known := range []struct{ part, explanation string }{
-		{"tls: client didn't provide a certificate", "the other side has presented no certificate: create one with balsa cert, and set --certs-dir there"},
+		{"tls: client didn't provide a certificate", "the other side has presented no certificate: create one with balsa cert, and use it there"},
 		{"tls: client offered only unsupported versions", oldTLS},
 		{"tls: server selected unsupported protocol version", oldTLS},
 		// OpenSSL, and so curl, rejects a certificate with an alert that crypto/tls cannot decrypt.
