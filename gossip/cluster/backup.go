@@ -116,7 +116,7 @@ func describeOtherFile(beginning []byte) string {
 	switch has := func(prefix string) bool { return bytes.HasPrefix(beginning, []byte(prefix)) }; {
 	case bytes.HasPrefix([]byte(backupMagic), beginning):
 		return "it is empty or truncated: use another backup"
-	case has("balsa" + " backup "): // in two parts, because it only looks like a command: see wording_test.go
+	case has("balsa backup "):
 		return "it is the backup of a key-value store, not of a replica"
 	case has("balsa-snapshot"):
 		return "it is the snapshot in a data directory: pass that directory"

@@ -44,21 +44,22 @@ func (s *Server) planAlone() (plan bootstrap.Plan, alone bool) {
 }
 
 // bootstrapAlone bootstraps a new single-node cluster, if the log is empty and the settings ask for one.
-func (s *Server) bootstrapAlone() error {
+func (s *Server) bootstrapAlone(ctx context.Context) error {
 	plan, alone := s.planAlone()
 	if !alone {
 		return nil
 	}
-	if err := s.bootstrap(plan); err != nil {
+	if err := s.bootstrap(ctx, plan); err != nil {
 		return err
 	}
+	s.bootstrappedAlone = true
 	s.log.Info("bootstrapped a new single-node cluster", "cluster", plan.ClusterID().String())
 	return nil
 }
 
 // bootstrap writes the first log entry of the cluster that the plan describes, and marks
 // this server as part of it. It does nothing if the log already belongs to that cluster.
-func (s *Server) bootstrap(plan bootstrap.Plan) error {
+func (s *Server) bootstrap(ctx context.Context, plan bootstrap.Plan) error {
 	cluster := plan.ClusterID()
 	if s.logStore.Identity().ClusterID == cluster {
 		return nil
@@ -71,6 +72,9 @@ func (s *Server) bootstrap(plan bootstrap.Plan) error {
 	}
 	entry, err := raft.BootstrapEntry(c)
 	if err != nil {
+		return err
+	}
+	if err := s.saveInitialState(ctx, cluster, entry); err != nil {
 		return err
 	}
 	if err := s.logStore.Bootstrap(cluster, raft.BootstrapHardState(), []raft.Entry{entry}); err != nil {
@@ -93,8 +97,8 @@ func (s *Server) startCoordinator() error {
 		Ask: func(ctx context.Context, addr string, plan gossip.UUID) ([]byte, error) {
 			return s.Transport.AskBootstrap(ctx, addr, plan)
 		},
-		Bootstrap: func(_ context.Context, plan bootstrap.Plan) error {
-			if err := s.bootstrap(plan); err != nil {
+		Bootstrap: func(ctx context.Context, plan bootstrap.Plan) error {
+			if err := s.bootstrapWithOthers(ctx, plan); err != nil {
 				return err
 			}
 			s.Gossip.SetClusterID(plan.ClusterID())
@@ -136,20 +140,4 @@ func (s *Server) bootstrapPlan() (*bootstrap.Plan, error) {
 		return nil, nil // balsa recover has given the cluster a new ID
 	}
 	return plan, nil
-}
-
-// Waiting describes what this server is waiting for before it becomes a member. idInUse reports
-// whether the cluster has a member with its ID and another data directory.
-func (s *Server) Waiting() (description string, idInUse bool) {
-	coordinator, awaited := s.coordinator.Load(), s.waitingFor.Load()
-	switch {
-	case s.joined.Load() || coordinator == nil:
-		return "starting", false
-	case awaited != nil:
-		return "waiting to be added to a cluster: " + *awaited, *awaited == wrongInstance(s.cfg.ID) // a member has answered with this text
-	case s.cfg.BootstrapExpect == 0:
-		return "waiting to be added to a cluster: searching through --seed-gossip-addrs; " +
-			"to create a new cluster of N nodes instead, start each of them with --bootstrap-expect N", false
-	}
-	return coordinator.State(), false
 }

@@ -60,8 +60,8 @@ type Config struct {
 // filledIn lists the fields of the parts that this package sets.
 var filledIn = []struct{ part, fields string }{
 	{"Log", "NodeID Logger ForRecovery"},
-	{"Gossip", "ID InstanceID Bind ClusterID Generation Expect Seeds Logger"},
-	{"RPC", "Node Instance Cluster Handler Resolver Admit IsMember OnConnectionLost OnRefused OnReceiving Logger"},
+	{"Gossip", "ID InstanceID Bind ClusterID Generation Log Expect Seeds Logger"},
+	{"RPC", "Node Instance Cluster Handler Resolver Admit IsMember OnConnectionLost OnRefused OnWrongCluster OnReceiving Logger"},
 	{"Node", "ID Instance Log Transport StateMachine WasApplied Preloaded BusyWith Logger"},
 	{"Autopilot", "Raft View ClusterID Enabled Changed Logger"},
 }

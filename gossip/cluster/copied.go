@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"balsa/gossip"
+	"balsa/raft"
 )
 
 // stopIfCopied ends this server if its data directory is a copy of one that another process
@@ -19,7 +20,7 @@ func (s *Server) stopIfCopied(ctx context.Context) {
 	defer stop()
 	for {
 		for _, c := range s.Gossip.Conflicts() {
-			// The conflict has the address of the process that joined later.
+			// The conflict has the address of the process that must stop.
 			if c.Kind == gossip.ConflictInstance && c.Addr == s.Gossip.Self().GossipAddr {
 				s.fail(errors.Join(errors.New("this node must not run: "+c.Message), os.WriteFile(s.copyFile(), []byte(c.Message), 0o600)))
 				return
@@ -31,6 +32,25 @@ func (s *Server) stopIfCopied(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// summarizeLog implements [gossip.Config].Log. Neither case waits for a write to the disk: a Raft node
+// answers from memory, and without one, nothing is written.
+func (s *Server) summarizeLog() gossip.LogSummary {
+	if m := s.member.Load(); m != nil {
+		if status, err := m.node.Status(context.Background()); err == nil && len(status.Terms) > 0 {
+			return gossip.LogSummary{
+				Term: uint64(status.Terms[len(status.Terms)-1].Term), Index: uint64(status.LastIndex),
+				Current: status.Leader != raft.None && status.LastIndex >= status.LeaderCommit,
+			}
+		}
+	}
+	_, log, _ := s.logStore.State() // after an error, as if it were empty
+	summary := gossip.LogSummary{Term: uint64(log.Start.Term), Index: uint64(log.Last)}
+	if n := len(log.Spans); n > 0 {
+		summary.Term = uint64(log.Spans[n-1].Term)
+	}
+	return summary
 }
 
 // copyFile marks a data directory that was found to be a copy. A supervisor starts such a node again

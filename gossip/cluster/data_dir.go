@@ -15,18 +15,18 @@ import (
 
 // claimDataDir creates the data directory of a replica, and rejects that of a store: each would take
 // the other's commands for its own. A replica has the file "state" where a store has a directory, so
-// no version of balsa serve can use its data.
-func claimDataDir(dir string) error {
+// no version of balsa serve can use its data. It reports whether a replica has used the directory before.
+func claimDataDir(dir string) (used bool, err error) {
 	marker := filepath.Join(dir, "state")
 	info, err := os.Stat(marker)
 	if err == nil && !info.IsDir() {
-		return nil
+		return true, nil
 	}
 	if _, logErr := os.Stat(filepath.Join(dir, "log")); err == nil || logErr == nil {
-		return fmt.Errorf("Config.DataDir %q has a log or a state, but not the file %q that marks a replica. "+
+		return false, fmt.Errorf("Config.DataDir %q has a log or a state, but not the file %q that marks a replica. "+
 			"It probably belongs to balsa serve, or Restore was interrupted: choose another directory", dir, marker)
 	}
-	return markDataDir(dir)
+	return false, markDataDir(dir)
 }
 
 // markDataDir creates the directory and the file that marks it as a replica's.
@@ -47,7 +47,7 @@ func openState(dir string, log *logstore.Store, m node.Machine) (*node.InMemory,
 		return nil, err
 	}
 	file := filepath.Join(dir, "snapshot")
-	state, err := node.OpenInMemory(file, clusterMachine{m, log})
+	state, err := node.OpenInMemory(file, m)
 	if err == nil {
 		var flushed raft.Index
 		if flushed, err = state.FlushedIndex(); err != nil || flushed >= stored.Start.Index {
@@ -61,7 +61,7 @@ func openState(dir string, log *logstore.Store, m node.Machine) (*node.InMemory,
 			"the log still has every command", err, remedy)
 	}
 	return nil, fmt.Errorf("%w. %skeep the directory, call Replica.Remove for this node on another one, "+
-		"and start this node with an empty Config.DataDir and Config.Seeds", err, remedy)
+		"and start this node with a new Config.DataDir and Config.Seeds", err, remedy)
 }
 
 // clusterMachine puts the ID of the cluster before the state in each snapshot. Terms and indexes are
@@ -69,15 +69,20 @@ func openState(dir string, log *logstore.Store, m node.Machine) (*node.InMemory,
 type clusterMachine struct {
 	node.Machine
 	log *logstore.Store
+	// marshaled, if set, is the result of MarshalBinary. Then no code of the user runs while files are written.
+	marshaled []byte
 }
 
-func (m clusterMachine) MarshalBinary() ([]byte, error) {
+func (m *clusterMachine) MarshalBinary() ([]byte, error) {
+	if m.marshaled != nil {
+		return m.marshaled, nil
+	}
 	id := m.log.Identity().ClusterID
 	state, err := m.Machine.MarshalBinary()
 	return append(id[:], state...), err
 }
 
-func (m clusterMachine) UnmarshalBinary(b []byte) error {
+func (m *clusterMachine) UnmarshalBinary(b []byte) error {
 	id := m.log.Identity().ClusterID
 	state, ok := bytes.CutPrefix(b, id[:])
 	if !ok {

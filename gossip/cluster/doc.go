@@ -25,13 +25,13 @@
 //	local.go      what it answers without a majority
 //	leading.go    work that only the leader does
 //	backup.go     backups; restore.go creates a cluster from one, or from a node's directory (survivor.go)
-//	config.go     the settings; wording.go names them in messages
+//	config.go     the settings; advice.go names them in errors
 //	server.go     starting and stopping gossip and the transport
-//	bootstrap.go  creating a cluster
+//	bootstrap.go  creating a cluster; initial_state.go is a replica's part
 //	join.go       joining an existing cluster
 //	member.go     the Raft node and the autopilot, once this server belongs to a cluster
 //	peers.go      messages and requests from other nodes
-//	leave.go      leaving the cluster
+//	leave.go      leaving the cluster, and removing a member from it
 //	copied.go     stopping a copy of another node; restored_twice.go stops a second restore
 //
 // The safeguards, which the store and a replica share:
@@ -39,6 +39,7 @@
 //	guarded.go          what they need from the owner of a server; replica_disk.go is a replica's part
 //	report.go           what they need from other nodes
 //	missing_members.go  finding members that gossip has lost
+//	other_cluster.go    a cluster that was created by mistake
 //	former_leader.go    requests that wait for a node which no longer leads
 //	deleted_dir.go      files that are deleted while the node runs
 //	room.go             the free space on the disk

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"balsa/gossip"
@@ -84,7 +85,7 @@ func (s *Server) waitToJoin(ctx context.Context) {
 // askMembers asks one member after another. It returns true once a member has confirmed that
 // this server was added, and the log store has recorded the cluster ID.
 func (s *Server) askMembers(ctx context.Context) bool {
-	waiting, answered := "no cluster member found yet; check --seed-gossip-addrs", false
+	waiting, answered := ErrNoClusterFound, false
 	clusters := map[gossip.UUID]bool{}
 	for _, m := range s.Gossip.Members() {
 		if m.Status != gossip.StatusAlive || m.ClusterID == (gossip.UUID{}) || m.ID == uint64(s.cfg.ID) {
@@ -92,17 +93,17 @@ func (s *Server) askMembers(ctx context.Context) bool {
 		}
 		clusters[m.ClusterID] = true
 		if len(clusters) > 1 {
-			s.setWaitingFor("gossip shows two clusters with the same name, and this node cannot choose: give each cluster a different --cluster-name")
+			s.setWaitingFor(errors.New("gossip shows two clusters with the same name, and this node cannot choose: give each its own cluster name"))
 			return false
 		}
 		answer, err := s.requestJoin(ctx, m)
 		refusal, refused := errors.AsType[*rpc.Refusal](err)
 		switch {
 		case refused:
-			waiting = fmt.Sprintf("cannot connect to member node %d at %s: %s", m.ID, m.RPCAddr, refusal.Message)
+			waiting = fmt.Errorf("cannot connect to member node %d at %s: %s", m.ID, m.RPCAddr, refusal.Message)
 			continue
 		case err != nil:
-			waiting = fmt.Sprintf("member node %d does not respond at %s", m.ID, m.RPCAddr)
+			waiting = fmt.Errorf("member node %d does not respond at %s", m.ID, m.RPCAddr)
 			continue
 		case answer.Status == rpc.AdmissionVoter && s.cfg.BootstrapExpect > 0:
 			// This server is an initial voter of the cluster: the coordinator writes the
@@ -119,7 +120,7 @@ func (s *Server) askMembers(ctx context.Context) bool {
 			return false
 		}
 		if !answered || answer.Message != notAddedYet {
-			waiting, answered = answer.Message, true
+			waiting, answered = pendingError(answer.Message), true
 		}
 	}
 	// If no member has responded and this server is bootstrapping, the coordinator describes
@@ -188,8 +189,40 @@ func (s *Server) joinCluster(cluster gossip.UUID) error {
 }
 
 // setWaitingFor records what this server is waiting for, and logs every change.
-func (s *Server) setWaitingFor(what string) {
-	if old := s.waitingFor.Swap(&what); old == nil || *old != what {
-		s.log.Info("waiting to be added to a cluster: " + what)
+func (s *Server) setWaitingFor(what error) {
+	if old := s.waitingFor.Swap(&what); old == nil || (*old).Error() != what.Error() {
+		s.log.Info("waiting to be added to a cluster: " + what.Error())
 	}
+}
+
+// Reasons of [Server.NotJoined].
+var (
+	// ErrNoClusterFound means that gossip has not found enough other nodes to join or to bootstrap a cluster.
+	ErrNoClusterFound = errors.New("no cluster member found yet; check the seeds")
+	// ErrIDInUse means that the cluster has a member with the ID of this node and another data directory.
+	ErrIDInUse = errors.New("the ID belongs to a member with another data directory")
+)
+
+// NotJoined describes what this server is waiting for before its Raft node can start. It never returns nil.
+func (s *Server) NotJoined() error {
+	coordinator, reason := s.coordinator.Load(), s.waitingFor.Load()
+	switch {
+	case s.joined.Load() || coordinator == nil:
+		return errors.New("starting")
+	case reason != nil:
+		return fmt.Errorf("waiting to be added to a cluster: %w", *reason)
+	case s.cfg.BootstrapExpect == 0:
+		return fmt.Errorf("waiting to be added to a cluster: %w", ErrNoClusterFound)
+	case len(s.Gossip.Members()) < s.cfg.BootstrapExpect:
+		return describedError{ErrNoClusterFound, coordinator.State()}
+	}
+	return errors.New(coordinator.State())
+}
+
+// pendingError returns the reason that a member gives for not adding this server.
+func pendingError(message string) error {
+	if strings.Contains(message, idInUse) {
+		return describedError{ErrIDInUse, message}
+	}
+	return errors.New(message)
 }

@@ -15,6 +15,38 @@ type RemovedError struct{ Message string }
 
 func (e *RemovedError) Error() string { return e.Message }
 
+// ErrHandedOver means that the leader was asked to remove itself, and has only made another node the
+// leader. Repeat the request there. It wraps [raft.ErrTransferring].
+var ErrHandedOver = fmt.Errorf("the node has handed over to the next leader, which can remove it: %w", raft.ErrTransferring)
+
+// Remove removes a member, if this server leads. Its errors are [ErrHandedOver], and those
+// of [autopilot.Autopilot.Remove].
+func (s *Server) Remove(ctx context.Context, id raft.NodeID) error {
+	m := s.member.Load()
+	if m == nil || m.node.Leader() != s.cfg.ID {
+		return raft.ErrNoLeader
+	}
+	_, configuration := m.node.Configuration()
+	if _, known := configuration.Member(id); !known {
+		return fmt.Errorf("%w: node %d is not a member", raft.ErrInvalidChange, id)
+	}
+	if id != s.cfg.ID {
+		return m.autopilot.Remove(ctx, id)
+	}
+	err := m.autopilot.HandOver(ctx, id)
+	switch noTarget := errors.Is(err, raft.ErrNoTransferTarget); {
+	case noTarget && len(configuration.Voters()) == 1:
+		return fmt.Errorf("%w: node %d is the last voter: start its successor first, and wait until that serves requests", raft.ErrInvalidChange, id)
+	case noTarget:
+		return fmt.Errorf("%w: no other voter responds", raft.ErrNoLiveMajority)
+	case errors.Is(err, node.ErrTransferFailed):
+		return fmt.Errorf("%w: %v", raft.ErrChangePending, err) // nothing has changed, and the next attempt may succeed
+	case err == nil, errors.Is(err, node.ErrOutcomeUnknown): // it is still a member in any case
+		return ErrHandedOver
+	}
+	return err
+}
+
 // Leave calls remove, which must ask the leader to remove this server, and returns nil once it was
 // removed. The caller must then close the server.
 //

@@ -31,6 +31,8 @@ func (s *Server) StartNode(state node.StateMachine, wasApplied raft.EntryID) (*n
 	c, identity := s.cfg.Node, s.logStore.Identity()
 	c.ID, c.Instance, c.Logger = s.cfg.ID, identity.InstanceID, s.log
 	c.Log, c.Transport, c.StateMachine, c.WasApplied = s.logStore, s.Transport, state, wasApplied
+	disk := s.disk.sizeOfDisk(s.cfg.DataDir)
+	c.MaxLogBytes, c.TailBytes = fitted(c.MaxLogBytes, node.DefaultMaxLogBytes, disk/8), fitted(c.TailBytes, node.DefaultTailBytes, disk/8)
 	n, err := s.startRaft(c)
 	if err != nil {
 		return nil, nil, err

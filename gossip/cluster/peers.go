@@ -89,7 +89,7 @@ func (s inbound) FinishSnapshot(ctx context.Context, id node.SnapshotID) error {
 // Bootstrap answers a server that is bootstrapping a cluster. While this server is still
 // starting, the answer is nil, which means no.
 func (s inbound) Bootstrap(plan [16]byte) []byte {
-	if coordinator := s.coordinator.Load(); coordinator != nil {
+	if coordinator := s.coordinator.Load(); coordinator != nil && !s.isSavingInitialState() {
 		return coordinator.Answer(plan)
 	}
 	return nil
@@ -166,14 +166,17 @@ func (s *Server) isMember(peer rpc.Identity) (member, known bool) {
 	return ok && m.Instance == peer.Instance, len(configuration.Members) > 0
 }
 
+// idInUse is the part of wrongInstance that all versions send.
+const idInUse = "is already a member with another data directory"
+
 func wrongInstance(id raft.NodeID) string {
-	return fmt.Sprintf("node %d is already a member with another data directory: start it with that directory, "+
-		"or give a new node a different --id; if the directory is lost, run balsa remove %d, and this node joins", id, id)
+	return fmt.Sprintf("node %d %s: start it with that directory, or give a new node a different ID; "+
+		"if the directory is lost, remove node %[1]d from the cluster, and this node joins", id, idInUse)
 }
 
 func removedMessage(id raft.NodeID) string {
 	return fmt.Sprintf("node %d was removed from this cluster and cannot rejoin with its current data directory: "+
-		"to add it again, start it with an empty --data-dir and the gossip address of a member as --seed-gossip-addrs", id)
+		"to add it again, set that directory aside, and start it with the gossip address of a member as a seed", id)
 }
 
 // refused is called when a peer rejects a connection.

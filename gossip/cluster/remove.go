@@ -48,25 +48,12 @@ func (r *Replica) Remove(ctx context.Context, id raft.NodeID) error {
 	return err
 }
 
-// remove removes the member whose ID the request contains. The leader lets its successor remove it.
+// remove removes the member whose ID the request contains.
 func (r *Replica) remove(ctx context.Context, request []byte) ([]byte, error) {
 	if len(request) != 8 {
 		return nil, fmt.Errorf("%w: the request has %d bytes", raft.ErrInvalidChange, len(request))
 	}
-	id, self, m := raft.NodeID(binary.LittleEndian.Uint64(request)), r.server.cfg.ID, r.server.member.Load()
-	_, configuration := r.node.Configuration()
-	switch _, known := configuration.Member(id); {
-	case m == nil || r.node.Leader() != self:
-		return nil, raft.ErrNoLeader
-	case !known:
-		return nil, fmt.Errorf("%w: node %d is not a member", raft.ErrInvalidChange, id)
-	case id == self && len(configuration.Voters()) > 1:
-		_ = r.node.TransferLeadership(ctx, raft.None) // the next attempt shows who leads
-		return nil, raft.ErrTransferring
-	case id == self && len(configuration.Members) == 1:
-		return nil, fmt.Errorf("%w: node %d is the only member: start its successor first, and wait until Read succeeds there", raft.ErrInvalidChange, id)
-	}
-	return nil, m.autopilot.Remove(ctx, id)
+	return nil, r.server.Remove(ctx, raft.NodeID(binary.LittleEndian.Uint64(request)))
 }
 
 // removal is the state of a call of Remove between its attempts.

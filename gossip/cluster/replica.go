@@ -18,10 +18,11 @@ import (
 // Replica is a node that runs a [node.Machine]. Its methods are safe for concurrent use, and work on
 // any member. Those with a context wait for a leader until it ends.
 type Replica struct {
-	server *Server
-	log    *logstore.Store
-	state  *node.InMemory
-	disk   replicaDisk
+	server  *Server
+	log     *logstore.Store
+	state   *node.InMemory
+	machine *clusterMachine
+	disk    replicaDisk
 
 	// started is closed once node is set.
 	started chan struct{}
@@ -46,10 +47,12 @@ var errClosed = errors.New("the replica was closed")
 // [Replica.Read] may use m.
 //
 // The content of m is the initial state of the cluster if this node creates one; nodes that do so together
-// must have the same. Otherwise a snapshot replaces it: that in the data directory, or the leader's.
+// must have the same. Otherwise a snapshot replaces it: that in the data directory, or the leader's. The
+// initial state is on disk before the cluster exists: for a single node when Replicate returns, and for
+// several at the latest when a Read succeeds.
 //
 // Replicate does not wait for other nodes, and ctx applies only to this call. An error loses no data.
-// If ctx ends during UnmarshalBinary, that method continues, so do not use m again.
+// If ctx ends during a method of m, that method continues, so do not use m again.
 func Replicate(ctx context.Context, cfg Config, m node.Machine) (*Replica, error) {
 	r := &Replica{started: make(chan struct{}), stopped: make(chan struct{}), failed: make(chan error, 1)}
 	r.running, r.stop = context.WithCancelCause(context.Background())
@@ -59,7 +62,7 @@ func Replicate(ctx context.Context, cfg Config, m node.Machine) (*Replica, error
 		if cfg.RPC.Listener != nil {
 			_ = cfg.RPC.Listener.Close()
 		}
-		return nil, rewordedError{explainDiverged(err)}
+		return nil, withAdvice(err)
 	}
 	go r.run()
 	return r, nil
@@ -75,23 +78,29 @@ func (r *Replica) start(ctx context.Context, cfg *Config, m node.Machine) (err e
 	if err = cfg.listen(ctx); err != nil {
 		return err
 	}
-	if err = claimDataDir(cfg.DataDir); err != nil {
+	restarted, err := claimDataDir(cfg.DataDir)
+	if err != nil {
 		return err
 	}
-	cfg.Logger = slog.New(rewordingHandler{cmp.Or(cfg.Logger, slog.Default()).Handler()})
+	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
 	cfg.Gossip.Cluster = cmp.Or(cfg.Gossip.Cluster, defaultName)
 	cfg.Log.NodeID, cfg.Log.Logger = cfg.ID, cfg.Logger
 	r.disk.open(cfg)
 	if r.log, err = logstore.Open(filepath.Join(cfg.DataDir, "log"), cfg.Log); err != nil {
 		return err
 	}
-	if r.state, err = openStateWithin(ctx, cfg.DataDir, r.log, m); err != nil {
+	if err = discardInitialState(cfg.DataDir, r.log); err != nil {
+		return err
+	}
+	r.disk.requireSnapshot()
+	r.machine = &clusterMachine{Machine: m, log: r.log}
+	if r.state, err = openStateWithin(ctx, cfg.DataDir, r.log, r.machine); err != nil {
 		return err
 	}
 	cfg.Node.Preloaded, cfg.Node.BusyWith = true, r.state.BusyWith
-	if r.server, err = Open(ctx, *cfg, r.log); err != nil {
+	if r.server, err = open(ctx, *cfg, r.log, &founder{save: r.saveInitialState, restarted: restarted}); err != nil {
 		if e, ok := errors.AsType[*gossip.FieldError](err); ok {
-			return fmt.Errorf("Config.Gossip.%s: %w", e.Field, err)
+			return fmt.Errorf("%s: %w", gossipField(e.Field), err)
 		}
 		return err
 	}
@@ -118,7 +127,7 @@ func (r *Replica) run() {
 	reason := context.Cause(r.running)
 	r.closeErr = r.shutDownWithin(closeLimit, reason)
 	if reason != errClosed {
-		r.failed <- rewordedError{reason}
+		r.failed <- withAdvice(reason)
 	}
 	close(r.stopped)
 }
@@ -136,7 +145,7 @@ func (r *Replica) serve() error {
 				return err
 			}
 		case <-done:
-			return explainDiverged(cmp.Or(r.server.Diverged(), r.node.Err()))
+			return cmp.Or(r.server.Diverged(), r.node.Err())
 		case err := <-r.server.Failed():
 			return err
 		case <-r.running.Done():
@@ -157,7 +166,7 @@ func (r *Replica) closeParts() (err error) {
 
 // Failed receives the reason if the replica has stopped by itself: Apply or UnmarshalBinary has failed,
 // the node was removed ([*RemovedError]), or its data must not be used, as with a [*raft.DivergedError].
-// After a failure of MarshalBinary, the replica logs a warning and continues.
+// After a failure of MarshalBinary, the replica logs a warning and continues, unless it was the initial state.
 func (r *Replica) Failed() <-chan error { return r.failed }
 
 // Close stops the replica. If it leads, it transfers leadership first. The node stays a member, and

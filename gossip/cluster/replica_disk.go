@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"balsa/raft"
+	"balsa/raft/logstore"
 	"balsa/raft/node"
 )
 
@@ -35,7 +36,15 @@ func (d *replicaDisk) open(cfg *Config) {
 	}, cfg.Logger)
 	d.files = cfg.Log.FS.(*guardedFS)
 	d.files.Require(filepath.Join(cfg.DataDir, "state"))
-	d.files.Require(d.snapshot)
+	// Pebble keeps up to six files of this size for good.
+	cfg.Log.MemTableBytes = fitted(cfg.Log.MemTableBytes, logstore.DefaultMemTableBytes, d.files.sizeOfDisk(cfg.DataDir)/32)
+}
+
+// requireSnapshot begins to guard the snapshot, if there is one.
+func (d *replicaDisk) requireSnapshot() {
+	if d.files != nil {
+		d.files.Require(d.snapshot)
+	}
 }
 
 func (d *replicaDisk) close() error {
@@ -63,7 +72,7 @@ func (d *replicaDisk) changeSnapshot(change func() error) error {
 	if missing := d.files.Missing(); missing != "" && missing != d.snapshot {
 		return fmt.Errorf("the state was not saved, because %s was deleted, moved or replaced", missing)
 	}
-	defer d.files.Require(d.snapshot)
+	defer d.requireSnapshot()
 	return change()
 }
 
@@ -103,10 +112,7 @@ func (r *Replica) checkRoom() error {
 	if err := r.disk.checkWritable(); err != nil {
 		return fmt.Errorf("%w: node %d: %v", raft.ErrNoLeader, r.server.cfg.ID, err) // it lets another node lead
 	}
-	if err := r.node.CheckRoom(); err != nil {
-		return rewordedError{err}
-	}
-	return nil
+	return r.node.CheckRoom()
 }
 
 var _ GuardedService = replicaService{}
@@ -120,14 +126,4 @@ func (s replicaService) SetMissingFile(path, problem string) string {
 	}
 	s.disk.problem.Store(problem)
 	return problem
-}
-
-// explainDiverged adds the remedy to an error that reports a diverged log.
-func explainDiverged(err error) error {
-	if _, diverged := errors.AsType[*raft.DivergedError](err); !diverged {
-		return err
-	}
-	return fmt.Errorf("%w. The usual cause is an old copy of a data directory on another node. Keep the directory of this node, "+
-		"which may have the only copy of acknowledged commands. To continue without them, call Replica.Remove for this node "+
-		"on another one, and start this node with an empty Config.DataDir and Config.Seeds", err)
 }

@@ -29,6 +29,7 @@ type text struct {
 	// onApply, if set, is called halfway through Apply, and unmarshalErr is the error of UnmarshalBinary.
 	onApply      func(command string)
 	unmarshalErr error
+	marshalTime  time.Duration
 }
 
 func (m *text) Apply(command []byte) []byte {
@@ -38,7 +39,10 @@ func (m *text) Apply(command []byte) []byte {
 	return m.b
 }
 
-func (m *text) MarshalBinary() ([]byte, error) { return m.b, nil }
+func (m *text) MarshalBinary() ([]byte, error) {
+	time.Sleep(m.marshalTime)
+	return m.b, nil
+}
 
 func (m *text) UnmarshalBinary(b []byte) error {
 	m.b = bytes.Clone(b)
@@ -388,7 +392,7 @@ func TestForeignDataDirectoryIsRejected(t *testing.T) {
 		other := cfg
 		other.ID = 2
 		_, err := Replicate(t.Context(), inMemory(other), new(text))
-		wantError(t, err, "start it with Config.ID 1")
+		wantError(t, err, "start it as node 1", "Config.ID")
 
 		files := func() map[string]time.Time {
 			all := map[string]time.Time{}

@@ -77,9 +77,6 @@ func (r *Replica) onLeader(ctx context.Context, request []byte, local operation,
 	if isTemporary(err) {
 		return nil, r.explainTimeout(ctx, err)
 	}
-	if errors.Is(err, node.ErrOutcomeUnknown) {
-		return nil, rewordedError{err}
-	}
 	return result, err
 }
 
@@ -131,7 +128,7 @@ func (r *Replica) hasStarted() bool {
 
 func (r *Replica) checkRunning() error {
 	if reason := context.Cause(r.running); reason != nil {
-		return fmt.Errorf("%w: %v", node.ErrStopped, rewordedError{reason})
+		return fmt.Errorf("%w: %v", node.ErrStopped, withAdvice(reason))
 	}
 	return nil
 }
@@ -139,8 +136,7 @@ func (r *Replica) checkRunning() error {
 // explainTimeout adds the error of ctx to err and, if this node is no member yet, the reason for that.
 func (r *Replica) explainTimeout(ctx context.Context, err error) error {
 	if !r.hasStarted() {
-		waiting, _ := r.server.Waiting()
-		err = fmt.Errorf("%w: %s", err, fieldNames.Replace(waiting))
+		err = fmt.Errorf("%w: %v", err, withAdvice(r.server.NotJoined()))
 	}
 	return fmt.Errorf("%w (%w)", err, ctx.Err())
 }
@@ -214,16 +210,16 @@ func decodeReply(reply []byte) ([]byte, error) {
 	case len(reply) == 0 || int(reply[0]) >= len(replyErrors):
 		return nil, fmt.Errorf("%w: the reply of the leader is invalid", node.ErrOutcomeUnknown)
 	case reply[0] != 0:
-		return nil, leaderError{replyErrors[reply[0]], string(reply[1:])}
+		return nil, describedError{replyErrors[reply[0]], string(reply[1:])}
 	}
 	return reply[1:], nil
 }
 
-// leaderError is an error from another node.
-type leaderError struct {
+// describedError is an error with another text, such as that from another node.
+type describedError struct {
 	kind error
 	text string
 }
 
-func (e leaderError) Error() string { return e.text }
-func (e leaderError) Unwrap() error { return e.kind }
+func (e describedError) Error() string { return e.text }
+func (e describedError) Unwrap() error { return e.kind }

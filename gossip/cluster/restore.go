@@ -40,7 +40,7 @@ func Restore(ctx context.Context, cfg Config, m node.Machine, source string) err
 	if err := cmp.Or(ctx.Err(), cfg.validate(), checkEmpty(cfg.DataDir)); err != nil {
 		return err
 	}
-	cfg.Logger = slog.New(rewordingHandler{cmp.Or(cfg.Logger, slog.Default()).Handler()})
+	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
 	cfg.Log.NodeID, cfg.Log.Logger = cfg.ID, cfg.Logger
 	load := loadBackup
 	if info, err := os.Stat(source); err == nil && info.IsDir() {
@@ -57,10 +57,10 @@ func Restore(ctx context.Context, cfg Config, m node.Machine, source string) err
 		return state, err
 	})
 	if err == nil {
-		err = createRestored(cfg, marshaled{m, state}, from)
+		err = createRestored(cfg, state, from)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot restore into Config.DataDir %q: %w", cfg.DataDir, rewordedError{err})
+		return fmt.Errorf("cannot restore into Config.DataDir %q: %w", cfg.DataDir, err)
 	}
 	cfg.Logger.Info("restored the state into a new single-node cluster",
 		"source", source, "old_cluster", from.cluster.String(), "last_index", uint64(from.index), "data", cfg.DataDir)
@@ -115,18 +115,9 @@ func callMachine(method string, call func() error) (err error) {
 	return nil
 }
 
-// marshaled is a machine whose MarshalBinary has already run, so that no code of the user runs while
-// the data directory is incomplete.
-type marshaled struct {
-	node.Machine
-	state []byte
-}
-
-func (m marshaled) MarshalBinary() ([]byte, error) { return m.state, nil }
-
 // createRestored writes the data directory. The file that marks a replica comes last, so that
 // Replicate rejects what a crash leaves behind.
-func createRestored(cfg Config, m node.Machine, from origin) (err error) {
+func createRestored(cfg Config, marshaled []byte, from origin) (err error) {
 	logDir := filepath.Join(cfg.DataDir, "log")
 	if err := os.MkdirAll(cfg.DataDir, 0o700); err != nil {
 		return err
@@ -145,24 +136,25 @@ func createRestored(cfg Config, m node.Machine, from origin) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(beginCluster(cfg.DataDir, log, m, from), log.Close()); err != nil {
+	if err := errors.Join(beginCluster(cfg.DataDir, log, marshaled, from), log.Close()); err != nil {
 		return err
 	}
 	return markDataDir(cfg.DataDir)
 }
 
-// beginCluster stores the state of m as the snapshot after which the log of a new cluster begins.
-func beginCluster(dir string, log *logstore.Store, m node.Machine, from origin) error {
+// beginCluster stores the result of MarshalBinary as the snapshot after which the log of a new cluster begins.
+func beginCluster(dir string, log *logstore.Store, marshaled []byte, from origin) error {
 	var cluster gossip.UUID
 	rand.Read(cluster[:])               // never fails
 	cluster[6] = cluster[6]&0x0f | 0x80 // RFC 9562: version 8, a custom format
 	cluster[8] = cluster[8]&0x3f | 0x80
+	cluster = WithOrigin(cluster, from.cluster.String())
 
 	// An election takes longer than a microsecond, so the terms of no cluster overtake the clock.
 	last := raft.EntryID{Term: max(from.term, raft.Term(max(time.Now().UnixMicro(), 0))), Index: from.index}
 	self := log.Identity()
 	alone := raft.Configuration{Members: []raft.Member{{ID: self.NodeID, Instance: self.InstanceID, Voter: true}}}
-	state, err := node.OpenInMemory(filepath.Join(dir, "snapshot"), clusterMachine{m, log})
+	state, err := node.OpenInMemory(filepath.Join(dir, "snapshot"), &clusterMachine{marshaled: append(cluster[:], marshaled...)})
 	if err != nil {
 		return err
 	}
@@ -170,7 +162,7 @@ func beginCluster(dir string, log *logstore.Store, m node.Machine, from origin) 
 		return err
 	}
 	snapshot := raft.Snapshot{Last: last, Configuration: raft.IndexedConfiguration{Index: last.Index, Configuration: alone}}
-	if err := log.Recover(withOrigin(cluster, from.cluster), snapshot, true); err != nil {
+	if err := log.Recover(cluster, snapshot, true); err != nil {
 		return err
 	}
 	return state.Flush()

@@ -80,7 +80,7 @@ func TestSecondRestoreStops(t *testing.T) {
 		first := restored(t, testConfig(t, 1), file)
 		cfg := testConfig(t, 2)
 		cfg.Seeds = []string{first.server.Gossip.Self().GossipAddr}
-		wantError(t, restored(t, cfg, file).failure(), "Restore on one node only", "Config.DataDir")
+		wantError(t, restored(t, cfg, file).failure(), "Restore on one node only", "aside")
 		_, err := Replicate(t.Context(), inMemory(cfg), new(text))
 		wantError(t, err, "is-copy")
 		first.expect("ab")
@@ -201,7 +201,6 @@ func TestFailedRestoreCanBeRepeated(t *testing.T) {
 	})
 }
 
-// The file was written when the format was introduced, and must stay readable.
 // gatedMarshal is a text of which only MarshalBinary passes the gate.
 type gatedMarshal struct{ gatedText }
 
@@ -232,6 +231,7 @@ func TestRestoreHonorsItsContext(t *testing.T) {
 	})
 }
 
+// The file was written when the format was introduced, and must stay readable.
 func TestBackupOfVersion1IsRestored(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		restored(t, testConfig(t, 1), "testdata/backup-1").expect("ab")

@@ -22,9 +22,10 @@ import (
 // It is the last group of the ID's text.
 const originOffset = 10
 
-// withOrigin returns the ID of a cluster that continues the one with the ID origin.
-func withOrigin(id, origin gossip.UUID) gossip.UUID {
-	hash := sha256.Sum256([]byte(origin.String()))
+// WithOrigin returns the ID for a cluster that is restored or recovered from another one. origin is the
+// text of that cluster's ID. By the part that it replaces, a [Server] recognizes a second restore.
+func WithOrigin(id gossip.UUID, origin string) gossip.UUID {
+	hash := sha256.Sum256([]byte(origin))
 	copy(id[originOffset:], hash[:])
 	return id
 }
@@ -88,7 +89,7 @@ func (s *Server) checkOnlyRestore(ctx context.Context) error {
 		case <-waiting.Done():
 			if ctx.Err() == nil {
 				s.log.Warn("some seeds do not answer, so this node cannot tell whether they were restored, too: "+
-					"start them only with empty data directories", "seeds", unreached)
+					"start them only with new data directories", "seeds", unreached)
 			}
 			return ctx.Err()
 		}
@@ -100,7 +101,7 @@ func (s *Server) checkOnlyRestore(ctx context.Context) error {
 func (s *Server) refuseSecondRestore(other gossip.Conflict) error {
 	conflict := fmt.Sprintf("this data directory (%s) and that of node %d at %s were restored or recovered from the same cluster, "+
 		"and would be two clusters that grant the same locks. Restore on one node only: "+
-		"start all others with an empty --data-dir and --seed-gossip-addrs, and they receive the data from it",
+		"set the directories of all others aside, and start them with that node as a seed. They receive the data from it",
 		gossip.UUID(s.logStore.Identity().InstanceID), other.ID, other.Addr)
 	err := fmt.Errorf("this node must not run: %s. If none of them serves, choose one, delete the file is-copy in its data directory, and start it again", conflict)
 	return errors.Join(err, os.WriteFile(s.copyFile(), []byte(conflict), 0o600))

@@ -41,6 +41,24 @@ func (s *Server) watchRoom(ctx context.Context, n *node.Node) {
 	}
 }
 
+// sizeOfDisk returns the size of the disk with the data directory in bytes, or 0 if it is unknown.
+func (f *guardedFS) sizeOfDisk(dataDir string) uint64 {
+	if f == nil {
+		return 0
+	}
+	usage, _ := f.GetDiskUsage(dataDir)
+	return usage.TotalBytes
+}
+
+// fitted returns a setting for the size of the log. If it is zero, the default is lowered to a share of
+// the disk. Otherwise a log could fill a small disk by itself.
+func fitted(setting, usual int, share uint64) int {
+	if setting == 0 && share > 0 && share < uint64(usual) {
+		return int(share)
+	}
+	return setting
+}
+
 // roomFor returns how much more a node can store and, if that is limited, why.
 func roomFor(space disk.Space, before raft.Room, size, quota uint64) (room raft.Room, reason string) {
 	if space.Room != raft.RoomForAll {
@@ -51,7 +69,7 @@ func roomFor(space disk.Space, before raft.Room, size, quota uint64) (room raft.
 		limit -= quota / 20 // so that it does not alternate
 	}
 	if quota != 0 && size > limit {
-		return raft.OverQuota, fmt.Sprintf("its store has %d MiB, and --storage-quota is %d MiB", size>>20, quota>>20)
+		return raft.OverQuota, fmt.Sprintf("its store has %d MiB, and its storage quota is %d MiB", size>>20, quota>>20)
 	}
 	return raft.RoomForAll, ""
 }
@@ -61,6 +79,6 @@ func (s *Server) logRoom(room raft.Room, reason string) {
 		s.log.Info("this node has room for more data again")
 		return
 	}
-	s.log.Warn("this node has no room for more data: "+reason+". Free space on its disk, or delete keys. "+
-		"If most voters have no room, the cluster accepts only deletions", "room", room)
+	s.log.Warn("this node has no room for more data: "+reason+". Give it more space. "+
+		"If most voters have no room, the cluster accepts nothing that may add data", "room", room)
 }

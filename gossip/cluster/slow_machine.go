@@ -84,7 +84,7 @@ func (r *Replica) shutDown(reason error) error {
 	}
 	err := r.server.Close()
 	interrupting.Wait()
-	if reason == errClosed {
+	if reason == errClosed && r.hasStarted() {
 		err = errors.Join(err, r.disk.changeSnapshot(r.state.Flush)) // so that the next start applies fewer commands
 	}
 	return errors.Join(err, r.log.Close(), r.disk.close())

@@ -240,7 +240,9 @@ func TestCloseWarnsIfCallbackDelaysBootstrap(t *testing.T) {
 		<-g.entered
 		second.Seeds = []string{r.server.Gossip.Self().GossipAddr}
 		start(t, second, new(text))
-		<-r.server.Joined()
+		for !r.server.isSavingInitialState() {
+			time.Sleep(time.Millisecond)
+		}
 		go r.Close()
 		warnings.await(t, "the replica is stopping, and waits for")
 	})

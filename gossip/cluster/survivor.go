@@ -71,27 +71,39 @@ func openSurvivorLog(cfg Config, dir string) (*logstore.Store, error) {
 
 // applyLog applies the entries that the state lacks, and returns the current term of the log.
 func applyLog(ctx context.Context, cfg Config, log *logstore.Store, state *node.InMemory) (raft.Term, error) {
-	hard, stored, err := log.State()
+	_, stored, err := log.State()
 	if err != nil {
 		return 0, err
+	}
+	if flushed, _ := state.FlushedIndex(); flushed < stored.Start.Index { // it never fails
+		return 0, damagedError(fmt.Sprintf("its snapshot is missing or too old, because its log begins after entry %d: use another node or a backup", stored.Start.Index))
+	}
+	status, err := ReplayLog(ctx, log, state)
+	if lost := status.RecoverTo; lost.Index != 0 {
+		cfg.Logger.Warn("the disk has lost the end of this log; another node may still have it", "last_index", uint64(status.LastIndex), "lost_index", uint64(lost.Index))
+	}
+	return status.CurrentTerm, err
+}
+
+// ReplayLog applies all entries that the state of a stopped node lacks, even those that may not have been
+// committed. Use it only to recover a cluster that has lost its majority. It returns the status with
+// which the node would have restarted.
+func ReplayLog(ctx context.Context, log *logstore.Store, state node.StateMachine) (raft.Status, error) {
+	hard, stored, err := log.State()
+	if err != nil {
+		return raft.Status{}, err
 	}
 	applied, installed, err := state.AppliedState()
 	if err != nil {
-		return 0, err
-	}
-	if applied.Last.Index < stored.Start.Index {
-		return 0, damagedError(fmt.Sprintf("its snapshot is missing or too old, because its log begins after entry %d: use another node or a backup", stored.Start.Index))
+		return raft.Status{}, err
 	}
 	// The core has the rules for a restart: it discards a log that is older than the state, for example.
 	core, err := raft.New(raft.Config{ID: log.Identity().NodeID, Random: rand.IntN},
 		raft.InitialState{HardState: hard, Log: stored, State: applied, Installed: installed})
 	if err != nil {
-		return 0, err
+		return raft.Status{}, err
 	}
 	status := core.Status()
-	if lost := status.RecoverTo; lost.Index != 0 {
-		cfg.Logger.Warn("the disk has lost the end of this log; another node may still have it", "last_index", uint64(status.LastIndex), "lost_index", uint64(lost.Index))
-	}
 	for next := applied.Last.Index + 1; next <= status.LastIndex && ctx.Err() == nil; {
 		entries, err := log.Entries(next, status.LastIndex, 1<<20)
 		if err == nil && len(entries) == 0 {
@@ -101,11 +113,11 @@ func applyLog(ctx context.Context, cfg Config, log *logstore.Store, state *node.
 			_, err = state.Apply(entries)
 		}
 		if err != nil {
-			return 0, err
+			return status, err
 		}
 		next += raft.Index(len(entries))
 	}
-	return hard.CurrentTerm, ctx.Err()
+	return status, ctx.Err()
 }
 
 // explainUnusableLog replaces the remedy of an error that the log has caused, because that remedy is

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"balsa/raft/platform"
+	"balsa/cmd/balsa/internal/server"
 	"balsa/rpc/certs"
 )
 
@@ -31,6 +32,7 @@ func (c *connection) tls(cmd *cobra.Command) (*tls.Config, error) {
 		return nil, nil
 	}
 	directory, err := c.certificates.OpenClient()
+	err = server.ExplainCertificates(c.certificates, err)
 	if err != nil && c.certificates.Dir != "" {
 		err = fmt.Errorf("--%s: %w", certsDirFlag, err)
 	}

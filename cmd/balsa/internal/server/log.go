@@ -7,7 +7,6 @@ import (
 	"os"
 	"time"
 
-	"balsa/cmd/internal/shell"
 	"balsa/raft/logstore"
 )
 
@@ -58,6 +57,6 @@ func (s *server) checkLogExists() error {
 	}
 	return fmt.Errorf("--data-dir %s: %q holds the state of a cluster member, but its log in %q is empty or gone. "+
 		"If the log and its marker were moved, put them in place of the empty ones. "+
-		"Or, if balsa restore was interrupted, repeat it with an empty --data-dir. %s. Otherwise run `%s`, which shows what can be saved",
-		s.cfg.DataDir, s.stateDir(), s.logDir(), s.replaceRemedy(), shell.Command("balsa", "recover", "--id", fmt.Sprint(uint64(s.cfg.ID)), "--data-dir", s.cfg.DataDir))
+		"Or, if balsa restore was interrupted, repeat it with a new --data-dir. %s. Otherwise run `%s`, which shows what can be saved",
+		s.cfg.DataDir, s.stateDir(), s.logDir(), s.replaceRemedy(), s.recoverCommand())
 }

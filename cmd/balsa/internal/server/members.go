@@ -12,6 +12,7 @@ import (
 	"balsa/api"
 	"balsa/api/wire"
 	"balsa/gossip"
+	"balsa/gossip/cluster"
 	"balsa/raft"
 	"balsa/raft/node"
 )
@@ -32,6 +33,8 @@ type memberReply struct {
 	Result  wire.MemberResult `json:"result"`
 	Leader  uint64            `json:"leader,omitempty"`
 	Problem *wire.Problem     `json:"problem,omitempty"`
+	// HandedOver accompanies the problem for [cluster.ErrHandedOver].
+	HandedOver bool `json:"handed_over,omitempty"`
 }
 
 // SetMember implements [api.Cluster].
@@ -45,15 +48,14 @@ func (s clusterView) RemoveMember(ctx context.Context, id uint64) (wire.MemberRe
 	if id == uint64(s.cfg.ID) {
 		return s.removeMyself(ctx)
 	}
-	reply, err := s.executeOnLeader(ctx, memberRequest{Remove: &id})
-	return reply.Result, err
+	return s.removeOnLeader(ctx, id)
 }
 
 // removeMyself asks the leader to remove this server, and then ends Run without an error.
 func (s *server) removeMyself(ctx context.Context) (wire.MemberResult, error) {
 	id := uint64(s.cfg.ID)
 	err := s.cluster.Leave(ctx, func() error {
-		_, err := s.executeOnLeader(ctx, memberRequest{Remove: &id})
+		_, err := s.removeOnLeader(ctx, id)
 		if problem, ok := errors.AsType[*wire.Problem](err); ok && problem.Type == wire.OutcomeUnknown {
 			return node.ErrOutcomeUnknown
 		}
@@ -86,9 +88,6 @@ func (s *server) executeOnLeader(ctx context.Context, request memberRequest) (me
 	case s.cfg.ID:
 		return s.change(ctx, m, request)
 	}
-	if _, c := m.node.Configuration(); request.Remove != nil && raft.NodeID(*request.Remove) == leader && len(c.Voters()) > 1 {
-		return s.removeLeader(ctx, m, leader)
-	}
 	encoded, err := json.Marshal(request)
 	if err != nil {
 		return memberReply{}, err
@@ -110,17 +109,19 @@ func (s *server) executeOnLeader(ctx context.Context, request memberRequest) (me
 	return reply, nil
 }
 
-// removeLeader has another node give up its leadership, and asks the next leader to remove it. The old
+// removeOnLeader asks the leader to remove a member and, if that only hands over, the next one. The old
 // leader could pass on the request itself, but this node does not wait long for a former leader.
-func (s *server) removeLeader(ctx context.Context, m *member, leader raft.NodeID) (memberReply, error) {
-	if _, err := s.executeOnLeader(ctx, memberRequest{Transfer: new(uint64(raft.None))}); err != nil {
-		return memberReply{}, err
+func (s *server) removeOnLeader(ctx context.Context, id uint64) (wire.MemberResult, error) {
+	for {
+		reply, err := s.executeOnLeader(ctx, memberRequest{Remove: &id})
+		if !reply.HandedOver {
+			return reply.Result, err
+		}
+		node.Retry(ctx, func() bool { return s.leader() == id || s.leader() == uint64(raft.None) })
+		if ctx.Err() != nil {
+			return reply.Result, err
+		}
 	}
-	node.Retry(ctx, func() bool { return m.node.Leader() == leader || m.node.Leader() == raft.None })
-	if ctx.Err() != nil {
-		return memberReply{}, raft.ErrNoLeader
-	}
-	return s.executeOnLeader(ctx, memberRequest{Remove: new(uint64(leader))})
 }
 
 // ChangeMembers carries out a memberRequest forwarded by another node. As with Execute, the
@@ -157,7 +158,7 @@ func (s *server) change(ctx context.Context, m *member, request memberRequest) (
 	case request.Set != nil:
 		reply.Result, err = s.setMember(ctx, m, status, *request.Set)
 	case request.Remove != nil:
-		reply.Result, err = s.removeMember(ctx, m, status, raft.NodeID(*request.Remove))
+		reply, err = s.removeMember(ctx, status, raft.NodeID(*request.Remove))
 	case request.Transfer != nil:
 		reply.Leader, err = s.transfer(ctx, m, status, raft.NodeID(*request.Transfer))
 	}
@@ -286,30 +287,15 @@ func (s *server) promote(ctx context.Context, m *member, wanted raft.Member) {
 	}
 }
 
-// removeMember removes a member. If the leader itself is to be removed, it transfers
-// leadership first, and the new leader removes it. Otherwise the old leader would have to lead
-// without being part of the majority until the change is committed.
-func (s *server) removeMember(ctx context.Context, m *member, status raft.Status, id raft.NodeID) (wire.MemberResult, error) {
-	result := wire.MemberResult{ID: uint64(id)}
-	member, known := status.Configuration.Member(id)
-	voters := status.Configuration.Voters()
-	switch {
-	case !known:
-		return result, memberNotFound(uint64(id))
-	case member.Voter && len(voters) == 1:
-		return result, wire.NewProblem(wire.InvalidChange, fmt.Sprintf(
-			"node %d is the last voter: add another voter first or, to give up the cluster, stop the node and delete its data", id))
-	case id == s.cfg.ID:
-		if _, err := s.transfer(ctx, m, status, raft.None); err != nil {
-			return result, err
-		}
-		reply, err := s.executeOnLeader(ctx, memberRequest{Remove: new(uint64(id))})
-		return reply.Result, err
+// removeMember removes a member, or hands over if that is this node.
+func (s *server) removeMember(ctx context.Context, status raft.Status, id raft.NodeID) (memberReply, error) {
+	if _, known := status.Configuration.Member(id); !known {
+		return memberReply{}, memberNotFound(uint64(id))
 	}
-	if err := m.autopilot.Remove(ctx, id); err != nil {
-		return result, err
+	if err := s.cluster.Remove(ctx, id); err != nil {
+		return memberReply{HandedOver: errors.Is(err, cluster.ErrHandedOver)}, err
 	}
-	return removed(uint64(id)), nil
+	return memberReply{Result: removed(uint64(id))}, nil
 }
 
 func removed(id uint64) wire.MemberResult {

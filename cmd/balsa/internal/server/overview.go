@@ -13,6 +13,7 @@ import (
 	"balsa/api/wire"
 	"balsa/cmd/balsa/internal/overview"
 	"balsa/gossip"
+	"balsa/gossip/cluster"
 	"balsa/raft"
 	"balsa/raft/platform"
 	"balsa/raft/view"
@@ -79,7 +80,7 @@ func (s *server) report(ctx context.Context) (overview.Report, error) {
 	if damage := s.damage.Load(); damage != nil {
 		r.Conflicts = append(r.Conflicts, *damage)
 	}
-	_, r.ReplacesMember = s.cluster.Waiting()
+	r.ReplacesMember = errors.Is(s.cluster.NotJoined(), cluster.ErrIDInUse)
 	m := s.member.Load()
 	if m == nil {
 		return r, nil

@@ -136,14 +136,16 @@ func (s *server) configuration() (c raft.Configuration) {
 
 // describeWaiting describes what this server is waiting for before it becomes a member.
 func (s *server) describeWaiting() string {
-	description, _ := s.cluster.Waiting()
-	return description
+	return s.withAdvice(s.cluster.NotJoined()).Error()
 }
 
-// asMember returns the parts that only a member has. If this server is not a member yet, it
-// returns a not-a-member problem with the reason.
+// asMember returns the parts that only a member has. If this server is not a member yet, or of the
+// wrong cluster, it returns a not-a-member problem with the reason.
 func (s *server) asMember() (*member, error) {
 	if m := s.member.Load(); m != nil {
+		if problem := s.describeWrongCluster(m); problem != "" {
+			return nil, wire.NewProblem(wire.NotAMember, "nothing was done, because "+problem)
+		}
 		return m, nil
 	}
 	if reason := s.diverged.Load(); reason != nil {
@@ -164,9 +166,9 @@ func (s *server) store() (api.Store, error) {
 	return m.explained, nil
 }
 
-// memberOf returns the ID of the cluster, or "" if this server is not a member.
+// memberOf returns the ID of the cluster, or "" if asMember fails.
 func (s *server) memberOf() string {
-	if m := s.member.Load(); m != nil {
+	if m := s.member.Load(); m != nil && s.describeWrongCluster(m) == "" {
 		return m.clusterID
 	}
 	return ""

@@ -1,13 +1,13 @@
 package server
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
@@ -142,7 +142,7 @@ func describeRecovery(s *server, store *logstore.Store) (Recovery, error) {
 	if store.Empty() {
 		r, err = describeStoredState(s, store, r)
 	}
-	r.NewCluster = withOrigin(recoveredClusterID(identity, log), r.Cluster.String())
+	r.NewCluster = cluster.WithOrigin(recoveredClusterID(identity, log), r.Cluster.String())
 	if store.Empty() {
 		return r, err
 	}
@@ -184,7 +184,7 @@ func recoverFrom(s *server, store *logstore.Store, r *Recovery, now time.Time, a
 	if errors.Is(err, kv.ErrWrongIdentity) {
 		// Earlier programs did not end the ID with its origin.
 		stored, storedErr := kv.StoredCluster(s.stateDir(), kv.Options{Logger: s.log})
-		if storedErr == nil && withOrigin(stored, r.Cluster.String()) == r.NewCluster {
+		if storedErr == nil && cluster.WithOrigin(stored, r.Cluster.String()) == r.NewCluster {
 			r.NewCluster, begun = stored, true
 			state, err = s.openState(store, stored)
 		}
@@ -193,7 +193,7 @@ func recoverFrom(s *server, store *logstore.Store, r *Recovery, now time.Time, a
 		return err
 	}
 	if !begun && !r.WithoutLog {
-		err = applyRemaining(s.cfg.ID, store, state)
+		_, err = cluster.ReplayLog(context.Background(), store, state)
 	}
 	if applied, _ := state.Applied(); err == nil && (!begun || applied.Index < above) {
 		err = state.BeginClusterAbove(r.NewCluster, now, above)
@@ -212,37 +212,6 @@ func beginCluster(store *logstore.Store, state *kv.State, cluster gossip.UUID) e
 		return err
 	}
 	return store.Recover(cluster, held, installed)
-}
-
-// applyRemaining applies the log entries that the state does not contain yet. It uses the
-// core's rules for a restart: if the state is newer than the log, the core discards the log.
-func applyRemaining(id raft.NodeID, store *logstore.Store, state *kv.State) error {
-	hs, log, err := store.State()
-	if err != nil {
-		return err
-	}
-	held, installed, err := state.AppliedState()
-	if err != nil {
-		return err
-	}
-	core, err := raft.New(raft.Config{ID: id, Random: rand.IntN}, raft.InitialState{HardState: hs, Log: log, State: held, Installed: installed})
-	if err != nil {
-		return err
-	}
-	for next, last := held.Last.Index+1, core.Status().LastIndex; next <= last; {
-		entries, err := store.Entries(next, last, 1<<20)
-		if err == nil && len(entries) == 0 {
-			err = fmt.Errorf("%w: entry %d is missing", raft.ErrStateBeyondLog, next)
-		}
-		if err == nil {
-			_, err = state.Apply(entries)
-		}
-		if err != nil {
-			return err
-		}
-		next += raft.Index(len(entries))
-	}
-	return nil
 }
 
 func lastEntryOf(log raft.LogState) raft.EntryID {
@@ -270,16 +239,5 @@ func recoveredClusterID(identity logstore.Identity, log raft.LogState) gossip.UU
 	copy(id[:], h.Sum(nil))
 	id[6] = id[6]&0x0f | 0x80 // RFC 9562: version 8, a custom format
 	id[8] = id[8]&0x3f | 0x80
-	return id
-}
-
-// originOffset is where the part of a cluster ID begins that names the cluster which it continues.
-const originOffset = 10
-
-// withOrigin returns the ID of a cluster that continues the one with the ID origin. By that part, a
-// node recognizes a second restore: see gossip/cluster/restored_twice.go.
-func withOrigin(id gossip.UUID, origin string) gossip.UUID {
-	hash := sha256.Sum256([]byte(origin))
-	copy(id[originOffset:], hash[:])
 	return id
 }

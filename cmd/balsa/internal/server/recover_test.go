@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"balsa/gossip/cluster"
 	"balsa/raft"
 	"balsa/raft/logstore"
 )
@@ -96,18 +97,20 @@ func TestInterruptedRecoverIsCompleted(t *testing.T) {
 		case 1: // the remaining entries were applied
 			state, err := s.openState(store, before.Cluster)
 			if err == nil {
-				err = errors.Join(applyRemaining(1, store, state), state.Close())
+				_, err = cluster.ReplayLog(t.Context(), store, state)
+				err = errors.Join(err, state.Close())
 			}
 			if err != nil {
 				t.Fatal(err)
 			}
 		case 3: // like 2, but with a release whose IDs have no origin
-			copy(before.NewCluster[originOffset:], "random")
+			copy(before.NewCluster[len(before.NewCluster)-len("random"):], "random")
 			fallthrough
 		case 2: // the state belongs to the new cluster
 			state, err := s.openState(store, before.Cluster)
 			if err == nil {
-				err = errors.Join(applyRemaining(1, store, state), state.BeginCluster(before.NewCluster, time.Now()))
+				_, err = cluster.ReplayLog(t.Context(), store, state)
+				err = errors.Join(err, state.BeginCluster(before.NewCluster, time.Now()))
 			}
 			if err == nil {
 				want, err = state.Applied()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"balsa/gossip"
+	"balsa/gossip/cluster"
 	"balsa/kv"
 	"balsa/raft"
 	"balsa/raft/logstore"
@@ -33,14 +34,14 @@ func Restore(cfg OfflineConfig, file io.ReadSeeker) (kv.BackupContents, gossip.U
 	}
 	now := cfg.revisionTime(time.Now(), "the backup", contents.Time, raft.Index(contents.Revision))
 	giveBack := s.keepOwner()
-	cluster, err := s.restore(file, contents, now, cfg.MinRevision)
+	id, err := s.restore(file, contents, now, cfg.MinRevision)
 	if err != nil {
 		for _, path := range s.nodeFiles() {
 			err = errors.Join(err, os.RemoveAll(path))
 		}
-		return contents, cluster, err
+		return contents, id, err
 	}
-	return contents, cluster, giveBack()
+	return contents, id, giveBack()
 }
 
 // nodeFiles returns the paths in the data directory that contain the data of a node.
@@ -59,27 +60,27 @@ func (s *server) checkUnused() error {
 }
 
 // restore writes the state first, and then the log in one atomic operation.
-func (s *server) restore(file io.Reader, contents kv.BackupContents, now time.Time, above raft.Index) (cluster gossip.UUID, err error) {
+func (s *server) restore(file io.Reader, contents kv.BackupContents, now time.Time, above raft.Index) (id gossip.UUID, err error) {
 	store, err := logstore.Open(s.logDir(), logstore.Options{NodeID: s.cfg.ID, Logger: s.log, Fatal: s.cfg.Fatal})
 	if err != nil {
-		return cluster, err
+		return id, err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
 	_, log, err := store.State()
 	if err != nil {
-		return cluster, err
+		return id, err
 	}
-	cluster = withOrigin(recoveredClusterID(store.Identity(), log), contents.Cluster)
-	state, err := s.openState(store, cluster)
+	id = cluster.WithOrigin(recoveredClusterID(store.Identity(), log), contents.Cluster)
+	state, err := s.openState(store, id)
 	if err != nil {
-		return cluster, err
+		return id, err
 	}
 	err = state.Restore(file, contents)
 	if err == nil {
-		err = state.BeginClusterAbove(cluster, now, above)
+		err = state.BeginClusterAbove(id, now, above)
 	}
 	if err == nil {
-		err = beginCluster(store, state, cluster)
+		err = beginCluster(store, state, id)
 	}
-	return cluster, errors.Join(err, state.Close())
+	return id, errors.Join(err, state.Close())
 }

@@ -38,23 +38,31 @@ func runSingleNode(t *testing.T) (api string) {
 // runWithHealthPort also returns the address of the port for health checks.
 func runWithHealthPort(t *testing.T) (api, health string) {
 	t.Helper()
-	cfg := singleNodeConfig(t)
+	a, _ := runNode(t, singleNodeConfig(t))
+	return "http://" + a.API, "http://" + a.Health
+}
+
+// runNode runs a node until its result is called, or the test ends.
+func runNode(t *testing.T, cfg Config) (a Addresses, stop func()) {
+	t.Helper()
 	listening, ended := make(chan Addresses, 1), make(chan error, 1)
 	cfg.Listening = func(a Addresses) { listening <- a }
-	go func() { ended <- Run(t.Context(), cfg) }()
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() { ended <- Run(ctx, cfg); close(ended) }()
 	select {
-	case a := <-listening:
-		api, health = "http://"+a.API, "http://"+a.Health
+	case a = <-listening:
 	case err := <-ended:
 		t.Fatalf("Run: %v", err)
 	}
-	t.Cleanup(func() {
+	stop = func() {
+		cancel()
 		if err := <-ended; err != nil {
 			t.Errorf("Run: %v", err)
 		}
-	})
-	waitReady(t, api)
-	return api, health
+	}
+	t.Cleanup(stop)
+	waitReady(t, "http://"+a.API)
+	return a, stop
 }
 
 func TestHealthPortServesNoKeys(t *testing.T) {

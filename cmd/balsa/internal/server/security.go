@@ -47,7 +47,7 @@ func (s *server) openSecurityFiles() error {
 
 func (s *server) openCertificates() (err error) {
 	if s.certs, err = s.cfg.certificates().OpenNode(); err != nil {
-		return err
+		return ExplainCertificates(s.cfg.certificates(), err)
 	}
 	if id := raft.NodeID(s.certs.NodeID()); id != s.cfg.ID {
 		return fmt.Errorf("%s contains the certificate of node %d, but --id is %d: use that of this node; nodes cannot share one",

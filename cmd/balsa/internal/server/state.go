@@ -93,5 +93,5 @@ const asideSuffix = ".20060102-150405.000"
 // succeeds only if they work without this node.
 func (s *server) replaceRemedy() string {
 	return fmt.Sprintf("If a majority of the voters runs without this node, run `balsa remove %d` there, "+
-		"and then start this node with an empty --data-dir and the gossip address of a member as --seed-gossip-addrs", s.cfg.ID)
+		"and then start this node with %s", s.cfg.ID, newDirectory)
 }

@@ -1,0 +1,47 @@
+package cluster
+
+import (
+	"go/scanner"
+	"go/token"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// ofProgram matches a flag or command that does not apply to a replica. It can use balsa cert.
+var ofProgram = regexp.MustCompile("[ `(]--[a-z]|[ `]balsa (status|members|remove|recover|promote|leave|backup|restore|inspect)\\b")
+
+func TestNoMessageOfLibraryNamesFlagOrCommand(t *testing.T) {
+	for _, dir := range []string{"gossip", "gossip/autopilot", "gossip/bootstrap", "gossip/cluster", "gossip/internal/disk",
+		"raft", "raft/divergence", "raft/logstore", "raft/node", "raft/platform", "rpc", "rpc/certs"} {
+		files, _ := filepath.Glob(filepath.Join("..", "..", dir, "*.go"))
+		if len(files) == 0 {
+			t.Errorf("%s has no files", dir)
+		}
+		for _, file := range files {
+			if strings.HasSuffix(file, "_test.go") {
+				continue
+			}
+			source, err := os.ReadFile(file)
+			check(t, err)
+			var s scanner.Scanner
+			s.Init(token.NewFileSet().AddFile(file, -1, len(source)), source, nil, 0)
+			for _, kind, text := s.Scan(); kind != token.EOF; _, kind, text = s.Scan() {
+				if kind == token.STRING && ofProgram.MatchString(text) {
+					t.Errorf("%s: use neutral words, and let withAdvice add the rest: %s", file, text)
+				}
+			}
+		}
+	}
+}
+
+func TestErrorOfUnusableLogNamesMethods(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		cfg := filled(t)
+		check(t, os.Remove(filepath.Join(cfg.DataDir, "log.marker")))
+		_, err := Replicate(t.Context(), inMemory(cfg), new(text))
+		wantError(t, err, "Keep the data directory", "call Replica.Remove", "call Restore")
+	})
+}

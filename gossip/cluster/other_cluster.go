@@ -1,0 +1,22 @@
+package cluster
+
+import "balsa/rpc"
+
+// A node without seeds and data bootstraps a cluster. If it was only started with the wrong directory,
+// the members of its real cluster still call it.
+
+// CalledByOtherCluster returns a node of another cluster that takes this server for one of its members. It
+// returns none unless this server has bootstrapped its cluster alone, since Open.
+//
+// That cluster is then probably a mistake. But any process can make such a call, so it must not stop a
+// cluster that has data.
+func (s *Server) CalledByOtherCluster() (caller rpc.Identity, called bool) {
+	if c := s.otherCluster.Load(); c != nil && s.bootstrappedAlone {
+		return *c, true
+	}
+	return rpc.Identity{}, false
+}
+
+func (s *Server) calledByOtherCluster(caller rpc.Identity) {
+	s.otherCluster.CompareAndSwap(nil, &caller)
+}
