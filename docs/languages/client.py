@@ -1,17 +1,19 @@
 import json
+import logging
 import os
 import time
 from http.client import HTTPException
 from typing import Any
 from urllib.error import HTTPError
 from urllib.parse import quote
-from urllib.request import Request, urlopen
+from urllib.request import ProxyHandler, Request, build_opener
 
 NODES = os.environ["NODES"].split(",")
 headers = {"Content-Type": "application/json"}
 if token := os.environ.get("BALSA_TOKEN"):
     headers["Authorization"] = f"Bearer {token}"
 current = 0
+opener = build_opener(ProxyHandler({}))  # urlopen would use $http_proxy, even for localhost
 
 
 class Problem(Exception):
@@ -25,7 +27,7 @@ class Problem(Exception):
 
 def send(request: Request) -> Any:
     try:
-        with urlopen(request, timeout=10) as response:
+        with opener.open(request, timeout=10) as response:
             if cluster := response.headers["Balsa-Cluster"]:
                 headers.setdefault("Balsa-Cluster", cluster)
             return json.load(response)
@@ -39,7 +41,7 @@ def call(method: str, path: str, body: object = None, idempotency_key: str = "",
     safe = method == "GET" or idempotency_key or path.startswith("/api/sessions")
     data = None if body is None else json.dumps(body).encode()
     extra = {"Idempotency-Key": idempotency_key} if idempotency_key else {}
-    deadline, compacted = time.monotonic() + 60, 0
+    deadline, compacted, warn_at = time.monotonic() + 60, 0, 0.0
     node = (current + skip) % len(NODES)
     while True:
         try:
@@ -52,6 +54,10 @@ def call(method: str, path: str, body: object = None, idempotency_key: str = "",
                     compacted += 1  # another node may still have the changes
                 elif error.status not in (408, 429, 500, 502, 503, 504):
                     raise
+            warn_at = warn_at or time.monotonic() + 5  # a failover takes less
+            if time.monotonic() > warn_at:
+                logging.getLogger(__name__).warning("still retrying %s %s; %s: %s", method, path, NODES[node], error)
+                warn_at = 0
             current = node = (node + 1) % len(NODES)
             if not safe or time.monotonic() > deadline:
                 raise

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -93,7 +94,8 @@ func TestPython(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	run := python(t)
-	checkPrograms(t, startCluster(t), run)
+	t.Run("cluster is down", func(t *testing.T) { checkWithoutNodes(t, run) })
+	t.Run("cluster", func(t *testing.T) { checkPrograms(t, startCluster(t), run) })
 }
 
 func TestTypeScript(t *testing.T) {
@@ -105,6 +107,7 @@ func TestTypeScript(t *testing.T) {
 		cmd.Args = slices.Insert(cmd.Args, 1, "--expose-gc")
 		output(t, cmd)
 	})
+	t.Run("cluster is down", func(t *testing.T) { checkWithoutNodes(t, run) })
 	t.Run("cluster", func(t *testing.T) { // .ci/lint skips this
 		c := startCluster(t)
 		output(t, c.with(c.urls, run("testdata/generated")))
@@ -255,5 +258,31 @@ func wantSequence(t *testing.T, what string, got []int, last int) {
 	}
 	if last == 0 || !slices.Equal(got, want) {
 		t.Errorf("%s are %v, want 1 to %d", what, got, last)
+	}
+}
+
+// checkWithoutNodes runs the example with a node that is never ready, and with a proxy in the
+// environment. The program must send its requests to the node, and report that it retries them.
+func checkWithoutNodes(t *testing.T, run language) {
+	var proxied atomic.Bool
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		proxied.Store(true)
+		w.WriteHeader(http.StatusBadGateway)
+	}))
+	t.Cleanup(proxy.Close)
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
+	t.Cleanup(node.Close)
+
+	cmd := run("example")
+	cmd.Env = append(cmd.Environ(), "NODES="+node.URL, "http_proxy="+proxy.URL, "HTTP_PROXY="+proxy.URL, "no_proxy=", "NO_PROXY=")
+	p := testcluster.Start(t, cmd)
+	waitFor(t, "the program prints something", func() bool { return proxied.Load() || strings.Contains(p.Output().String(), "\n") })
+	if proxied.Load() {
+		t.Fatal("the program sends its requests to the proxy")
+	}
+	if out := p.Output().String(); !strings.Contains(out, "still retrying") || !strings.Contains(out, node.URL+": 503") {
+		t.Errorf("the program prints %q, want a warning with the node and its response", out)
 	}
 }

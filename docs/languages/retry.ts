@@ -11,6 +11,13 @@ export async function send(request: Request, skip = 0): Promise<Response> {
   const safe = request.method === "GET" || request.headers.has("Idempotency-Key") || pathname.startsWith("/api/sessions");
   const body = request.body && (await request.arrayBuffer());
   const deadline = performance.now() + 60_000;
+  let warnAt = 0;
+  const failed = (node: number, reason: unknown) => {
+    warnAt ||= performance.now() + 5_000; // a failover takes less
+    if (performance.now() < warnAt) return;
+    console.warn(`still retrying ${request.method} ${pathname}; ${nodes[node]}: ${reason}`);
+    warnAt = 0;
+  };
   for (let node = (current + skip) % nodes.length, compacted = 0; ; await sleep(100)) {
     const last = !safe || performance.now() > deadline;
     // Within AbortSignal.any, Node.js 20 can collect an AbortSignal.timeout before it fires.
@@ -32,10 +39,12 @@ export async function send(request: Request, skip = 0): Promise<Response> {
         current = node;
         return response;
       }
+      failed(node, response.status);
       current = node = (node + 1) % nodes.length;
       if (last) return response;
     } catch (error) {
       if (request.signal.aborted) throw error;
+      failed(node, (error as Error).cause ?? error);
       current = node = (node + 1) % nodes.length;
       if (last) throw error;
     } finally {
