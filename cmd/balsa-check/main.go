@@ -17,6 +17,7 @@ import (
 	"balsa/api/torture"
 	"balsa/cmd/internal/checking"
 	"balsa/cmd/internal/duration"
+	"balsa/cmd/internal/flagvalue"
 )
 
 func main() {
@@ -55,6 +56,7 @@ func newRoot() *cobra.Command {
 		return nil
 	}
 	root.SilenceErrors, root.SilenceUsage = true, true
+	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return flagvalue.Explain(err) })
 	root.AddCommand(newTorture(&output))
 	for _, cmd := range append(root.Commands(), root) {
 		duration.UseIn(cmd.Flags())

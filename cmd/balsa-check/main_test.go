@@ -31,6 +31,7 @@ func TestExitCodeIsResult(t *testing.T) {
 		"no file":           {nil, "", 2, "want the FILE of a history"},
 		"no driver":         {[]string{"torture"}, "", 2, `"driver" not set`},
 		"invalid workload":  {[]string{"torture", "--driver", "cat", "--workload", "locks"}, "", 2, `invalid --workload "locks": want one of registers, counters, lists, mixed`},
+		"invalid number":    {[]string{"torture", "--nodes", "three"}, "", 2, "want a whole number"},
 		"no time for fault": {[]string{"torture", "--driver", "cat", "--pause", "1", "--duration", "4s"}, "", 2, "too short for a fault"},
 		"store is down":     {[]string{"torture", "--driver", silentDB, "--check-driver"}, "", 2, `answered "failed"`},
 	} {

@@ -63,7 +63,7 @@ var layers = map[string]struct{ internal, external []string }{
 	"balsa/docs/example/driver":  {},
 
 	"balsa/cmd/balsa":                      {internal: anyPackage, external: []string{"github.com/BurntSushi/toml", "github.com/HdrHistogram/hdrhistogram-go", "github.com/KimMachineGun/automemlimit", "github.com/cockroachdb/pebble/v2", "github.com/lmittmann/tint", "github.com/prometheus/client_golang", "github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/go-json-experiment/json", "golang.org/x/sys", "golang.org/x/term", "golang.org/x/text"}},
-	"balsa/cmd/balsa-check":                {internal: []string{"balsa/api/torture", "balsa/cmd/internal/checking", "balsa/cmd/internal/duration"}, external: []string{"github.com/spf13/cobra"}},
+	"balsa/cmd/balsa-check":                {internal: []string{"balsa/api/torture", "balsa/cmd/internal/checking", "balsa/cmd/internal/duration", "balsa/cmd/internal/flagvalue"}, external: []string{"github.com/spf13/cobra"}},
 	"balsa/cmd/balsa-compare":              {internal: anyPackage, external: []string{"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft", "github.com/hashicorp/raft-wal", "github.com/lni/dragonboat/v4", "go.etcd.io/etcd/client/v3", "go.etcd.io/etcd/server/v3"}},
 	"balsa/cmd/balsa-exercise":             {internal: []string{"balsa/cmd/internal/course/program", "balsa/cmd/internal/course/protocol", "balsa/kv/history", "balsa/cmd/internal/course/judge", "balsa/cmd/internal/shell", "balsa/raft/lab/instrument", "balsa/raft/mutants", "balsa/raft/sim"}},
 	"balsa/cmd/balsa-exercise/cluster":     {internal: []string{"balsa/api/client", "balsa/cmd/internal/course/node", "balsa/cmd/internal/child", "balsa/cmd/internal/logqueue", "balsa/cmd/internal/course/program", "balsa/cmd/internal/course/protocol", "balsa/cmd/internal/shell", "balsa/cmd/internal/course/yourraft", "balsa/kv/history", "balsa/raft", "balsa/rpc/ports"}},
@@ -80,6 +80,7 @@ var layers = map[string]struct{ internal, external []string }{
 	"balsa/cmd/internal/child":             {},
 	"balsa/cmd/internal/logqueue":          {},
 	"balsa/cmd/internal/duration":          {external: []string{"github.com/spf13/pflag"}},
+	"balsa/cmd/internal/flagvalue":         {external: []string{"github.com/spf13/pflag"}},
 	"balsa/cmd/internal/english":           {},
 	"balsa/cmd/internal/course/effects":    {internal: []string{"balsa/raft", "balsa/raft/course", "balsa/raft/lab/probe"}},
 	"balsa/cmd/internal/labsite":           {},

@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"balsa/cmd/internal/flagvalue"
 )
 
 // commandFirst returns arguments that begin with a command. If they begin with flags, it moves the
@@ -52,5 +54,5 @@ func flagError(cmd *cobra.Command, err error) error {
 			return usageErrorf(cmd, "%w; if that is not meant as a flag, write all flags first, then --, then the rest, as in: balsa put -- n -5", err)
 		}
 	}
-	return usageErrorf(cmd, "%w", err)
+	return usageErrorf(cmd, "%w", flagvalue.Explain(err))
 }

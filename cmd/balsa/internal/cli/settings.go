@@ -14,6 +14,8 @@ import (
 	"github.com/BurntSushi/toml"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"balsa/cmd/internal/flagvalue"
 )
 
 // Every flag can also be set by an environment variable, and the flags of serve by a
@@ -132,7 +134,7 @@ func readEnvironment(flags []*pflag.Flag, scope string, given map[*pflag.Flag]bo
 		if value == "" || given[f] {
 			continue
 		}
-		if err := f.Value.Set(value); err != nil {
+		if err := flagvalue.Set(f, value); err != nil {
 			return fmt.Errorf("$%s is %q: %w", name, value, err)
 		}
 		given[f] = true
@@ -221,5 +223,5 @@ func setFromFile(f *pflag.Flag, value any) error {
 		}
 		return nil
 	}
-	return f.Value.Set(fmt.Sprint(value))
+	return flagvalue.Set(f, fmt.Sprint(value))
 }

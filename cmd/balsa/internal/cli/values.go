@@ -85,7 +85,7 @@ func (id *ownID) String() string { return strconv.FormatUint(uint64(*id), 10) }
 func (id *ownID) Set(text string) error {
 	n, err := strconv.ParseUint(text, 0, 64)
 	if err != nil {
-		return fmt.Errorf("want a number, 1 or higher: %w", errors.Unwrap(err))
+		return errors.New("want a number, 1 or higher")
 	}
 	if n == 0 {
 		return errors.New("IDs begin at 1: number the nodes 1, 2, 3")
@@ -137,10 +137,14 @@ func printJSON(w io.Writer, v any) error { return checking.PrintJSON(w, v) }
 
 // noArguments rejects positional arguments.
 func noArguments(cmd *cobra.Command, args []string) error {
-	if len(args) > 0 {
-		return usageErrorf(cmd, "%s takes no arguments, got %q", cmd.CommandPath(), args[0])
+	if len(args) == 0 {
+		return nil
 	}
-	return nil
+	hint := ""
+	if args[0] == "true" || args[0] == "false" { // as in --autopilot false
+		hint = "; to give this value to a flag, write --flag=" + args[0]
+	}
+	return usageErrorf(cmd, "%s takes no arguments, got %q%s", cmd.CommandPath(), args[0], hint)
 }
 
 // optional accepts one positional argument. The name appears in the error.
