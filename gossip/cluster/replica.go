@@ -13,6 +13,7 @@ import (
 	"balsa/raft"
 	"balsa/raft/logstore"
 	"balsa/raft/node"
+	"balsa/raft/platform"
 )
 
 // Replica is a node that runs a [node.Machine]. Its methods are safe for concurrent use, and work on
@@ -62,7 +63,7 @@ func Replicate(ctx context.Context, cfg Config, m node.Machine) (*Replica, error
 		if cfg.RPC.Listener != nil {
 			_ = cfg.RPC.Listener.Close()
 		}
-		return nil, withAdvice(err)
+		return nil, platform.ExplainOwner(cfg.DataDir, withAdvice(err))
 	}
 	go r.run()
 	return r, nil

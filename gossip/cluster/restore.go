@@ -16,6 +16,7 @@ import (
 	"balsa/raft"
 	"balsa/raft/logstore"
 	"balsa/raft/node"
+	"balsa/raft/platform"
 )
 
 // Restore creates the data directory of a node that is the only member of a new cluster. Start that node
@@ -33,7 +34,8 @@ import (
 // If Config.DataDir is not empty, the error is [fs.ErrExist]. For a damaged source, and for a file that
 // is no backup, it is [raft.ErrCorrupt]. A failed call leaves no data behind. If ctx ends during a method of m,
 // that method continues, and a source directory stays locked until it returns.
-func Restore(ctx context.Context, cfg Config, m node.Machine, source string) error {
+func Restore(ctx context.Context, cfg Config, m node.Machine, source string) (err error) {
+	defer func() { err = platform.ExplainOwner(cfg.DataDir, err) }()
 	if m == nil {
 		return errors.New("the state machine is nil")
 	}
@@ -50,7 +52,7 @@ func Restore(ctx context.Context, cfg Config, m node.Machine, source string) err
 		return load(ctx, cfg, m, source)
 	})
 	if err != nil {
-		return fmt.Errorf("cannot restore from %q: %w", source, err)
+		return fmt.Errorf("cannot restore from %q: %w", source, platform.ExplainOwner(source, err))
 	}
 	state, err := within(ctx, "MarshalBinary of the state machine", func() (state []byte, err error) {
 		err = callMachine("MarshalBinary", func() (err error) { state, err = m.MarshalBinary(); return err })

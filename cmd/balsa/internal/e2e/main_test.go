@@ -32,21 +32,21 @@ const (
 
 func balsa() { os.Exit(cli.Run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) }
 
-// TestMain makes this test binary available as the program balsa, first in the PATH. So tests
-// can start real processes.
-func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){
-		"balsa": balsa,
-		"balsa-old": func() { // a program that knows only the first state version
-			cli.StateVersion = 1
-			balsa()
-		},
-		"balsa-previous": func() { // one that knows the second, too
-			cli.StateVersion = 2
-			balsa()
-		},
-	})
+var programs = map[string]func(){
+	"balsa": balsa,
+	"balsa-old": func() { // a program that knows only the first state version
+		cli.StateVersion = 1
+		balsa()
+	},
+	"balsa-previous": func() { // one that knows the second, too
+		cli.StateVersion = 2
+		balsa()
+	},
 }
+
+// TestMain makes this test binary available as each of the programs, first in the PATH. So tests
+// can start real processes.
+func TestMain(m *testing.M) { testscript.Main(m, programs) }
 
 // TestCommandLine runs the scripts in testdata/script. In a script, "exits N ..." runs balsa and
 // expects the exit code N, and $ADDR1 to $ADDR4 are free addresses. "level-ci" is [level.CI].

@@ -19,6 +19,7 @@ import (
 	"balsa/kv"
 	"balsa/raft"
 	"balsa/raft/logstore"
+	"balsa/raft/platform"
 )
 
 // OfflineConfig selects the data directory of a node that is not running.
@@ -62,6 +63,7 @@ type Recovery struct {
 // into a new single-node cluster. Unless confirmed is set, it changes nothing and only returns
 // what it found. The node must not be running. If Recover is interrupted, call it again.
 func Recover(cfg OfflineConfig, confirmed bool) (_ Recovery, err error) {
+	defer func() { err = platform.ExplainOwner(cfg.DataDir, err) }()
 	s := cfg.server()
 	defer s.closeDisk()
 	if err := s.checkNotReplica(); err != nil {

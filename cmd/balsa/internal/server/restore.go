@@ -12,6 +12,7 @@ import (
 	"balsa/kv"
 	"balsa/raft"
 	"balsa/raft/logstore"
+	"balsa/raft/platform"
 )
 
 // Restore creates the data directory of a node that forms a new single-node cluster with the
@@ -19,7 +20,8 @@ import (
 //
 // It verifies the whole backup before it writes anything. If it fails, it deletes what it has
 // written. If it is interrupted, a state without a log remains, which no node starts with.
-func Restore(cfg OfflineConfig, file io.ReadSeeker) (kv.BackupContents, gossip.UUID, error) {
+func Restore(cfg OfflineConfig, file io.ReadSeeker) (_ kv.BackupContents, _ gossip.UUID, err error) {
+	defer func() { err = platform.ExplainOwner(cfg.DataDir, err) }()
 	s := cfg.server()
 	defer s.closeDisk()
 	if err := s.checkUnused(); err != nil {
