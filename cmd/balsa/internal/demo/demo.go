@@ -3,7 +3,8 @@
 //
 // Reading order: demo.go (starts, watches and stops the cluster), plan.go (ports and
 // command lines), secure.go (the files of a demo with --secure), process.go (the process of
-// a node), output.go (logs and messages), health.go (readiness checks).
+// a node), output.go (logs and messages), health.go (readiness checks), census.go (which
+// voters run).
 package demo
 
 import (
@@ -13,6 +14,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -64,6 +66,7 @@ type demo struct {
 	dir       string
 	temporary bool
 	nodes     []*process
+	joiner    int // the ID of the node that the banner suggests to add
 	api       *apiClient
 	// ended receives each process that has ended.
 	ended chan *process
@@ -95,6 +98,9 @@ func Run(ctx context.Context, cfg Config) (err error) {
 		return err
 	}
 	defer d.removeDir()
+	for d.joiner = cfg.Nodes + 1; exists(nodeDir(d.dir, d.joiner)); {
+		d.joiner++ // an earlier run has used this ID
+	}
 	if d.api, err = d.openAPI(); err != nil {
 		return err
 	}
@@ -129,12 +135,12 @@ func (d *demo) makeDir() (err error) {
 func (d *demo) watch(ctx context.Context, began time.Time) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	ready := make(chan struct{})
+	ready := make(chan census, 1)
 	watching := make(chan struct{})
 	go func() {
 		defer close(watching)
 		if d.api.waitReady(ctx, d.nodes, d.out) {
-			close(ready)
+			ready <- d.api.firstCensus(ctx, d.nodes)
 		}
 	}()
 	defer func() { cancel(); <-watching }()
@@ -142,9 +148,9 @@ func (d *demo) watch(ctx context.Context, began time.Time) error {
 	isReady := false
 	for {
 		select {
-		case <-ready:
-			isReady, ready = true, nil
-			d.banner(d.api.leaderOf(ctx, d.nodes), time.Since(began))
+		case found := <-ready:
+			isReady = true
+			d.banner(found, time.Since(began))
 		case p := <-d.ended:
 			if !isReady {
 				return fmt.Errorf("node %d ended before the cluster was ready (%s): see its last log lines above", p.id, p.exitReason())
@@ -158,16 +164,21 @@ func (d *demo) watch(ctx context.Context, began time.Time) error {
 
 // reportExit reports that a node has ended, and restarts it if the configuration says so.
 func (d *demo) reportExit(ctx context.Context, p *process) {
-	running := 0
-	for _, other := range d.nodes {
-		if other.running() || answers(other.apiAddr) { // the user may have restarted it
-			running++
-		}
-	}
-	d.out.ended(p, running, len(d.nodes), d.cfg.Restart)
-	if !d.cfg.Restart {
+	d.out.printf("node %d (pid %d) ended: %s", p.id, p.pid(), p.exitReason())
+	found := d.api.takeCensus(ctx, d.nodes)
+	if ctx.Err() != nil {
 		return
 	}
+	d.out.printf("%v", found)
+	switch {
+	case len(found.members) > 0 && !slices.Contains(found.members, uint64(p.id)):
+		d.out.printf("node %d is no longer a member, so it cannot start again with its data directory", p.id)
+		return
+	case !d.cfg.Restart:
+		d.out.howToRestart(p)
+		return
+	}
+	d.out.printf("restarting node %d", p.id)
 	select {
 	case <-time.After(restartPause):
 	case <-ctx.Done():

@@ -110,8 +110,18 @@ func (w *writes) Write(p []byte) (int, error) {
 // A line of a log must not separate the command that restarts a node from its heading.
 func TestRestartCommandFollowsHeading(t *testing.T) {
 	var printed writes
-	newOutput(&printed, false).ended(&process{nodePlan: nodePlan{id: 1}, command: []string{"balsa", "serve"}}, 2, 3, false)
+	newOutput(&printed, false).howToRestart(&process{nodePlan: nodePlan{id: 1}, command: []string{"balsa", "serve"}})
 	if last := printed[len(printed)-1]; last != "demo| to restart it, run in another terminal:\n  balsa serve\n" {
 		t.Errorf("the last message is %q", last)
+	}
+}
+
+func TestBannerKeepsCurlFromProxy(t *testing.T) {
+	t.Setenv("http_proxy", "http://127.0.0.1:1")
+	var b strings.Builder
+	d := &demo{out: newOutput(&b, false), api: &apiClient{scheme: "http"}, nodes: []*process{{nodePlan: nodePlan{id: 1}}}}
+	d.banner(census{}, 0)
+	if text := b.String(); strings.Count(text, "curl --noproxy 127.0.0.1 http://") != 2 {
+		t.Errorf("the banner is\n%s", text)
 	}
 }

@@ -36,6 +36,9 @@ func (c *apiClient) waitReady(ctx context.Context, nodes []*process, out *output
 			}
 			if time.Since(lastReport) > progressInterval {
 				out.printf("waiting for node %d: %s", p.id, reason)
+				if advice := c.takeCensus(ctx, nodes).leftOut(len(nodes)); advice != "" {
+					out.printf("%s", advice)
+				}
 				lastReport = time.Now()
 			}
 			select {
@@ -62,21 +65,6 @@ func (c *apiClient) notReady(ctx context.Context, apiAddr string) string {
 		return fmt.Sprintf("status %d", status)
 	}
 	return problem.Detail
-}
-
-// leaderOf returns the leader according to the first node. It returns the first node if
-// that does not know a leader.
-func (c *apiClient) leaderOf(ctx context.Context, nodes []*process) *process {
-	var cluster struct {
-		LeaderID int `json:"leader_id"`
-	}
-	_, _ = c.getJSON(ctx, nodes[0].apiAddr, "/api/cluster", &cluster)
-	for _, p := range nodes {
-		if p.id == cluster.LeaderID {
-			return p
-		}
-	}
-	return nodes[0]
 }
 
 // getJSON sends a GET request and decodes the response. Check the status: the response may

@@ -59,16 +59,23 @@ func (o *output) lines(id int) func(string) {
 }
 
 // banner prints the addresses of the cluster and commands to try.
-func (d *demo) banner(leader *process, took time.Duration) {
+func (d *demo) banner(found census, took time.Duration) {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	first, last := d.nodes[0], d.nodes[len(d.nodes)-1]
-	curl := "curl http://"
-	if d.cfg.Secure {
-		curl = `curl --cacert "$BALSA_CERTS_DIR/ca.crt" -H "Authorization: Bearer $BALSA_TOKEN" https://`
+	curl := "curl "
+	if usesProxy() {
+		curl += "--noproxy " + host + " "
 	}
+	if d.cfg.Secure {
+		curl += `--cacert "$BALSA_CERTS_DIR/ca.crt" -H "Authorization: Bearer $BALSA_TOKEN" `
+	}
+	curl += d.api.scheme + "://"
 	line("")
-	line("%s", d.out.paint(colorBold, fmt.Sprintf("The cluster of %s is ready after %.1f s.", english.Count(len(d.nodes), "node"), took.Seconds())))
+	line("%s", d.out.paint(colorBold, fmt.Sprintf("The cluster of %s is ready after %.1f s.", english.Count(max(len(found.members), len(d.nodes)), "node"), took.Seconds())))
+	if advice := found.leftOut(len(d.nodes)); advice != "" {
+		line("But %s.", advice)
+	}
 	line("")
 	for _, p := range d.nodes {
 		line("  %s  %s://%s  pid %d", d.out.paint(nodeColors[(p.id-1)%len(nodeColors)], fmt.Sprintf("node %d", p.id)), d.api.scheme, p.apiAddr, p.pid())
@@ -100,7 +107,7 @@ func (d *demo) banner(leader *process, took time.Duration) {
 	line("  %s%s/api/consistent_read/hello", curl, last.apiAddr)
 	line("  balsa get hello")
 	line("")
-	joiner := len(d.nodes) + 1
+	joiner := d.joiner
 	security := ""
 	if d.cfg.Secure {
 		security = " \\\n    " + shell.Command(securityFlags(d.dir, joiner)...)
@@ -108,9 +115,10 @@ func (d *demo) banner(leader *process, took time.Duration) {
 	line("  # add node %d; balsa members shows its progress", joiner)
 	line("  balsa serve --id %d --rpc-addr 127.0.0.1:0 --api-addr 127.0.0.1:0 --gossip-addr 127.0.0.1:0 \\", joiner)
 	line("    --seed-gossip-addrs %s --data-dir %s --stabilization-time %s%s", first.gossipAddr,
-		shell.Command(filepath.Join(d.dir, fmt.Sprintf("n%d", joiner))), stabilizationTime, security)
+		shell.Command(nodeDir(d.dir, joiner)), stabilizationTime, security)
 	line("")
-	if len(d.nodes) > 2 {
+	if found.running() > found.majority() && found.leader != 0 && found.leader <= uint64(len(d.nodes)) {
+		leader := d.nodes[found.leader-1]
 		line("  # kill the leader, node %d: the others elect a new one; this terminal then shows how to restart it", leader.id)
 		line("  %s %d", child.KillCommand, leader.pid())
 		line("")
@@ -151,25 +159,13 @@ func inPath(executable string) bool {
 	return err1 == nil && err2 == nil && os.SameFile(this, that)
 }
 
-// ended reports that a node has ended, whether the cluster still has a majority, and how
-// to restart the node.
-func (o *output) ended(p *process, running, all int, restart bool) {
-	o.printf("node %d (pid %d) ended: %s", p.id, p.pid(), p.exitReason())
-	verb := "are"
-	if running == 1 {
-		verb = "is"
-	}
-	majority := all/2 + 1
-	switch {
-	case running >= majority:
-		o.printf("%d of %d nodes %s running, which is a majority: the cluster keeps working", running, all, verb)
-	default:
-		o.printf("%d of %d nodes %s running, but a majority is %d: writes and consistent reads fail until enough nodes are back", running, all, verb, majority)
-	}
-	if restart {
-		o.printf("restarting node %d", p.id)
-		return
-	}
-	// One message, because a line of a log in between would separate the command from its heading.
+// usesProxy reports whether curl might send requests to a proxy. Unlike Go, it does so for 127.0.0.1, too.
+func usesProxy() bool {
+	return slices.ContainsFunc([]string{"http_proxy", "https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"},
+		func(name string) bool { return os.Getenv(name) != "" })
+}
+
+// howToRestart prints one message, because a line of a log in between would separate the command from its heading.
+func (o *output) howToRestart(p *process) {
 	o.printf("to restart it, run in another terminal:\n  %s", p.commandLine())
 }

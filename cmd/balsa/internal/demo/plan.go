@@ -3,6 +3,7 @@ package demo
 import (
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -75,6 +76,13 @@ func explainPort(port, node int, err error) error {
 // voter.
 const stabilizationTime = "1s"
 
+func nodeDir(dir string, id int) string { return filepath.Join(dir, "n"+strconv.Itoa(id)) }
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
 // args returns the command line arguments of the node.
 func (p nodePlan) args(cfg Config, dir string) []string {
 	args := []string{
@@ -86,7 +94,7 @@ func (p nodePlan) args(cfg Config, dir string) []string {
 	}
 	args = append(args, "--bootstrap-expect", strconv.Itoa(cfg.Nodes),
 		"--stabilization-time", stabilizationTime,
-		"--data-dir", filepath.Join(dir, "n"+strconv.Itoa(p.id)))
+		"--data-dir", nodeDir(dir, p.id))
 	if cfg.Secure {
 		args = append(args, securityFlags(dir, p.id)...)
 	}

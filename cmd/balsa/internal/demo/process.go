@@ -81,15 +81,6 @@ func (p *process) done() <-chan struct{} {
 	return p.exited
 }
 
-func (p *process) running() bool {
-	select {
-	case <-p.done():
-		return false
-	default:
-		return true
-	}
-}
-
 func (p *process) pid() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -50,7 +50,7 @@ func (d *demo) createCertificates() error {
 			return err
 		}
 	}
-	for id := 1; id <= d.cfg.Nodes+1; id++ {
+	for id := 1; id <= d.joiner; id++ {
 		if isMissing(filepath.Join(nodeCerts(d.dir, id), "node.crt")) {
 			if _, err := certs.CreateNode(dir, uint64(id), nil); err != nil {
 				return err

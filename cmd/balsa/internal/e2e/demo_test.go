@@ -115,7 +115,12 @@ func atoi(t *testing.T, text string) int {
 
 func (d *demoProcess) killLeader(t *testing.T) {
 	t.Helper()
-	p, err := os.FindProcess(d.leader)
+	killProcess(t, d.leader)
+}
+
+func killProcess(t *testing.T, pid int) {
+	t.Helper()
+	p, err := os.FindProcess(pid)
 	if err == nil {
 		err = errors.Join(p.Kill(), p.Release())
 	}
@@ -149,7 +154,7 @@ func TestDemoLifecycle(t *testing.T) {
 	d.killLeader(t)
 	command := d.waitFor(t, restartAgain)[1]
 	if !strings.Contains(d.out.String(), fmt.Sprintf("(pid %d) ended: signal: killed", d.leader)) ||
-		!strings.Contains(d.out.String(), "2 of 3 nodes are running, which is a majority") {
+		!strings.Contains(d.out.String(), "2 of 3 voters are running, which is a majority") {
 		t.Errorf("the demo does not report which node ended, and how:\n%s", d.out)
 	}
 	put(t, d.client(t), "without the leader", "yes")
@@ -224,6 +229,52 @@ func TestSecureDemoKeepsItsDataDirectory(t *testing.T) {
 	}
 	defer c.Close()
 	wantValue(t, c, "hello", "world")
+	d.interrupt(t)
+}
+
+// A data directory keeps its members, whatever --nodes is in the next run.
+func TestDemoCountsVotersOfEarlierRun(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	dir := t.TempDir()
+	run := func(nodes, banner string) *demoProcess {
+		d := &demoProcess{process: start(t, append([]string{"demo", "--data-dir", dir, "--nodes", nodes}, freePorts...)...)}
+		d.waitFor(t, regexp.MustCompile(banner))
+		return d
+	}
+	const ready = "Press Ctrl-C"
+	run("5", ready).interrupt(t)
+
+	d := run("3", ready)
+	banner := d.out.String()
+	if !strings.Contains(banner, "does not start nodes 4, 5: to start all, run the demo with --nodes 5") ||
+		!strings.Contains(banner, "# add node 6") || bannerKill.MatchString(banner) {
+		t.Errorf("the banner ignores nodes 4 and 5:\n%s", banner)
+	}
+	killProcess(t, atoi(t, bannerNode.FindStringSubmatch(banner)[2]))
+	d.waitFor(t, restartAgain)
+	if !strings.Contains(d.out.String(), "of 5 voters") || !strings.Contains(d.out.String(), "but a majority is 3: writes") {
+		t.Errorf("the demo does not report the lost majority:\n%s", d.out)
+	}
+	d.interrupt(t)
+
+	run("2", "does not start nodes 3, 4, 5: to start all, run the demo with --nodes 5").interrupt(t)
+}
+
+// A removed node would exit again at every restart.
+func TestDemoDoesNotRestartRemovedNode(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	d := startDemo(t, "--restart")
+	eventually(t, "node 3 is removed", func(context.Context) error {
+		if out, code := runBalsa(t, "remove", "3", "--endpoints", d.apis[0]); code != exitOK && code != exitNotFound {
+			return errors.New(out)
+		}
+		return nil
+	})
+	if said := d.waitFor(t, regexp.MustCompile(`node 3 is no longer a member|restarting node 3`))[0]; said == "restarting node 3" {
+		t.Errorf("the demo restarts a removed node:\n%s", d.out)
+	}
 	d.interrupt(t)
 }
 
