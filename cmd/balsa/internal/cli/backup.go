@@ -282,8 +282,9 @@ func newRestore() *cobra.Command {
 		Short:   "Create a new cluster from a backup",
 		GroupID: groupServer,
 		Long: `Create the data directory of a node that forms a new single-node cluster with the contents of
-a backup. Start the node with balsa serve, then others with empty data directories and the
-gossip address of the first one as --seed-gossip-addrs.
+a backup. Start the node with balsa serve, then others with new data directories and the
+gossip address of the first one as --seed-gossip-addrs. Keep their old directories, which may
+have writes that the backup lacks.
 
 The keys keep their revisions. Sessions end.
 
@@ -310,7 +311,8 @@ The keys keep their revisions. Sessions end.
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "RESTORED: node %d now forms the new cluster %s,\nwith all keys as of revision %d. "+
 				"Start it with: balsa serve --id %d --data-dir %s --rpc-addr ADDRESS\n"+
 				"Add its usual settings, such as certificates, tokens and seeds.\n"+
-				"Restore on this node only. Start the others with empty data directories and --seed-gossip-addrs.\n",
+				"Restore on this node only. On the others, set the old data directories aside by renaming them,\n"+
+				"and start them with --seed-gossip-addrs.\n",
 				cfg.ID, cluster, contents.Revision, cfg.ID, shell.Command(cfg.DataDir))
 			return err
 		},

@@ -54,3 +54,13 @@ func TestExamplesWorkAsPrinted(t *testing.T) {
 		t.Errorf("found only %d examples", found)
 	}
 }
+
+// To get an "empty data directory", an operator may empty the one with the only copy of some writes.
+func TestHelpEmptiesNoDirectory(t *testing.T) {
+	for _, cmd := range newRoot().Commands() {
+		text := strings.Join(strings.Fields(strings.ToLower(cmd.Long)), " ")
+		if strings.Contains(text, "with empty") || strings.Contains(text, "with an empty") {
+			t.Errorf("the help of %s asks for an empty directory:\n%s", cmd.Name(), cmd.Long)
+		}
+	}
+}

@@ -211,8 +211,8 @@ leadership first.
 If the member is a running voter and a new node is waiting for a vote, the new node takes
 its place in the same change. Without --timeout, the command waits 35 seconds for that.
 
-The node can never rejoin with its current data directory. With an empty one it can join
-again, under the same ID or a new one.
+The node can never rejoin with its current data directory. Once you have set that aside
+by renaming it, the node can join again, under the same ID or a new one.
 
 If the node is running, use balsa leave instead: the node then exits without an error.`,
 		Example: `  balsa remove 4`,

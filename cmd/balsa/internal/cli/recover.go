@@ -93,7 +93,8 @@ entry has the highest term and, among equal terms, the highest index.
 
 Keep all other nodes stopped, even those that seem lost: if a majority of them starts again
 with its old data, the old cluster accepts writes beside the new one. When the recovered node
-works, start them with empty data directories and its gossip address as --seed-gossip-addrs.
+works, set their data directories aside by renaming them, and start them with its gossip
+address as --seed-gossip-addrs.
 
 If the log of the node is lost, the command continues from its state, which may lack the
 last minute of writes before a crash.
@@ -129,7 +130,8 @@ last minute of writes before a crash.
 			fmt.Fprintf(out, "\nRECOVERED: node %d now forms the new cluster %s.\n"+
 				"Writes after entry %d are lost. Start this node, and check its data.\n"+
 				"KEEP ALL OTHER NODES STOPPED: with their old data, a majority of them would continue\n"+
-				"the old cluster beside this one. Start them with empty data directories and the\n"+
+				"the old cluster beside this one. Set their data directories aside by renaming them:\n"+
+				"they may have the only copy of the lost writes. Then start these nodes with the\n"+
 				"gossip address of this node as --seed-gossip-addrs.\n", cfg.ID, r.NewCluster, r.Last.Index)
 			return nil
 		},

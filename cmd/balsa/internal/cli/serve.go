@@ -70,7 +70,7 @@ receives the log but does not vote. Once learners have caught up, the autopilot 
 them to voters. It prefers an odd number of voters.
 
 An ID must be unique in the cluster. To reuse the ID of a node whose disk is lost, run
-balsa remove first, then start the new node with an empty data directory.`,
+balsa remove first, then start the new node with a new data directory.`,
 		Example: `  Bootstrap a single-node cluster:
     balsa serve --id 1 --rpc-addr 127.0.0.1:21001 --api-addr 127.0.0.1:3001
 
