@@ -191,3 +191,39 @@ func TestAdviceReplacesAutopilot(t *testing.T) {
 	follow(t, nodes[0].advice(t, "Promote node 4 to voter"))
 	waitForHeading(t, allHealthy, nodes[0], nodes[2], spare)
 }
+
+// Two of three nodes return with empty data directories. Both ways that the advice offers must work.
+func TestAdviceForMajorityWithEmptyDirectories(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	nodes := startCluster(t, "--stabilization-time", "1s")
+	survivor, lost := nodes[0], nodes[1:]
+	put(t, clientOf(t, nodes...), "key", "value")
+	wantValue(t, clientOf(t, survivor), "key", "value")
+	for _, n := range lost {
+		n.kill()
+		noErrors(t, os.Rename(n.dir, n.dir+".old"))
+	}
+	for _, n := range lost {
+		n.restart(t)
+	}
+	const start = "Start node 2 or node 3 with the old data directory. One is enough"
+	survivor.advice(t, start)
+	waitForHeading(t, noMajority, survivor)
+
+	lost[0].kill()
+	noErrors(t, os.Rename(lost[0].dir, lost[0].dir+".new"), os.Rename(lost[0].dir+".old", lost[0].dir))
+	lost[0].restart(t)
+	waitForHeading(t, oneMoreIsFatal, survivor)
+
+	lost[0].kill()
+	noErrors(t, os.RemoveAll(lost[0].dir), os.Rename(lost[0].dir+".new", lost[0].dir))
+	lost[0].restart(t)
+	survivor.advice(t, start)
+	last := survivor.advice(t, "Last resort, if the data of node 2 and node 3 is permanently lost")
+	survivor.stopCleanly(t)
+	follow(t, last)
+	survivor.restart(t)
+	waitForHeading(t, allHealthy, nodes...)
+	wantValue(t, clientOf(t, lost[1]), "key", "value")
+}

@@ -14,27 +14,41 @@ import (
 // command returns a command that sends a request to the node that makes the overview: unlike the
 // default endpoints, that one certainly belongs to the cluster.
 func (c *cluster) command(words ...string) string {
-	return shell.Command(append(append([]string{"balsa"}, words...), "--endpoints", c.self.APIAddr)...)
+	return shell.Command(append(append([]string{"balsa"}, words...), "--endpoints", addresses(c.self))...)
 }
 
 // askOthers is the advice for a node that does not know how the cluster is.
 func (c *cluster) askOthers() wire.Advice {
+	others := only(c.otherMembers(), func(n *node) bool { return !n.isStopped() })
+	if len(others) == 0 {
+		others = c.otherMembers()
+	}
 	return wire.Advice{
-		Title:   "Ask " + or(c.otherMembers()),
-		Text:    "If one of them responds, the cluster may be working.",
-		Command: shell.Command("balsa", "status", "--endpoints", addresses(c.otherMembers())),
+		Title:   "Ask " + cmp.Or(or(others), "another node"),
+		Text:    fmt.Sprintf("If %s responds, the cluster may be working.", verb(others, "it", "one of them")),
+		Command: shell.Command("balsa", "status", "--endpoints", addresses(others...)),
 	}
 }
 
+// These stand for addresses that the operator must fill in. Raft's configuration has only RPC addresses,
+// and gossip does not know the others of a node that has been away since this one started.
+const (
+	unknownAPI    = "API_ADDRESS"
+	unknownGossip = "GOSSIP_ADDRESS"
+)
+
+// seed returns the gossip address of a node, for --seed-gossip-addrs.
+func seed(n *node) string { return cmp.Or(n.GossipAddr, unknownGossip) }
+
 // addresses returns the API addresses of nodes, for --endpoints.
-func addresses(nodes []*node) string {
+func addresses(nodes ...*node) string {
 	var all []string
 	for _, n := range nodes {
 		if n.APIAddr != "" {
 			all = append(all, n.APIAddr)
 		}
 	}
-	return strings.Join(all, ",")
+	return cmp.Or(strings.Join(all, ","), unknownAPI)
 }
 
 // startVoters returns the steps to get a majority back, without the last resort. The number of
@@ -44,10 +58,10 @@ func (c *cluster) startVoters(failed []*node, missing int) []wire.Advice {
 	var steps []wire.Advice
 	for _, n := range failed {
 		switch {
-		case n.condition != unreachable, n.failure == Rejected:
+		case n.condition != unreachable, n.failure == Rejected && n.successor == nil:
 			steps = append(steps, c.repair(n)...)
 			continue
-		case n.failure != Refused:
+		case !n.isStopped():
 			noConnection = append(noConnection, n)
 		}
 		down = append(down, n)
@@ -56,6 +70,9 @@ func (c *cluster) startVoters(failed []*node, missing int) []wire.Advice {
 		return steps
 	}
 	title := "Start " + choose(missing, down)
+	if slices.ContainsFunc(down, hasSuccessor) {
+		title += " with the old data directory"
+	}
 	if missing == 1 && len(down) > 1 {
 		title += ". One is enough"
 	}
@@ -107,6 +124,8 @@ func (c *cluster) recoverCluster(failed []*node, missing int) []wire.Advice {
 	switch {
 	case missing > 1 && missing < len(failed):
 		title = fmt.Sprintf("Last resort, if fewer than %s of %s can ever start again", number(missing), and(failed))
+	case slices.ContainsFunc(failed, hasSuccessor):
+		title = fmt.Sprintf("Last resort, if the data of %s is permanently lost", and(failed))
 	case len(failed) > 0:
 		title = fmt.Sprintf("Last resort, if %s permanently lost", and(failed)+" "+verb(failed, "is", "are"))
 	}
@@ -114,15 +133,28 @@ func (c *cluster) recoverCluster(failed []*node, missing int) []wire.Advice {
 		"The command cannot be undone, so copy the data directory. After the command, start %[1]s again",
 		name(best.ID), digits(best.report.LastIndex), best.report.lastTerm(), and(append([]*node{best}, others...)))
 	if len(others) > 0 {
-		text += fmt.Sprintf(", then %s with an empty data directory and --seed-gossip-addrs %s", and(others), best.GossipAddr)
+		text += fmt.Sprintf(". Then %s", rejoin(and(others), len(others), best))
+	}
+	if replaced := only(failed, hasSuccessor); len(replaced) > 0 {
+		text += fmt.Sprintf(". The new %s then %s", and(replaced), verb(replaced, "joins by itself", "join by themselves"))
 	}
 	if len(failed) > 0 {
-		text += fmt.Sprintf(". Never start %s with the old data again, because the old cluster could continue beside the new one", or(failed))
+		text += fmt.Sprintf(". Never start %s with the old data again, because the old cluster could continue beside the new one. "+
+			"But keep that data if it still exists: it may be the only copy of the latest writes", or(failed))
 	}
 	return []wire.Advice{{
 		Title: title, Text: Sentence(text),
 		Command: shell.Command("balsa", "recover", "--id", fmt.Sprint(best.ID), "--data-dir", best.report.DataDir, "--i-know-data-may-be-lost"),
 	}}
+}
+
+// rejoin tells how n nodes join a cluster as new ones. It avoids "an empty directory", which an
+// operator might get by deleting the only copy of some writes.
+func rejoin(who string, n int, member *node) string {
+	if n == 1 {
+		return fmt.Sprintf("set the data directory of %s aside by renaming it, and start that node with --seed-gossip-addrs %s", who, seed(member))
+	}
+	return fmt.Sprintf("set the data directories of %s aside by renaming them, and start those nodes with --seed-gossip-addrs %s", who, seed(member))
 }
 
 func (r *Report) lastTerm() uint64 {
@@ -177,10 +209,14 @@ func (c *cluster) repair(n *node) []wire.Advice {
 
 // restart returns the steps for a member that does not respond.
 func (c *cluster) restart(n *node) []wire.Advice {
-	for _, other := range c.nodes {
-		if other.ID == n.ID && !other.isMember() && other.Status == wire.StatusAlive {
-			return []wire.Advice{c.replaceDisk(n.ID, c.self.APIAddr)}
-		}
+	switch {
+	case n.successor != nil && c.canChange():
+		return []wire.Advice{c.replaceDisk(n.ID, addresses(c.self))}
+	case n.successor != nil:
+		return []wire.Advice{{
+			Title: fmt.Sprintf("Start %s with the old data directory", name(n.ID)),
+			Text:  "It has returned with another one, so it cannot vote.",
+		}}
 	}
 	title, text := fmt.Sprintf("Start %s again", name(n.ID)), ""
 	switch n.failure {
@@ -220,7 +256,7 @@ func (c *cluster) replace(n *node, when string) wire.Advice {
 	case voters%2 == 0:
 		a.Text = fmt.Sprintf("The other %s voters then tolerate %s.", number(voters-1), count((voters-2)/2, "failure"))
 	case len(spares) == 0:
-		a.Text = fmt.Sprintf("Then start a new node with an empty data directory and --seed-gossip-addrs %s. It becomes a voter by itself.", c.self.GossipAddr)
+		a.Text = fmt.Sprintf("Then start a node with a new data directory and --seed-gossip-addrs %s. It becomes a voter by itself.", seed(c.self))
 	case !c.promotes(spares[0]):
 		a.Text = Sentence(fmt.Sprintf("then promote %s to voter", name(spares[0].ID)))
 	case spares[0].condition != healthy:
@@ -270,8 +306,8 @@ func (c *cluster) addVoters(voters []*node) []wire.Advice {
 	}
 	return []wire.Advice{{
 		Title: fmt.Sprintf("Start %s more %s", number(more), english.Plural(more, "node")),
-		Text: fmt.Sprintf("With three voters, the cluster tolerates one failure. Start %s with an empty data directory and --seed-gossip-addrs %s.",
-			them, c.self.GossipAddr),
+		Text: fmt.Sprintf("With three voters, the cluster tolerates one failure. Start %s with a new data directory and --seed-gossip-addrs %s.",
+			them, seed(c.self)),
 	}}
 }
 

@@ -44,5 +44,5 @@ func (c *cluster) replaceDiverged(n *node) []wire.Advice {
 	if !c.canChange() {
 		return []wire.Advice{saveDiverged(n.ID, n.report.DataDir, n.report.SavedDir)}
 	}
-	return DivergedAdvice(n.ID, n.report.DataDir, n.report.SavedDir, c.leader.APIAddr, c.leader.GossipAddr)
+	return DivergedAdvice(n.ID, n.report.DataDir, n.report.SavedDir, addresses(c.leader), seed(c.leader))
 }

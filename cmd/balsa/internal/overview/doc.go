@@ -12,7 +12,8 @@
 //   - A node's own report counts more than what the leader knows of it, and that counts more than
 //     gossip.
 //   - The advice begins with the step that can do no harm. Commands are complete and work as they
-//     are. The one that discards data, balsa recover, comes last.
+//     are, unless an address is unknown. The one that discards data, balsa recover, comes last.
+//   - No advice deletes or empties a data directory. It sets the directory aside.
 //
 // # Reading order
 //

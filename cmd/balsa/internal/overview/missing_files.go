@@ -70,12 +70,11 @@ func (c *cluster) filesMissing() conclusion {
 
 // replaceAfterLoss is the advice for a node with missing files in a cluster that works without it.
 func (c *cluster) replaceAfterLoss(n *node) wire.Advice {
-	seed := c.filter(func(other *node) bool { return other.votes() && canStore(other) })[0]
+	member := c.filter(func(other *node) bool { return other.votes() && canStore(other) })[0]
 	return wire.Advice{
-		Title: "Otherwise remove " + name(n.ID),
-		Text: fmt.Sprintf("The other nodes have all data. Then start %s with an empty data directory and --seed-gossip-addrs %s.",
-			name(n.ID), seed.GossipAddr),
-		Command: shell.Command("balsa", "remove", fmt.Sprint(n.ID), "--endpoints", seed.APIAddr),
+		Title:   "Otherwise remove " + name(n.ID),
+		Text:    "The other nodes have all data. " + Sentence("then "+rejoin(name(n.ID), 1, member)),
+		Command: shell.Command("balsa", "remove", fmt.Sprint(n.ID), "--endpoints", addresses(member)),
 	}
 }
 
@@ -85,14 +84,14 @@ func (c *cluster) rescue() []wire.Advice {
 	running := c.filter(func(n *node) bool { return n.responds })
 	best := slices.MaxFunc(running, func(a, b *node) int { return cmp.Compare(a.report.AppliedIndex, b.report.AppliedIndex) })
 	text := fmt.Sprintf("First stop %s. After the command, start %s with the new directory", and(running), name(best.ID))
-	if len(c.otherMembers()) > 0 {
-		text += ", then the other nodes with empty data directories and --seed-gossip-addrs " + best.GossipAddr
+	if others := c.filter(func(n *node) bool { return n != best && n.isMember() }); len(others) > 0 {
+		text += ". Then " + rejoin(and(others), len(others), best)
 	}
 	return []wire.Advice{
 		{
 			Title:   "Otherwise save the data",
 			Text:    fmt.Sprintf("No running node has more recent data than %s.", name(best.ID)),
-			Command: RescueCommand(best.ID, best.APIAddr, true),
+			Command: RescueCommand(best.ID, addresses(best), true),
 		},
 		{Title: "Create a new cluster from it", Text: Sentence(text), Command: RestoreCommand(best.ID, best.report.DataDir)},
 	}

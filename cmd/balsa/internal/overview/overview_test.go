@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -73,6 +74,7 @@ func situations() []situation {
 	overQuota := func(r *Report) { r.Full = "its store has 1025 MiB, and --storage-quota is 1024 MiB" }
 	otherCluster := func(r *Report) { r.OtherCluster = []string{"10.0.3.18:20001", "10.0.3.19:20001"} }
 	stalled := func(r *Report) { r.DiskWriteMS = 12 * second }
+	deleted := func(r *Report) { r.MissingFile = r.DataDir + "/log" }
 	recovering := func(r *Report) { r.LastIndex -= 900; r.RecoveryTargetIndex = lastIndex }
 	hasDiverged := func(r *Report) {
 		r.State, r.LeaderID, r.Term, r.LastIndex = StateDiverged, 0, 0, 0
@@ -152,6 +154,8 @@ func situations() []situation {
 		{"a voter has diverged, and another is dead", threeVoters().fail(2, minute, Refused).reporting(1, hasDiverged), 3},
 		{"a voter does not reach the leader", threeVoters().silent(1, 40*second), 1},
 		{"the disk of a follower is stalled", threeVoters().reporting(2, stalled), 1},
+		{"files of a voter are missing", threeVoters().reporting(2, deleted), 1},
+		{"files of two voters are missing", threeVoters().reporting(2, deleted).reporting(3, deleted), 1},
 		{"a learner receives a snapshot", snapshot, 4},
 
 		{"a new node", newNode, 1},
@@ -174,6 +178,9 @@ func situations() []situation {
 		{"one of two voters is catching up", slow, 1},
 		{"the disk of one of two voters is stalled", voters(2).reporting(1, stalled), 1},
 		{"no majority, because of a certificate", threeVoters().fail(1, minute, Refused).fail(2, minute, Rejected), 3},
+		{"no majority, because two voters have lost their disks", threeVoters().wipe(2, 3), 1},
+		{"no majority: one voter has lost its disk, and one is dead", threeVoters().fail(2, minute, Refused).wipe(3), 1},
+		{"no majority: one voter has lost its disk, and one hangs", threeVoters().fail(2, minute, Silent).wipe(3), 1},
 		{"no majority of two", voters(2).fail(2, minute, Refused), 1},
 		{"no majority, because a disk is stalled", threeVoters().fail(3, minute, Refused).reporting(2, stalled), 1},
 		{"no majority for a change of the voters", stuck, 1},
@@ -183,6 +190,7 @@ func situations() []situation {
 		{"voters do not reach each other", leaderless(threeVoters(), minute).reporting(1, func(r *Report) { r.Unreachable = []uint64{2, 3} }), 2},
 		{"an election without a reason", leaderless(threeVoters(), minute), 2},
 		{"an election needs lost entries", blocked, 2},
+		{"a voter has lost its disk, and the others elect no leader", leaderless(threeVoters(), minute).wipe(1), 2},
 		{"the only voter has lost entries", leaderless(voters(1), minute).reporting(1, recovering), 1},
 		{"all voters have lost entries", leaderless(voters(3), minute).reporting(1, recovering).reporting(2, recovering).reporting(3, recovering), 1},
 		{"a node is cut off", threeVoters().isolate(1, minute), 1},
@@ -299,5 +307,59 @@ func TestNodeThatHasLeftIsNotUnreachable(t *testing.T) {
 	o := Build(f.input(3))
 	if last := o.Members[len(o.Members)-1]; last.ID != 9 || last.Condition != "has left" {
 		t.Errorf("%+v", last)
+	}
+}
+
+// Raft's configuration has only RPC addresses. The others come from gossip, which may not know them.
+func TestAdviceHasNoEmptyValue(t *testing.T) {
+	empty := regexp.MustCompile(`''|--(endpoints|seed-gossip-addrs) ?([.,]|$)`)
+	for _, s := range situations() {
+		in := s.cluster.input(s.self)
+		reports := []*Report{&in.Self}
+		for _, a := range in.Others {
+			if a.Report != nil {
+				reports = append(reports, a.Report)
+			}
+		}
+		for _, r := range reports {
+			for i := range r.Members {
+				r.Members[i].APIAddr, r.Members[i].GossipAddr = "", ""
+			}
+		}
+		for _, a := range Build(in).Advice {
+			if empty.MatchString(a.Text) || empty.MatchString(a.Command) {
+				t.Errorf("%s: %+v", s.name, a)
+			}
+		}
+	}
+}
+
+// To get an "empty data directory", an operator may empty the one with the only copy of some writes.
+func TestAdviceEmptiesNoDirectory(t *testing.T) {
+	destroys := regexp.MustCompile(`(?i)empty|\brm\b|(delete|remove) (the|its) (data|dir)`)
+	for _, s := range situations() {
+		for _, a := range Build(s.cluster.input(s.self)).Advice {
+			if destroys.MatchString(strings.ReplaceAll(a.Title+" "+a.Text+" "+a.Command, "Do not delete", "Keep")) {
+				t.Errorf("%s: %+v", s.name, a)
+			}
+		}
+	}
+}
+
+// A node that has waited during a recovery remembers the old cluster at the address of its new leader.
+func TestMemberIsNoOtherCluster(t *testing.T) {
+	f := threeVoters().reporting(1, func(r *Report) { r.OtherCluster = []string{r.Members[2].GossipAddr} })
+	if o := Build(f.input(1)); o.Severity != wire.SeverityOK {
+		t.Errorf("%s: %s", o.Severity, o.Text)
+	}
+}
+
+// Nodes exchange reports only while a client asks, so the age of the last one says little about an
+// outage that gossip has not noticed yet.
+func TestOldReportDoesNotDateOutage(t *testing.T) {
+	in := threeVoters().fail(1, second, Refused).fail(3, second, Refused).input(2)
+	in.Others[0].Report.Time = now - hour
+	if o := Build(in); o.Members[0].Condition != "unreachable" {
+		t.Errorf("node 1 has failed a second ago, and is %s", o.Members[0].Condition)
 	}
 }

@@ -50,6 +50,7 @@ type fakeNode struct {
 	// silent is the time since the leader heard from it, if it responds nevertheless.
 	silent   int64
 	instance uint64 // its data directory; 0 means that of the first node with this ID
+	wiped    bool   // another process has taken its addresses
 	note     string
 	change   func(*Report)
 }
@@ -182,6 +183,9 @@ func (f *fakeCluster) addMembers(r *Report) {
 			ID: n.id, InstanceID: n.instanceID(), Status: wire.StatusAlive, Role: wire.RoleFollower, StatusSince: now - 9*day,
 			RPCAddr: fmt.Sprintf("10.0.3.%d:21001", 10+n.id), APIAddr: fmt.Sprintf("10.0.3.%d:3001", 10+n.id), GossipAddr: fmt.Sprintf("10.0.3.%d:20001", 10+n.id),
 		}
+		if n.wiped {
+			m.APIAddr, m.GossipAddr = "", ""
+		}
 		switch n.role {
 		case view.Voter:
 			r.Voters = append(r.Voters, n.id)
@@ -233,6 +237,16 @@ func (f *fakeCluster) isolate(id uint64, time int64) *fakeCluster {
 	return f
 }
 
+// wipe restarts nodes at their addresses with empty data directories. The new process answers the
+// request for a report, and gossip forgets the addresses of the old one.
+func (f *fakeCluster) wipe(ids ...uint64) *fakeCluster {
+	for _, id := range ids {
+		f.fail(id, minute, "").node(id).wiped = true
+		f.nodes = append(f.nodes, &fakeNode{id: id, instance: 90 + id})
+	}
+	return f
+}
+
 // silent keeps the leader from hearing a node that responds to the others.
 func (f *fakeCluster) silent(id uint64, time int64) *fakeCluster {
 	f.node(id).silent = time
@@ -259,6 +273,9 @@ func (f *fakeCluster) input(self uint64) Input {
 		}
 		if !n.unknown {
 			a.Report = f.report(n)
+		}
+		if n.wiped {
+			a.Report = &Report{ClusterStatus: wire.ClusterStatus{NodeID: n.id, State: "waiting"}, InstanceID: instance(90 + n.id), Time: now, Started: n.failed}
 		}
 		in.Others = append(in.Others, a)
 	}

@@ -94,18 +94,21 @@ func (c *cluster) isOutside() conclusion {
 		r.heading, r.reasons = Sentence(name(c.self.ID)+" is starting"), []string{"it opens its data and then rejoins its cluster"}
 	}
 	if c.Self.ReplacesMember {
-		r.advice = []wire.Advice{c.replaceDisk(c.self.ID, addresses(c.others()))}
+		r.advice = []wire.Advice{c.replaceDisk(c.self.ID, addresses(c.others()...)), {
+			Title: "If the removal fails, ask a node that still has its data",
+			Text:  "A removal needs a majority of the voters. Give balsa status only that node's API address, and follow its advice.",
+		}}
 	}
 	return r
 }
 
 // isCutOff reports whether this node is the only one that responds, and the others may be
-// running. If their machines refuse connections, they are not.
+// running.
 func (c *cluster) isCutOff() bool {
 	others := c.otherMembers()
 	return len(others) > 0 &&
 		!slices.ContainsFunc(others, func(n *node) bool { return n.responds }) &&
-		slices.ContainsFunc(others, func(n *node) bool { return n.failure != Refused })
+		slices.ContainsFunc(others, func(n *node) bool { return !n.isStopped() })
 }
 
 // cutOff concludes for a node that no other node answers. Perhaps it is the only one that runs,
@@ -142,6 +145,9 @@ func (c *cluster) noMajority(works func(*node) bool) conclusion {
 		for _, n := range failed {
 			r.reasons = append(r.reasons, c.describe(n))
 		}
+	}
+	if replaced := only(failed, hasSuccessor); len(replaced) > 0 {
+		r.reasons = append(r.reasons, and(replaced)+" "+verb(replaced, "has returned with another data directory, so it", "have returned with other data directories, so they")+" cannot vote")
 	}
 	for _, n := range c.recoveringVoters() {
 		r.reasons = append(r.reasons, c.describe(n), "until then, it votes only for nodes that have these entries")

@@ -33,6 +33,8 @@ type node struct {
 	responds bool
 	failure  Failure
 	refusal  string
+	// successor is a running node with the ID of this member and another data directory, or nil.
+	successor *node
 
 	condition condition
 	// since is when the condition began, or 0 if unknown.
@@ -98,6 +100,11 @@ func newCluster(in Input) *cluster {
 	}
 	for _, n := range c.nodes {
 		n.condition, n.since = c.diagnose(n)
+		for _, other := range c.nodes {
+			if other.ID == n.ID && n.isMember() && !other.isMember() && other.Status == wire.StatusAlive {
+				n.successor = other
+			}
+		}
 	}
 	return c
 }
@@ -118,9 +125,12 @@ func (c *cluster) conflicts() []string {
 	return c.collect(func(r *Report) []string { return r.Conflicts })
 }
 
-// otherCluster returns the gossip addresses of another cluster with the same name.
+// otherCluster returns the gossip addresses of another cluster with the same name. Gossip remembers
+// one for a while, even if a member has taken its address, as after balsa recover.
 func (c *cluster) otherCluster() []string {
-	return c.collect(func(r *Report) []string { return r.OtherCluster })
+	return slices.DeleteFunc(c.collect(func(r *Report) []string { return r.OtherCluster }), func(addr string) bool {
+		return slices.ContainsFunc(c.nodes, func(n *node) bool { return n.isMember() && n.responds && n.GossipAddr == addr })
+	})
 }
 
 // collect returns the texts that the current reports contain, without duplicates.
@@ -240,9 +250,6 @@ func (c *cluster) lastSeen(n *node) int64 {
 			gone = t
 		}
 	}
-	if n.report != nil {
-		seen = n.report.Time
-	}
 	for _, r := range c.currentReports() {
 		seen = max(seen, r.lastFollowed(n.ID))
 		for _, m := range r.Members {
@@ -261,6 +268,11 @@ func (c *cluster) lastSeen(n *node) int64 {
 				atMost(contact) // no response since the election of this leader
 			}
 		}
+	}
+	// Nodes ask for reports only while a client does. If gossip has noticed nothing, the node has
+	// outlived an old report.
+	if n.report != nil && (gone != 0 || c.now-n.report.Time < detectionTime.Milliseconds()) {
+		seen = max(seen, n.report.Time)
 	}
 	if seen != 0 && gone-seen < detectionTime.Milliseconds() {
 		return seen
@@ -297,9 +309,11 @@ func (c *cluster) leaderLostAt() int64 {
 }
 
 // filter returns the nodes for which holds is true.
-func (c *cluster) filter(holds func(*node) bool) []*node {
+func (c *cluster) filter(holds func(*node) bool) []*node { return only(c.nodes, holds) }
+
+func only(nodes []*node, holds func(*node) bool) []*node {
 	var found []*node
-	for _, n := range c.nodes {
+	for _, n := range nodes {
 		if holds(n) {
 			found = append(found, n)
 		}
@@ -318,6 +332,14 @@ func (c *cluster) otherMembers() []*node {
 func (n *node) votes() bool { return n.voter || n.oldVoter }
 
 func (n *node) isMember() bool { return n.Role != wire.RoleNone }
+
+// isStopped reports whether a member certainly does not run at its address: no process listens there, or
+// another one does.
+func (n *node) isStopped() bool {
+	return n.failure == Refused || n.successor != nil && n.successor.RPCAddr == n.RPCAddr
+}
+
+func hasSuccessor(n *node) bool { return n.condition == unreachable && n.successor != nil }
 
 // hasLeft reports whether the node was removed after it had announced that. Gossip lists it for a day.
 func (n *node) hasLeft() bool { return !n.isMember() && n.Status == wire.StatusLeft }
