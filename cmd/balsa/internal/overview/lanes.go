@@ -35,7 +35,11 @@ func (c *cluster) shownPast() time.Duration {
 }
 
 func (c *cluster) lane(n *node, start int64) view.Server {
-	s := view.Server{ID: n.ID, Up: n.condition != unreachable, Percent: n.percent(), Past: c.past(n, start)}
+	s := view.Server{ID: n.ID, Up: n.condition != unreachable, Percent: n.percent()}
+	// Other nodes have had no role here. One may also share a member's ID, by which the diagram finds the lane.
+	if n.isMember() || n == c.self {
+		s.Past = c.past(n, start)
+	}
 	switch {
 	case n.votes():
 		s.Member = view.Voter

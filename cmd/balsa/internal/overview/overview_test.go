@@ -363,3 +363,12 @@ func TestOldReportDoesNotDateOutage(t *testing.T) {
 		t.Errorf("node 1 has failed a second ago, and is %s", o.Members[0].Condition)
 	}
 }
+
+// The diagram finds a lane by its ID, so it would show the dead member as running.
+func TestSuccessorOfMemberHasNoPast(t *testing.T) {
+	for _, s := range Build(threeVoters().wipe(2).input(1)).View.Servers {
+		if s.Member == "" && len(s.Past) > 0 {
+			t.Errorf("the new node %d has the past %+v", s.ID, s.Past)
+		}
+	}
+}
