@@ -214,7 +214,7 @@ func TestNodesStartByHand(t *testing.T) {
 	}
 	for _, s := range blocks[0] {
 		args := strings.Fields(strings.NewReplacer(replace...).Replace(s.command))
-		start(t, dir, append(args[1:], "--stabilization-time", "1s")...) // so that they vote sooner
+		start(t, dir, args[1:]...)
 	}
 	env := []string{"BALSA_ENDPOINTS=" + strings.Join(api, ",")}
 	shown{command: "./balsa put --timeout 20s key value"}.runOnCluster(t, dir, strings.NewReplacer(), env)

@@ -171,7 +171,7 @@ const idInUse = "is already a member with another data directory"
 
 func wrongInstance(id raft.NodeID) string {
 	return fmt.Sprintf("node %d %s: start it with that directory, or give a new node a different ID; "+
-		"if the directory is lost, remove node %[1]d from the cluster, and this node joins", id, idInUse)
+		"if the directory is lost, remove node %[1]d from the cluster, which needs a majority, and this node joins", id, idInUse)
 }
 
 func removedMessage(id raft.NodeID) string {

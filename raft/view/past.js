@@ -129,6 +129,6 @@ export function writes(view, at) {
   const bars = view.writes.map((n, i) => n > 0 ? `M${at.past + i * step} ${bottom}v${-44 * n / most}h${step + 0.5}V${bottom}z` : '').join('')
   const last = view.writes[view.writes.length - 1]
   return text(at.narrow ? 10 : 52, bottom - 14, 'clients', 'label') + `<path class="writes" d="${bars}"/><path class="request" d="M${at.past} ${bottom}H${at.now}"/>` +
-    (last < 0 ? '' : text(at.narrow ? at.status : at.log, bottom - 14, `${Math.round(last).toLocaleString('en')} writes per second`, 'note'))
+    (last < 0 ? '' : text(at.narrow ? at.status : at.log, bottom - 14, `${Math.round(last).toLocaleString('en')} ${Math.round(last) === 1 ? 'write' : 'writes'} per second`, 'note'))
 }
 

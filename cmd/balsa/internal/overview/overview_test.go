@@ -71,7 +71,7 @@ func noMajority() *fakeCluster {
 func situations() []situation {
 	withLearner := func(f *fakeCluster) *fakeCluster { f.learner(); return f }
 	fullDisk := func(r *Report) { r.Full = "only 300 MiB are free on its disk" }
-	overQuota := func(r *Report) { r.Full = "its store has 1025 MiB, and --storage-quota is 1024 MiB" }
+	overQuota := func(r *Report) { r.Full = "its store has 1025 MiB, and its storage quota is 1024 MiB" }
 	otherCluster := func(r *Report) { r.OtherCluster = []string{"10.0.3.18:20001", "10.0.3.19:20001"} }
 	stalled := func(r *Report) { r.DiskWriteMS = 12 * second }
 	deleted := func(r *Report) { r.MissingFile = r.DataDir + "/log" }
@@ -167,6 +167,9 @@ func situations() []situation {
 			r.Conflicts = []string{"two nodes claim ID 3: one at 10.0.3.13:20001 with data directory A, one at 10.0.3.14:20001 with data directory B; stop the wrong one, and start it with an ID that no node has used"}
 		}), 1},
 		{"a single node sees another cluster", voters(1).reporting(1, otherCluster), 1},
+		{"another cluster calls a new single node", voters(1).reporting(1, func(r *Report) {
+			r.State, r.Message = StateWrongCluster, "this node found no data in /data and created a new cluster, but node 2 of another cluster calls it as a member"
+		}), 1},
 		{"three voters see another cluster", threeVoters().reporting(2, otherCluster).reporting(3, otherCluster), 1},
 
 		{"no majority", noMajority(), 1},
@@ -354,11 +357,10 @@ func TestMemberIsNoOtherCluster(t *testing.T) {
 	}
 }
 
-// Nodes exchange reports only while a client asks, so the age of the last one says little about an
-// outage that gossip has not noticed yet.
+// Nodes exchange reports only while a client asks, so the age of the last one may say little about an outage.
 func TestOldReportDoesNotDateOutage(t *testing.T) {
 	in := threeVoters().fail(1, second, Refused).fail(3, second, Refused).input(2)
-	in.Others[0].Report.Time = now - hour
+	in.Others[0].Report.Time, in.Others[0].Outdated = now-20*second, true
 	if o := Build(in); o.Members[0].Condition != "unreachable" {
 		t.Errorf("node 1 has failed a second ago, and is %s", o.Members[0].Condition)
 	}

@@ -114,6 +114,8 @@ type Answer struct {
 	ID uint64
 	// Report is the last one that arrived, with an adjusted clock, or nil.
 	Report *Report
+	// Outdated means that the node was not asked for a while after Report, so it may have run much longer.
+	Outdated bool
 	// Failure is the reason why the node did not answer the last time, or "" if it did.
 	Failure Failure
 	// Refusal describes the problem and what to do about it, if Failure is [Rejected].

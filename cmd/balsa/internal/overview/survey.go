@@ -269,10 +269,10 @@ func (c *cluster) lastSeen(n *node) int64 {
 			}
 		}
 	}
-	// Nodes ask for reports only while a client does. If gossip has noticed nothing, the node has
-	// outlived an old report.
-	if n.report != nil && (gone != 0 || c.now-n.report.Time < detectionTime.Milliseconds()) {
-		seen = max(seen, n.report.Time)
+	for _, a := range c.Others {
+		if a.Report != nil && a.Report == n.report && !a.Outdated {
+			seen = max(seen, a.Report.Time)
+		}
 	}
 	if seen != 0 && gone-seen < detectionTime.Milliseconds() {
 		return seen

@@ -204,12 +204,14 @@ func (r *reports) ask(ctx context.Context, into *round) {
 	}
 }
 
-// keepReports copies the last known reports of the nodes that have not answered.
+// keepReports copies the last known reports of the nodes that have not answered. There are rounds
+// only while a client asks, so a node may have failed long after its last report.
 func (r *round) keepReports(previous *round) {
 	for i := range r.answers {
 		for _, old := range previous.answers {
 			if r.answers[i].Report == nil && old.ID == r.answers[i].ID {
 				r.answers[i].Report = old.Report
+				r.answers[i].Outdated = old.Outdated || old.Failure == "" && r.began.Sub(previous.began) > 3*reportInterval
 			}
 		}
 	}
