@@ -41,8 +41,8 @@
 //   - Make the leader record a wrong address of a member. Gossip is asked for addresses
 //     first in any case, and the node at the wrong address fails the rpc handshake.
 //   - Report that a node has left which is only down. This is the worst case: the node
-//     is removed once it has been silent for the stabilization time, and must be wiped
-//     before it can rejoin. A node that answers is never removed, so forged messages
+//     is removed once it has been silent for the stabilization time, and needs a new data
+//     directory to rejoin. A node that answers is never removed, so forged messages
 //     alone cannot cost the cluster a majority that is up. But repeated over several
 //     outages, they can shrink the cluster, and with it the number of failures that it
 //     survives.

@@ -103,7 +103,8 @@ const (
 	// marksPerTail is the number of marks in a full tail.
 	marksPerTail = 64
 	// fullDiskInterval is the time between two checks while the disk is full. If the flush fails, the next
-	// one waits for fullDiskPause, because each attempt takes the remaining space for a moment.
+	// one waits for fullDiskPause, because each attempt takes the remaining space for a moment. A snapshot
+	// that is being received may stall for as long.
 	fullDiskInterval = time.Second
 	fullDiskPause    = 30 * time.Second
 )
@@ -217,8 +218,12 @@ func (s *savedLog) forget(i raft.Index) {
 // and the next check tries again.
 func (c *compactor) check(checks []compactionCheck) error {
 	cfg := &c.node.cfg
+	diskFull := slices.Contains(checks, compactionCheck{diskFull: true})
+	if diskFull {
+		c.node.receiver.discardStalled()
+	}
 	flushed, err := cfg.StateMachine.FlushedIndex()
-	needsSpace := slices.Contains(checks, compactionCheck{diskFull: true}) && time.Since(c.failedAt) >= fullDiskPause
+	needsSpace := diskFull && time.Since(c.failedAt) >= fullDiskPause
 	if err == nil && c.flushOverdue(flushed, needsSpace) {
 		if err = cfg.StateMachine.Flush(); err == nil {
 			flushed, err = cfg.StateMachine.FlushedIndex()

@@ -231,7 +231,7 @@ func (s *InMemory) Receive(offer SnapshotOffer) (SnapshotSink, error) {
 		sink.data, sink.offset = old.data, old.offset
 	}
 	s.receiving = sink
-	return sink, s.file.remove(receiveSuffix)
+	return sink, errors.Join(s.file.remove(receiveSuffix), s.file.remove(flushSuffix)) // a crash may have left either
 }
 
 // Install implements [StateMachine]. It replaces the file only if the machine accepts the snapshot.

@@ -84,6 +84,7 @@ type StateMachine interface {
 	// Receive prepares to receive a snapshot. If a part of the same snapshot (the same
 	// ID) is stored from before a broken connection or a restart, the transfer resumes
 	// after it. Receive deletes any other snapshot that was received but not installed.
+	// On a full disk, the node calls it with the zero offer for that effect alone.
 	// Only one sink is in use at a time: Receive invalidates the previous one.
 	Receive(offer SnapshotOffer) (SnapshotSink, error)
 	// Install replaces the state with a snapshot that was received completely:

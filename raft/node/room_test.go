@@ -88,3 +88,24 @@ func TestEntryLargerThanInboxArrives(t *testing.T) {
 		c.agree(1, 2, 3)
 	})
 }
+
+// The leader offers no snapshot to a full follower, so nothing else would delete the part that fills its disk.
+func TestFullNodeDiscardsStalledSnapshot(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c, leader, behind := lagBehind(t, shortTail)
+		m := c.kvs[behind.cfg.ID]
+		offer, _ := c.offerOf(leader, behind.cfg.ID, 1)
+		_, err := behind.OfferSnapshot(t.Context(), offer)
+		check(t, err)
+		time.Sleep(2 * fullDiskPause) // with room, it may wait for any time
+		for offset := range uint64(4) {
+			check(t, behind.SnapshotChunk(t.Context(), offer.ID, Chunk{Offset: offset, Data: []byte("x")}))
+			behind.SetRoom(raft.OnlyReserve)
+			time.Sleep(fullDiskPause / 2)
+		}
+		time.Sleep(4 * fullDiskPause)
+		if discards := m.count(&m.discards); discards != 1 || len(behind.Snapshots()) > 0 {
+			t.Errorf("after %d discards, the snapshots are %v", discards, behind.Snapshots())
+		}
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"balsa/raft"
 )
@@ -25,6 +26,8 @@ type receiver struct {
 	turn chan struct{}
 	// current is the snapshot that is being received, or nil.
 	current *incomingSnapshot
+	// lastCall is when a leader last called, or the node started. It is zero after discardStalled.
+	lastCall time.Time
 	// submitted reports whether the loop has a snapshot that is neither installed nor
 	// discarded.
 	submitted atomic.Bool
@@ -42,7 +45,9 @@ type incomingSnapshot struct {
 	failed error
 }
 
-func newReceiver(n *Node) *receiver { return &receiver{node: n, turn: make(chan struct{}, 1)} }
+func newReceiver(n *Node) *receiver {
+	return &receiver{node: n, turn: make(chan struct{}, 1), lastCall: time.Now()}
+}
 
 // enter waits until no other call uses current, and reserves it until leave is called.
 // It fails if ctx has ended. Without that check, an offer from a closed connection
@@ -58,6 +63,7 @@ func (r *receiver) enter(ctx context.Context) error {
 		r.leave()
 		return err
 	}
+	r.lastCall = time.Now()
 	return nil
 }
 
@@ -203,6 +209,24 @@ func (r *receiver) discard(c *incomingSnapshot) {
 		r.node.cfg.Logger.Warn("cannot delete a snapshot that is not needed", "error", err)
 	}
 	r.finished()
+}
+
+// discardStalled deletes what an interrupted transfer has left, even before a restart. If that fills the
+// disk, no leader offers the snapshot that would replace it.
+func (r *receiver) discardStalled() {
+	select {
+	case r.turn <- struct{}{}:
+		defer r.leave()
+	default:
+		return // a call is in progress
+	}
+	if r.lastCall.IsZero() || time.Since(r.lastCall) < fullDiskPause || r.submitted.Load() {
+		return
+	}
+	r.current, r.lastCall = nil, time.Time{}
+	if sink, err := r.node.cfg.StateMachine.Receive(SnapshotOffer{}); err == nil { // it deletes any other snapshot
+		r.discard(&incomingSnapshot{sink: sink})
+	}
 }
 
 // finished records that the submitted snapshot was installed or discarded.
