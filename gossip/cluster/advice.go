@@ -21,7 +21,7 @@ func withAdvice(err error) error {
 	case errors.As(err, new(*logstore.WrongNodeError)):
 		advice = "Correct Config.ID or Config.DataDir"
 	case errors.As(err, new(*RemovedError)):
-		advice = "For that, use a new Config.DataDir and Config.Seeds"
+		advice = "For that, start it with a new Config.DataDir and Config.Seeds"
 	case errors.Is(err, ErrIDInUse):
 		advice = "Correct Config.ID or Config.DataDir, or call Replica.Remove on a member"
 	case errors.Is(err, ErrNoClusterFound):

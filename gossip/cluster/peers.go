@@ -176,7 +176,7 @@ func wrongInstance(id raft.NodeID) string {
 
 func removedMessage(id raft.NodeID) string {
 	return fmt.Sprintf("node %d was removed from this cluster and cannot rejoin with its current data directory: "+
-		"to add it again, set that directory aside, and start it with the gossip address of a member as a seed", id)
+		"to add it again, set that directory aside, and let it join as a new node", id)
 }
 
 // refused is called when a peer rejects a connection.

@@ -93,7 +93,7 @@ func TestLifeOfACluster(t *testing.T) {
 	pods[0].delete(syscall.SIGKILL)
 	check(t, os.RemoveAll(c.disk("data-balsa-0")))
 	pods[0] = c.start(0, 41)
-	pods[0].awaitLog("run balsa remove 1", 1)
+	pods[0].awaitLog("remove node 1 from the cluster", 1)
 	pods[0].wantAliveButNotReady()
 	pods[1].exec("remove", "1", "--timeout=1m")
 	pods[1].exec("promote", "1", "--wait=4m")

@@ -261,7 +261,7 @@ func (o *operator) repair() {
 	o.run(o.block("Repairs"))
 	o.await("the empty node starts", func() bool {
 		p := o.running["balsa-0"]
-		return p != nil && strings.Contains(p.log(), "run balsa remove 1")
+		return p != nil && strings.Contains(p.log(), "remove node 1 from the cluster")
 	})
 	_, err := os.Stat(o.disk(o.bound["data-balsa-0"]) + "/diverged/log")
 	check(o.t, err)

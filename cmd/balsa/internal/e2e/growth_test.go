@@ -121,7 +121,7 @@ func TestRemoveExchangesVoterForWaitingNode(t *testing.T) {
 	}
 	added.waitForVoters(t, 3)
 	eventually(t, "the leader has logged the exchange", func(context.Context) error {
-		if !strings.Contains(nodes[1].out.String()+nodes[2].out.String(), "n1 is removed, n4 is promoted to voter in its place") {
+		if !strings.Contains(nodes[0].out.String()+nodes[1].out.String()+nodes[2].out.String(), ", n4 is promoted to voter in its place") {
 			return errors.New("not yet")
 		}
 		return nil

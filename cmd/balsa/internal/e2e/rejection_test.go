@@ -71,7 +71,7 @@ func TestForeignDataDirectoryIsRejected(t *testing.T) {
 	t.Parallel()
 	n := stoppedNode(t)
 	wantRejected(t, replaced(n.serve(t), "--id", "2"),
-		"is the log of node 1, but this node was started as node 2", "start it with --id 1")
+		"is the log of node 1, but this node was started as node 2", "start it as node 1", "--id")
 	n.restart(t) // the data is unchanged
 	wantValue(t, clientOf(t, n), "key 0", strings.Repeat("v", 2000))
 }

@@ -271,7 +271,7 @@ func TestRemediesForMemberOfCluster(t *testing.T) {
 		n.stopCleanly(t)
 		n.damage(t, damage)
 		out := n.refusal(t, message)
-		if !strings.Contains(out, "an empty --data-dir and the gossip address of a member as --seed-gossip-addrs") {
+		if !strings.Contains(out, "a new --data-dir and the gossip address of a member as --seed-gossip-addrs") {
 			t.Fatal(out)
 		}
 		words := strings.Fields(commandIn(t, out, "balsa remove"))

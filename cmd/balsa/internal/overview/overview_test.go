@@ -84,7 +84,7 @@ func situations() []situation {
 	slow := voters(2)
 	slow.node(1).behind = 500_000
 	removed := threeVoters()
-	removed.removed = "node 1 was removed from this cluster and cannot rejoin with its current data directory: to add it again, start it with an empty --data-dir"
+	removed.removed = "node 1 was removed from this cluster and cannot rejoin with its current data directory: to add it again, set that directory aside, and let it join as a new node"
 	changing := threeVoters()
 	changing.change = &wire.PendingChange{Joint: true, OldVoters: []uint64{1, 2}, NewVoters: []uint64{1, 2, 3}}
 	transferring := threeVoters()

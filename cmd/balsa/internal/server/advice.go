@@ -23,7 +23,7 @@ func (s *server) withAdvice(err error) error {
 	case errors.As(err, new(*logstore.WrongNodeError)), errors.Is(err, kv.ErrWrongIdentity):
 		advice = "Correct --id or --data-dir"
 	case errors.As(err, new(*RemovedError)):
-		advice = "For that, use " + newDirectory
+		advice = "For that, start it with " + newDirectory
 	case errors.Is(err, cluster.ErrIDInUse):
 		advice = fmt.Sprintf("Correct --id or --data-dir, or run `balsa remove %d`", s.cfg.ID)
 	case errors.Is(err, cluster.ErrNoClusterFound):
