@@ -1,0 +1,76 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"os"
+	"strconv"
+	"time"
+
+	"balsa/gossip/cluster"
+	"balsa/raft"
+)
+
+type object = map[string]any
+
+func routes(replica *cluster.Replica, self raft.NodeID, state keys, timeout time.Duration) http.Handler {
+	mux := http.NewServeMux()
+	handle := func(pattern string, f func(context.Context, *http.Request) (object, error)) {
+		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+			ctx, cancel := context.WithTimeout(r.Context(), timeout)
+			defer cancel()
+			if result, err := f(ctx, r); err != nil {
+				http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			} else {
+				_ = json.NewEncoder(w).Encode(result)
+			}
+		})
+	}
+
+	handle("PUT /api/kv/{key}", func(ctx context.Context, r *http.Request) (object, error) {
+		_, err := replica.Propose(ctx, []byte(r.PathValue("key")))
+		return nil, err
+	})
+	handle("GET /api/consistent_read/{key}", func(ctx context.Context, r *http.Request) (object, error) {
+		var value string
+		err := replica.Read(ctx, func() { value = state[r.PathValue("key")] })
+		return object{"value": value}, err
+	})
+	handle("GET /api/kv", func(ctx context.Context, _ *http.Request) (object, error) {
+		var items []object
+		err := replica.ReadLocal(ctx, func() {
+			for key := range state {
+				items = append(items, object{"key": key})
+			}
+		})
+		return object{"items": items}, err
+	})
+	handle("GET /api/cluster", func(ctx context.Context, _ *http.Request) (object, error) {
+		s, err := replica.Status(ctx)
+		return object{
+			"node_id": self, "leader_id": s.Leader, "first_index": s.FirstIndex, "last_index": s.LastIndex,
+			"voters": s.Configuration.Voters(), "learners": s.Configuration.Learners(),
+		}, err
+	})
+
+	handle("POST /backup", func(ctx context.Context, r *http.Request) (object, error) {
+		file, err := os.Create(r.FormValue("argument"))
+		if err != nil {
+			return nil, err
+		}
+		return nil, errors.Join(replica.Backup(ctx, file), file.Close())
+	})
+	handle("POST /leave", func(ctx context.Context, _ *http.Request) (object, error) {
+		return nil, replica.Remove(ctx, self)
+	})
+	handle("POST /remove", func(ctx context.Context, r *http.Request) (object, error) {
+		id, err := strconv.ParseUint(r.FormValue("argument"), 10, 64)
+		if err != nil {
+			return nil, err
+		}
+		return nil, replica.Remove(ctx, raft.NodeID(id))
+	})
+	return mux
+}
