@@ -25,7 +25,7 @@ import (
 type fixture struct {
 	*testing.T
 	program *program
-	// paths are the programs of the nodes with the IDs 1, 2 and 3.
+	// paths are the programs of the nodes with the IDs 1, 2, and 3 or higher.
 	paths [3]string
 }
 
@@ -74,7 +74,7 @@ func (n *node) move() {
 }
 
 func (n *node) start() {
-	n.Process = testcluster.Start(n.f.T, exec.Command(n.f.paths[n.id-1], append(n.f.program.args(n), n.flags...)...))
+	n.Process = testcluster.Start(n.f.T, exec.Command(n.f.paths[min(n.id, 3)-1], append(n.f.program.args(n), n.flags...)...))
 }
 
 // stop asks the node to end, and waits for that.
@@ -82,6 +82,15 @@ func (n *node) stop() {
 	n.f.Helper()
 	n.Signal(syscall.SIGTERM)
 	n.Wait()
+}
+
+func (n *node) running() bool {
+	select {
+	case <-n.Exited():
+		return false
+	default:
+		return true
+	}
 }
 
 // requestTimeout is far more than an election takes, and less than the timeouts of the nodes.
@@ -176,10 +185,15 @@ func (n *node) wantExit(text string) {
 
 func (n *node) eventually(what string, try func() error) {
 	n.f.Helper()
+	eventually(n.f, fmt.Sprintf("node %d %s", n.id, what), try)
+}
+
+func eventually(t testing.TB, what string, try func() error) {
+	t.Helper()
 	deadline := time.Now().Add(time.Minute)
 	for err := try(); err != nil; err = try() {
 		if time.Now().After(deadline) {
-			n.f.Fatalf("waited in vain until node %d %s: %v", n.id, what, err)
+			t.Fatalf("waited in vain until %s: %v", what, err)
 		}
 		<-time.After(20 * time.Millisecond)
 	}

@@ -53,7 +53,7 @@ var programs = []*program{
 	},
 	{
 		name:  "counter",
-		build: buildCounter,
+		build: func(t *testing.T) string { return build(t, "../../docs/example/counter") },
 		args: func(n *node) []string {
 			args := []string{"-id", strconv.Itoa(n.id), "-dir", n.dir, "-http", n.http, "-rpc", n.rpc, "-gossip", n.gossip, "-expect", strconv.Itoa(n.expect)}
 			for _, seed := range n.seeds {
@@ -68,11 +68,30 @@ var programs = []*program{
 	},
 }
 
-func buildCounter(t *testing.T) string {
-	const source = "../../docs/example/counter"
-	path := filepath.Join(t.TempDir(), "counter")
+// forBothPrograms runs a test of routines with the store, and with testdata/replica. That program takes
+// the place of the counter, which can neither save a backup nor remove a node.
+func forBothPrograms(t *testing.T, test func(t *testing.T, p *program, path string)) {
+	if *older != "" {
+		t.Skip("routines use only the programs of this checkout")
+	}
+	store := *programs[0]
+	store.args = func(n *node) []string {
+		return append(programs[0].args(n), "--log-retention", "100", "--stabilization-time", "1s")
+	}
+	replica := store
+	replica.name, replica.build = "replica", func(t *testing.T) string { return build(t, "./testdata/replica") }
+	for _, p := range []*program{&store, &replica} {
+		t.Run(p.name, func(t *testing.T) {
+			t.Parallel()
+			test(t, p, p.build(t))
+		})
+	}
+}
+
+func build(t *testing.T, source string) string {
+	path := filepath.Join(t.TempDir(), filepath.Base(source))
 	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", path, source).CombinedOutput(); err != nil {
-		t.Fatalf("cannot build the counter: %v\n%s", err, out)
+		t.Fatalf("cannot build %s: %v\n%s", source, err, out)
 	}
 	// The cache of go test notices changes only in files that the test has looked at. Those of
 	// package cluster are among the sources of balsa.

@@ -8,6 +8,15 @@
 //	programs_test.go    all that differs between the two programs
 //	node_test.go        starting nodes, and their requests
 //
+// A second table has routine work, under steady writes. It must lose no write and set off no safeguard.
+//
+//	routine_test.go       the table, and the routines; at night, every pair runs at the same time
+//	health_test.go        what must hold afterwards
+//	busy_cluster_test.go  the members, and which routine may touch each
+//	writers_test.go       the clients
+//	commands_test.go      running commands
+//	testdata/replica      the replica for these tests, which has the commands that the counter lacks
+//
 // With -older, the programs of a release run on some nodes of each cluster. Package compat uses that.
 package safeguards
 
