@@ -123,6 +123,12 @@ func makeMistakes(c *busyCluster) {
 				[]string{"inspect", n.dir},
 				[]string{"recover", "--id", id, "--data-dir", n.dir},
 				[]string{"recover", "--id", id, "--data-dir", n.dir, "--i-know-data-may-be-lost"})
+		} else {
+			// A POSIX lock does not exclude its own process, which may know the directory by another name.
+			link := filepath.Join(c.TempDir(), "link")
+			check(c, os.Symlink(n.dir, link))
+			c.mustRun("misuse", n.dir, "--endpoints", n.http)
+			c.mustRun("misuse", link, "--endpoints", n.http)
 		}
 		for _, args := range mistakes {
 			if code, output := c.run(args...); code != exitError {

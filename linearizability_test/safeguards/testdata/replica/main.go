@@ -70,7 +70,7 @@ func serve(cfg cluster.Config, address string, timeout time.Duration) error {
 	if err != nil {
 		return err
 	}
-	server := &http.Server{Addr: address, Handler: routes(replica, cfg.ID, state, timeout)}
+	server := &http.Server{Addr: address, Handler: routes(replica, cfg, state, timeout)}
 	served := make(chan error, 1)
 	go func() { served <- server.ListenAndServe() }()
 	select {

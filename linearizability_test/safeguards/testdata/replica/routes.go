@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"strconv"
@@ -11,11 +12,12 @@ import (
 
 	"balsa/gossip/cluster"
 	"balsa/raft"
+	"balsa/raft/logstore"
 )
 
 type object = map[string]any
 
-func routes(replica *cluster.Replica, self raft.NodeID, state keys, timeout time.Duration) http.Handler {
+func routes(replica *cluster.Replica, cfg cluster.Config, state keys, timeout time.Duration) http.Handler {
 	mux := http.NewServeMux()
 	handle := func(pattern string, f func(context.Context, *http.Request) (object, error)) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
@@ -50,7 +52,7 @@ func routes(replica *cluster.Replica, self raft.NodeID, state keys, timeout time
 	handle("GET /api/cluster", func(ctx context.Context, _ *http.Request) (object, error) {
 		s, err := replica.Status(ctx)
 		return object{
-			"node_id": self, "leader_id": s.Leader, "first_index": s.FirstIndex, "last_index": s.LastIndex,
+			"node_id": cfg.ID, "leader_id": s.Leader, "first_index": s.FirstIndex, "last_index": s.LastIndex,
 			"voters": s.Configuration.Voters(), "learners": s.Configuration.Learners(),
 		}, err
 	})
@@ -63,7 +65,7 @@ func routes(replica *cluster.Replica, self raft.NodeID, state keys, timeout time
 		return nil, errors.Join(replica.Backup(ctx, file), file.Close())
 	})
 	handle("POST /leave", func(ctx context.Context, _ *http.Request) (object, error) {
-		return nil, replica.Remove(ctx, self)
+		return nil, replica.Remove(ctx, cfg.ID)
 	})
 	handle("POST /remove", func(ctx context.Context, r *http.Request) (object, error) {
 		id, err := strconv.ParseUint(r.FormValue("argument"), 10, 64)
@@ -72,5 +74,21 @@ func routes(replica *cluster.Replica, self raft.NodeID, state keys, timeout time
 		}
 		return nil, replica.Remove(ctx, raft.NodeID(id))
 	})
+	handle("POST /misuse", func(ctx context.Context, r *http.Request) (object, error) {
+		return nil, misuse(ctx, cfg.ID, r.FormValue("argument"))
+	})
 	return mux
+}
+
+// misuse makes mistaken calls on the directory of this process. It returns nil if all are refused.
+func misuse(ctx context.Context, id raft.NodeID, dir string) error {
+	cfg := cluster.Config{ID: id, DataDir: dir + "-restored", RPCAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0"}
+	if err := cluster.Restore(ctx, cfg, keys{}, dir); !errors.Is(err, logstore.ErrInUse) {
+		return fmt.Errorf("the call of Restore returns %v", err)
+	}
+	cfg.DataDir = dir
+	if _, err := cluster.Replicate(ctx, cfg, keys{}); !errors.Is(err, logstore.ErrInUse) {
+		return fmt.Errorf("the call of Replicate returns %v", err)
+	}
+	return nil
 }
