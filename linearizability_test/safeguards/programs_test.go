@@ -76,7 +76,8 @@ func forBothPrograms(t *testing.T, test func(t *testing.T, p *program, path stri
 	}
 	store := *programs[0]
 	store.args = func(n *node) []string {
-		return append(programs[0].args(n), "--log-retention", "100", "--stabilization-time", "1s")
+		// A removed node waits for requests that it can no longer complete, until the shutdown timeout.
+		return append(programs[0].args(n), "--log-retention", "100", "--stabilization-time", "1s", "--shutdown-timeout", "1s")
 	}
 	replica := store
 	replica.name, replica.build = "replica", func(t *testing.T) string { return build(t, "./testdata/replica") }

@@ -38,6 +38,7 @@ func main() {
 	})
 	address, endpoint := flag.String("api-addr", "", ""), flag.String("endpoints", "", "")
 	timeout := flag.Duration("request-timeout", time.Minute, "")
+	flag.Duration("shutdown-timeout", 0, "is ignored")
 
 	command, argument, flags := os.Args[1], "", os.Args[2:]
 	if !strings.HasPrefix(flags[0], "-") {
