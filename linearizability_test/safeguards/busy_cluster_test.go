@@ -145,6 +145,11 @@ func (n member) resume() {
 	n.want("first")
 }
 
+func (n member) restart() {
+	n.stopCleanly()
+	n.resume()
+}
+
 func (c *busyCluster) eventually(what string, try func() error) {
 	c.Helper()
 	eventually(c, "the cluster "+what, try)

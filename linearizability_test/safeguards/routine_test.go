@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"balsa/linearizability_test/level"
 )
@@ -86,21 +87,33 @@ func (c *busyCluster) backUp() (file string) {
 func catchUpFromSnapshot(c *busyCluster) {
 	n := c.claim(isFollower)
 	defer n.release()
-	// The store deletes entries only after it has flushed its state, which large values bring about.
-	large := strings.Repeat("x", 1<<20)
 	c.eventually("sends a snapshot", func() error {
 		n.stopCleanly()
-		last := c.leaderStatus().LastIndex
-		c.eventually("compacts its log", func() error {
-			_, _ = c.anyMember().request(c.Context(), http.MethodPut, "/api/kv/large", large) // is repeated anyway
-			if first := c.leaderStatus().FirstIndex; first <= last+1 {
-				return fmt.Errorf("it still begins at entry %d", first)
-			}
-			return nil
-		})
+		c.compactLog()
 		n.resume()
 		if !n.hasLogged(receivingSnapshot) {
 			return errors.New("a new leader still had the entries")
+		}
+		return nil
+	})
+}
+
+// compactLog returns when the leader has deleted all entries that it has now.
+func (c *busyCluster) compactLog() {
+	// The store deletes entries only after it has flushed its state, which large values bring about.
+	large := strings.Repeat("x", 1<<20)
+	last, since := c.leaderStatus().LastIndex, time.Now()
+	c.eventually("compacts its log", func() error {
+		// A leader that has sent a snapshot keeps its log for a minute, unless it restarts.
+		if time.Since(since) > 10*time.Second {
+			leader := c.claim(isLeader)
+			defer leader.release()
+			leader.restart()
+			since = time.Now()
+		}
+		_, _ = c.anyMember().request(c.Context(), http.MethodPut, "/api/kv/large", large) // is repeated anyway
+		if first := c.leaderStatus().FirstIndex; first <= last+1 {
+			return fmt.Errorf("it still begins at entry %d", first)
 		}
 		return nil
 	})
@@ -153,8 +166,7 @@ func leaveStrayFiles(c *busyCluster) {
 		}
 	}
 	c.awaitWrites()
-	n.stopCleanly()
-	n.resume()
+	n.restart()
 	for _, file := range files {
 		check(c, os.Remove(file))
 	}
@@ -178,9 +190,4 @@ func removeFollower(c *busyCluster) {
 	c.remove(n, func() error { return c.try("remove", strconv.Itoa(n.id), "--endpoints", c.anyMember().http) })
 }
 
-func restartAll(c *busyCluster) {
-	c.forEachMember(func(n member) {
-		n.stopCleanly()
-		n.resume()
-	})
-}
+func restartAll(c *busyCluster) { c.forEachMember(member.restart) }
