@@ -20,8 +20,6 @@ import (
 
 	"balsa/raft"
 	"balsa/raft/node"
-	"balsa/raft/pebblefs"
-	"balsa/raft/platform"
 )
 
 // Options configure a store.
@@ -62,7 +60,7 @@ type Store struct {
 	log     *slog.Logger
 	files   vfs.FS
 	db      *pebble.DB
-	lock    *pebble.Lock
+	lock    *directoryLock
 	fs      io.Closer
 	failure *failure
 	counts  counters
@@ -143,7 +141,7 @@ func Open(dir string, opts Options) (*Store, error) {
 		if s.lock, err = lockDirectory(dir, files); err != nil {
 			return errors.Join(err, s.fs.Close())
 		}
-		o := pebbleOptions(files, s.lock, s.memTableBytes, log, s.failure)
+		o := pebbleOptions(files, s.lock.ofPebble, s.memTableBytes, log, s.failure)
 		o.AddEventListener(pebble.EventListener{FlushEnd: s.noteFlush})
 		if err = s.open(o, opts); err != nil {
 			return errors.Join(err, s.lock.Close(), s.fs.Close())
@@ -160,53 +158,6 @@ func Open(dir string, opts Options) (*Store, error) {
 	s.background.Go(s.syncLazyMarker)
 	s.triggerReclaim()
 	return s, nil
-}
-
-// lockDirectory creates the directory if necessary, and locks it.
-func lockDirectory(dir string, files vfs.FS) (*pebble.Lock, error) {
-	if err := makeDirectory(dir, files); err != nil {
-		return nil, fmt.Errorf("creating %q: %w", dir, err)
-	}
-	lock, err := pebble.LockDirectory(dir, files)
-	if err == nil {
-		return lock, nil
-	}
-	// A PathError means that the lock file could not be created, an unexpected error
-	// number that the system cannot lock files. Any other failure means that the lock
-	// is taken: by another process if there is an error number, by this one if there is
-	// none.
-	_, noFile := errors.AsType[*fs.PathError](err)
-	errno, ok := errors.AsType[syscall.Errno](err)
-	if noFile || ok && !platform.IsErrno(errno, syscall.EAGAIN) && errno != syscall.EACCES {
-		return nil, fmt.Errorf("locking %q: %w", dir, err)
-	}
-	return nil, fmt.Errorf("%q: %w", dir, ErrInUse)
-}
-
-// makeDirectory creates a directory and its parents if they do not exist. It syncs the
-// parent of each new directory. Otherwise a power failure could remove the new
-// directory, with all files that were synced inside it. An existing directory is also new
-// if it is empty: the process that created it may have been killed before the sync.
-func makeDirectory(dir string, files vfs.FS) error {
-	parent := files.PathDir(dir)
-	content, missing := files.List(dir)
-	switch {
-	case len(content) > 0 || parent == dir:
-		return nil
-	case missing != nil && !errors.Is(missing, fs.ErrNotExist):
-		return missing
-	}
-	err := makeDirectory(parent, files)
-	if err == nil {
-		err = files.MkdirAll(dir, 0o700)
-	}
-	if err == nil {
-		err = pebblefs.SyncDirectory(files, parent)
-	}
-	if missing == nil && errors.Is(err, fs.ErrPermission) {
-		return nil // another user has created it, in a directory that this process may not read
-	}
-	return err
 }
 
 // open opens Pebble and loads or creates the store. The caller holds the lock on the
