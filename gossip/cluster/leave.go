@@ -57,7 +57,9 @@ func (s *Server) Leave(ctx context.Context, remove func() error) error {
 	s.leaving.Add(1)
 	if err := remove(); err != nil && (!errors.Is(err, node.ErrOutcomeUnknown) || s.waitForRemoval(ctx) == "") {
 		s.leaving.Add(-1)
-		return err
+		if s.removed.Err() == nil { // otherwise another request has removed it meanwhile
+			return err
+		}
 	}
 	s.left.Store(true)
 	return nil
@@ -72,9 +74,11 @@ func (s *Server) stopIfRemoved(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		// A server that leaves at its own request ends without an error.
-		if reason := s.waitForRemoval(ctx); reason != "" && s.leaving.Load() == 0 {
-			s.fail(&RemovedError{reason})
+		if reason := s.waitForRemoval(ctx); reason != "" {
+			s.confirmRemoval()
+			if s.leaving.Load() == 0 { // a server that leaves at its own request ends without an error
+				s.fail(&RemovedError{reason})
+			}
 		}
 	}
 }

@@ -26,6 +26,8 @@ import (
 // For an ID that is no member, and for the last voter if no node can replace it, the error is
 // [raft.ErrInvalidChange]. Only after [node.ErrOutcomeUnknown] may a failed call have removed the member.
 func (r *Replica) Remove(ctx context.Context, id raft.NodeID) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	removal := &removal{Replica: r, id: id}
 	remove := func() error {
 		_, err := r.onLeader(ctx, binary.LittleEndian.AppendUint64(nil, uint64(id)), removal.local, removal.forward)
@@ -35,6 +37,7 @@ func (r *Replica) Remove(ctx context.Context, id raft.NodeID) error {
 		return err
 	}
 	if id == r.server.cfg.ID {
+		defer context.AfterFunc(r.server.removed, cancel)() // no leader answers any more
 		err := r.server.Leave(ctx, remove)
 		if err == nil {
 			r.stop(&RemovedError{removedMessage(id)})

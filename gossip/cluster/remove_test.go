@@ -146,3 +146,17 @@ func TestOnlyVoterIsReplaced(t *testing.T) {
 		}
 	})
 }
+
+// No leader answers such a node any more, so its own call would wait until its context ends.
+func TestLeavingNodeThatIsRemovedMeanwhileStops(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		slow := func(c *Config) { c.Autopilot.StabilizationTime = time.Hour }
+		all := startCluster(t, 3, nil, slow)
+		all[0].join(4, "", slow)
+		id, ctx := all[2].server.cfg.ID, testContext(t)
+		time.AfterFunc(time.Second, func() { _ = all[0].node.ChangeMembers(ctx, raft.Change{Remove: []raft.NodeID{id}}) })
+		if err := all[2].Remove(ctx, id); err != nil || ctx.Err() != nil || !errors.As(all[2].failure(), new(*RemovedError)) {
+			t.Errorf("the error is %v, and that of the context %v", err, ctx.Err())
+		}
+	})
+}
