@@ -113,4 +113,6 @@ type SnapshotProgress struct {
 	Snapshot raft.Snapshot
 	// Offset is the number of bytes that the receiver has, of about Size.
 	Offset, Size uint64
+	// Err is set on the follower if it could not store the last chunk.
+	Err error
 }

@@ -191,6 +191,7 @@ func (r *receiver) fail(c *incomingSnapshot, err error) error {
 	c.failed = fmt.Errorf("node: receiving a snapshot failed: %w", err)
 	r.node.cfg.Logger.Warn("receiving a snapshot failed; the transfer resumes when the leader offers the snapshot again",
 		"from", c.offer.From, "offset", c.sink.Position().Offset, "error", err)
+	r.report()
 	return c.failed
 }
 
@@ -199,7 +200,7 @@ func (r *receiver) report() {
 	c := r.current
 	r.progress.Store(&SnapshotProgress{
 		From: c.offer.From, Snapshot: c.offer.Snapshot,
-		Offset: c.sink.Position().Offset, Size: c.offer.Size,
+		Offset: c.sink.Position().Offset, Size: c.offer.Size, Err: c.failed,
 	})
 }
 

@@ -295,6 +295,9 @@ func TestOfferIsRetriedAfterReceiveError(t *testing.T) {
 		if err := send(Chunk{Offset: 3, Data: []byte("def")}); !errors.Is(err, errDisk) {
 			t.Errorf("error %v, want the disk's", err)
 		}
+		if got := behind.Snapshots(); len(got) != 1 || !errors.Is(got[0].Err, errDisk) {
+			t.Errorf("the progress is %v", got)
+		}
 		m.set(func() { m.sinkErr = nil })
 		if err := send(Chunk{Offset: 6, Data: []byte("ghi")}); err == nil || errors.Is(err, ErrSnapshotRefused) {
 			t.Errorf("the chunk after the one that failed: error %v", err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net"
 	"path/filepath"
 	"sync"
@@ -92,6 +93,11 @@ func (s *server) report(ctx context.Context) (overview.Report, error) {
 	for id, peer := range s.transport.Stats().Peers {
 		if peer.Unreachable {
 			r.Unreachable = append(r.Unreachable, uint64(id))
+		}
+	}
+	for _, snapshot := range m.node.Snapshots() {
+		if snapshot.Err != nil {
+			r.Conflicts = append(r.Conflicts, fmt.Sprintf("node %d cannot catch up: %v", s.cfg.ID, errors.Unwrap(snapshot.Err)))
 		}
 	}
 	if version, err := m.state.Version(); err == nil {
