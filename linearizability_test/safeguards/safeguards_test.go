@@ -48,6 +48,7 @@ var faults = []struct {
 	{"follower needs a snapshot", followerNeedsSnapshot, []string{"balsa", "counter"}},
 	{"leader is frozen", leaderIsFrozen, nil},
 	{"copy of a running node", copyOfRunningNode, []string{"balsa", "counter"}},
+	{"old copy of a frozen node", oldCopyOfFrozenNode, nil},
 	{"diverged log", divergedLog, []string{"balsa"}},
 	{"diverged log and a snapshot", divergedSnapshot, []string{"balsa"}},
 	{"directory is moved, and moved back", directoryIsMovedBack, nil},
@@ -179,6 +180,32 @@ func copyOfRunningNode(f fixture) {
 	check(f, os.Remove(filepath.Join(other.dir, "is-copy")))
 	other.start()
 	other.want("first")
+}
+
+// An old copy takes the place of a frozen node. The latest writes are only on that node, and on two that are lost.
+func oldCopyOfFrozenNode(f fixture) {
+	nodes := f.cluster(5)
+	original := nodes[2]
+	original.Kill()
+	old := *original
+	old.dir, old.seeds = copyOf(original), []string{nodes[3].gossip}
+	old.move()
+	original.start()
+	nodes[3].Kill()
+	nodes[4].Kill()
+	nodes[0].write("latest")
+	original.want("latest")
+	original.Signal(syscall.SIGSTOP)
+	nodes[0].Kill()
+	nodes[1].Kill()
+
+	nodes[3].start()
+	old.start()
+	<-time.After(8 * time.Second) // after a shorter silence, the original continues in any case
+	original.Signal(syscall.SIGCONT)
+	old.wantExit("set it aside")
+	nodes[4].start()
+	nodes[4].want("latest")
 }
 
 func copyOf(n *node) string {
