@@ -44,12 +44,12 @@ func (s *Server) planAlone() (plan bootstrap.Plan, alone bool) {
 }
 
 // bootstrapAlone bootstraps a new single-node cluster, if the log is empty and the settings ask for one.
-func (s *Server) bootstrapAlone(ctx context.Context) error {
+func (s *Server) bootstrapAlone() error {
 	plan, alone := s.planAlone()
 	if !alone {
 		return nil
 	}
-	if err := s.bootstrap(ctx, plan); err != nil {
+	if err := s.bootstrap(plan); err != nil {
 		return err
 	}
 	s.bootstrappedAlone = true
@@ -59,7 +59,7 @@ func (s *Server) bootstrapAlone(ctx context.Context) error {
 
 // bootstrap writes the first log entry of the cluster that the plan describes, and marks
 // this server as part of it. It does nothing if the log already belongs to that cluster.
-func (s *Server) bootstrap(ctx context.Context, plan bootstrap.Plan) error {
+func (s *Server) bootstrap(plan bootstrap.Plan) error {
 	cluster := plan.ClusterID()
 	if s.logStore.Identity().ClusterID == cluster {
 		return nil
@@ -74,12 +74,15 @@ func (s *Server) bootstrap(ctx context.Context, plan bootstrap.Plan) error {
 	if err != nil {
 		return err
 	}
-	if err := s.saveInitialState(ctx, cluster, entry); err != nil {
-		return err
+	if s.saveInitial != nil {
+		if err := s.saveInitial(cluster, entry); err != nil {
+			return fmt.Errorf("saving the initial state: %w", err)
+		}
 	}
 	if err := s.logStore.Bootstrap(cluster, raft.BootstrapHardState(), []raft.Entry{entry}); err != nil {
 		return fmt.Errorf("bootstrapping the cluster: %w", err)
 	}
+	s.saveInitial = nil
 	return s.join()
 }
 

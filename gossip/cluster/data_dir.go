@@ -15,18 +15,18 @@ import (
 
 // claimDataDir creates the data directory of a replica, and rejects that of a store: each would take
 // the other's commands for its own. A replica has the file "state" where a store has a directory, so
-// no version of balsa serve can use its data. It reports whether a replica has used the directory before.
-func claimDataDir(dir string) (used bool, err error) {
+// no version of balsa serve can use its data.
+func claimDataDir(dir string) error {
 	marker := filepath.Join(dir, "state")
 	info, err := os.Stat(marker)
 	if err == nil && !info.IsDir() {
-		return true, nil
+		return nil
 	}
 	if _, logErr := os.Stat(filepath.Join(dir, "log")); err == nil || logErr == nil {
-		return false, fmt.Errorf("Config.DataDir %q has a log or a state, but not the file %q that marks a replica. "+
+		return fmt.Errorf("Config.DataDir %q has a log or a state, but not the file %q that marks a replica. "+
 			"It probably belongs to balsa serve, or Restore was interrupted: choose another directory", dir, marker)
 	}
-	return false, markDataDir(dir)
+	return markDataDir(dir)
 }
 
 // markDataDir creates the directory and the file that marks it as a replica's.

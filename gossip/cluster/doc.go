@@ -27,7 +27,7 @@
 //	backup.go     backups; restore.go creates a cluster from one, or from a node's directory (survivor.go)
 //	config.go     the settings; advice.go names them in errors
 //	server.go     starting and stopping gossip and the transport
-//	bootstrap.go  creating a cluster; initial_state.go is a replica's part
+//	bootstrap.go  creating a cluster; initial_state.go and founders.go are a replica's part
 //	join.go       joining an existing cluster
 //	member.go     the Raft node and the autopilot, once this server belongs to a cluster
 //	peers.go      messages and requests from other nodes

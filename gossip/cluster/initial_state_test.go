@@ -1,19 +1,15 @@
 package cluster
 
 import (
-	"crypto/rand"
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"balsa/raft"
 	"balsa/raft/logstore"
 )
 
@@ -91,39 +87,4 @@ func TestNoClusterIsFoundedWithoutItsInitialState(t *testing.T) {
 		wantError(t, err, "no cluster was created", "no snapshot")
 		start(t, cfg, &text{b: []byte("imported")}).expect("imported")
 	})
-}
-
-// The programs of some founders have ended before the cluster existed, and start again without their import.
-func TestRestartedFounderGetsInitialStateFromTheOthers(t *testing.T) {
-	for _, test := range []struct {
-		restarted []raft.NodeID
-		marshal   time.Duration
-		want      string
-	}{
-		{[]raft.NodeID{1}, 0, "imported"},
-		{[]raft.NodeID{3}, 3 * yieldTime, "imported"},
-		{[]raft.NodeID{1, 2}, 0, "imported"},
-		{[]raft.NodeID{1, 2, 3}, 0, ""},
-	} {
-		inBubble(t, func(t *testing.T) {
-			var all []testReplica
-			var seeds []string
-			name := rand.Text()
-			for id := raft.NodeID(1); id <= 3; id++ {
-				cfg, m := testConfig(t, id), &text{b: []byte("imported"), marshalTime: test.marshal}
-				cfg.BootstrapExpect, cfg.Gossip.Cluster = 3, name
-				if slices.Contains(test.restarted, id) {
-					check(t, start(t, cfg, m).Close())
-					m = new(text)
-				}
-				cfg.Seeds = seeds
-				all = append(all, start(t, cfg, m))
-				seeds = append(seeds, all[id-1].server.Gossip.Self().GossipAddr)
-			}
-			time.Sleep(2 * test.marshal)
-			for _, r := range all {
-				r.expect(test.want)
-			}
-		})
-	}
 }

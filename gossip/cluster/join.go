@@ -183,6 +183,7 @@ func (s *Server) joinCluster(cluster gossip.UUID) error {
 		return fmt.Errorf("joining the cluster: %w", err)
 	}
 	s.log.Info("joined a cluster as a learner", "cluster", cluster.String())
+	s.dropInitialState()
 	s.joined.Store(true)
 	s.Gossip.SetClusterID(cluster)
 	return s.startCoordinator() // from now on, it only answers

@@ -17,7 +17,7 @@ func (e *RemovedError) Error() string { return e.Message }
 
 // ErrHandedOver means that the leader was asked to remove itself, and has only made another node the
 // leader. Repeat the request there. It wraps [raft.ErrTransferring].
-var ErrHandedOver = fmt.Errorf("the node has handed over to the next leader, which can remove it: %w", raft.ErrTransferring)
+var ErrHandedOver error = describedError{raft.ErrTransferring, "the node was not removed yet, but has handed over to the next leader: try again"}
 
 // Remove removes a member, if this server leads. Its errors are [ErrHandedOver], and those
 // of [autopilot.Autopilot.Remove].
@@ -36,7 +36,7 @@ func (s *Server) Remove(ctx context.Context, id raft.NodeID) error {
 	err := m.autopilot.HandOver(ctx, id)
 	switch noTarget := errors.Is(err, raft.ErrNoTransferTarget); {
 	case noTarget && len(configuration.Voters()) == 1:
-		return fmt.Errorf("%w: node %d is the last voter: start its successor first, and wait until that serves requests", raft.ErrInvalidChange, id)
+		return fmt.Errorf("%w: node %d is the last voter: promote a learner, or start its successor first", raft.ErrInvalidChange, id)
 	case noTarget:
 		return fmt.Errorf("%w: no other voter responds", raft.ErrNoLiveMajority)
 	case errors.Is(err, node.ErrTransferFailed):
@@ -45,6 +45,26 @@ func (s *Server) Remove(ctx context.Context, id raft.NodeID) error {
 		return ErrHandedOver
 	}
 	return err
+}
+
+// confirmTimeout is how long ConfirmRemoval waits.
+const confirmTimeout = 10 * time.Second
+
+// ConfirmRemoval waits until this node knows that the removal of another member is committed, and reports
+// whether it does. That settles an unknown outcome: the leader of an older release passes on the request
+// to remove itself, and then often cannot reply.
+func (s *Server) ConfirmRemoval(ctx context.Context, m raft.Member) (removed bool) {
+	if m.ID == raft.None {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	node.Retry(ctx, func() bool {
+		configuration, committed := s.configuration()
+		removed = committed && configuration.Excludes(m.ID, m.Instance)
+		return !removed && s.running.Err() == nil
+	})
+	return removed
 }
 
 // Leave calls remove, which must ask the leader to remove this server, and returns nil once it was

@@ -89,7 +89,10 @@ func (s inbound) FinishSnapshot(ctx context.Context, id node.SnapshotID) error {
 // Bootstrap answers a server that is bootstrapping a cluster. While this server is still
 // starting, the answer is nil, which means no.
 func (s inbound) Bootstrap(plan [16]byte) []byte {
-	if coordinator := s.coordinator.Load(); coordinator != nil && !s.isSavingInitialState() {
+	if plan == sizeQuestion {
+		return s.answerSize()
+	}
+	if coordinator := s.coordinator.Load(); coordinator != nil {
 		return coordinator.Answer(plan)
 	}
 	return nil

@@ -25,6 +25,7 @@ import (
 //
 // For an ID that is no member, and for the last voter if no node can replace it, the error is
 // [raft.ErrInvalidChange]. Only after [node.ErrOutcomeUnknown] may a failed call have removed the member.
+// A leader may have passed its vote to the new node, though.
 func (r *Replica) Remove(ctx context.Context, id raft.NodeID) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -45,7 +46,7 @@ func (r *Replica) Remove(ctx context.Context, id raft.NodeID) error {
 		return err
 	}
 	err := remove()
-	if (err == nil || errors.Is(err, node.ErrOutcomeUnknown)) && removal.isSeen(ctx) {
+	if (err == nil || errors.Is(err, node.ErrOutcomeUnknown)) && r.server.ConfirmRemoval(ctx, removal.member) { // so that Status shows it
 		return nil
 	}
 	return err
@@ -137,23 +138,4 @@ func (r *Replica) isAlive(m raft.Member) bool {
 	return slices.ContainsFunc(r.server.Gossip.Members(), func(g gossip.Member) bool {
 		return g.InstanceID == gossip.UUID(m.Instance) && g.Status == gossip.StatusAlive
 	})
-}
-
-// confirmTimeout is how long isSeen waits.
-const confirmTimeout = 10 * time.Second
-
-// isSeen waits until this node knows that the removal is committed, so that Status shows it. That also
-// settles an unknown outcome: a leader that has removed itself often cannot reply.
-func (r *removal) isSeen(ctx context.Context) (seen bool) {
-	if r.member.ID == raft.None {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
-	defer cancel()
-	node.Retry(ctx, func() bool {
-		configuration, committed := r.server.configuration()
-		seen = committed && configuration.Excludes(r.member.ID, r.member.Instance)
-		return !seen && r.checkRunning() == nil
-	})
-	return seen
 }

@@ -79,8 +79,7 @@ func (r *Replica) start(ctx context.Context, cfg *Config, m node.Machine) (err e
 	if err = cfg.listen(ctx); err != nil {
 		return err
 	}
-	restarted, err := claimDataDir(cfg.DataDir)
-	if err != nil {
+	if err = claimDataDir(cfg.DataDir); err != nil {
 		return err
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
@@ -98,8 +97,12 @@ func (r *Replica) start(ctx context.Context, cfg *Config, m node.Machine) (err e
 	if r.state, err = openStateWithin(ctx, cfg.DataDir, r.log, r.machine); err != nil {
 		return err
 	}
+	initial, err := r.marshalInitialState(ctx, cfg)
+	if err != nil {
+		return fmt.Errorf("no cluster was created, because the initial state cannot be saved: %w", err)
+	}
 	cfg.Node.Preloaded, cfg.Node.BusyWith = true, r.state.BusyWith
-	if r.server, err = open(ctx, *cfg, r.log, &founder{save: r.saveInitialState, restarted: restarted}); err != nil {
+	if r.server, err = open(ctx, *cfg, r.log, initial); err != nil {
 		if e, ok := errors.AsType[*gossip.FieldError](err); ok {
 			return fmt.Errorf("%s: %w", gossipField(e.Field), err)
 		}
@@ -167,7 +170,7 @@ func (r *Replica) closeParts() (err error) {
 
 // Failed receives the reason if the replica has stopped by itself: Apply or UnmarshalBinary has failed,
 // the node was removed ([*RemovedError]), or its data must not be used, as with a [*raft.DivergedError].
-// After a failure of MarshalBinary, the replica logs a warning and continues, unless it was the initial state.
+// After a failure of MarshalBinary, the replica logs a warning and continues.
 func (r *Replica) Failed() <-chan error { return r.failed }
 
 // Close stops the replica. If it leads, it transfers leadership first. The node stays a member, and

@@ -54,10 +54,7 @@ func Restore(ctx context.Context, cfg Config, m node.Machine, source string) (er
 	if err != nil {
 		return fmt.Errorf("cannot restore from %q: %w", source, platform.ExplainOwner(source, err))
 	}
-	state, err := within(ctx, "MarshalBinary of the state machine", func() (state []byte, err error) {
-		err = callMachine("MarshalBinary", func() (err error) { state, err = m.MarshalBinary(); return err })
-		return state, err
-	})
+	state, err := marshalWithin(ctx, m)
 	if err == nil {
 		err = createRestored(cfg, state, from)
 	}

@@ -40,6 +40,13 @@ func openStateWithin(ctx context.Context, dir string, log *logstore.Store, m nod
 	})
 }
 
+func marshalWithin(ctx context.Context, m node.Machine) ([]byte, error) {
+	return within(ctx, "MarshalBinary of the state machine", func() (state []byte, err error) {
+		err = callMachine("MarshalBinary", func() (err error) { state, err = m.MarshalBinary(); return err })
+		return state, err
+	})
+}
+
 const (
 	// closeLimit is how long a replica waits for its parts to stop. It warns after closeWarning, and then
 	// at intervals that double.

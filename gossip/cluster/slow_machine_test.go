@@ -240,9 +240,7 @@ func TestCloseWarnsIfCallbackDelaysBootstrap(t *testing.T) {
 		<-g.entered
 		second.Seeds = []string{r.server.Gossip.Self().GossipAddr}
 		start(t, second, new(text))
-		for !r.server.isSavingInitialState() {
-			time.Sleep(time.Millisecond)
-		}
+		time.Sleep(5 * time.Second) // it is about to save its initial state
 		go r.Close()
 		warnings.await(t, "the replica is stopping, and waits for")
 	})

@@ -88,8 +88,13 @@ func nodesMove(f fixture) {
 	}
 	foreign := *nodes[0]
 	foreign.dir, foreign.expect = filepath.Join(f.TempDir(), "foreign"), 1
+	foreign.move() // a store without data would refuse clients at that address
 	foreign.start()
 	foreign.write("foreign")
+	foreign.Kill()
+	foreign.http, foreign.rpc, foreign.gossip = nodes[0].http, nodes[0].rpc, nodes[0].gossip
+	foreign.start()
+	foreign.want("foreign")
 
 	for _, n := range nodes[:2] {
 		n.move()

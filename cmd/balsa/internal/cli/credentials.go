@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"balsa/raft/platform"
 	"balsa/cmd/balsa/internal/server"
+	"balsa/raft/platform"
 	"balsa/rpc/certs"
 )
 

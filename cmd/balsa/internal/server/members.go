@@ -48,7 +48,12 @@ func (s clusterView) RemoveMember(ctx context.Context, id uint64) (wire.MemberRe
 	if id == uint64(s.cfg.ID) {
 		return s.removeMyself(ctx)
 	}
-	return s.removeOnLeader(ctx, id)
+	member, _ := s.configuration().Member(raft.NodeID(id))
+	result, err := s.removeOnLeader(ctx, id)
+	if err != nil && api.ProblemOf(err).Type == wire.OutcomeUnknown && s.cluster.ConfirmRemoval(ctx, member) {
+		return removed(id), nil
+	}
+	return result, err
 }
 
 // removeMyself asks the leader to remove this server, and then ends Run without an error.
