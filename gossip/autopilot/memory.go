@@ -15,6 +15,7 @@ import (
 // only a leader knows how long Raft has been in contact with a node.
 type memory struct {
 	term    raft.Term
+	began   time.Time
 	servers map[identity]*history
 	// before and latest are earlier commit indexes. before is at least Silence old,
 	// once the leader has led for that long.
@@ -49,6 +50,7 @@ type refusal struct {
 func newMemory(term raft.Term) *memory {
 	return &memory{
 		term:     term,
+		began:    time.Now(),
 		servers:  make(map[identity]*history),
 		refusals: make(map[string]refusal),
 	}

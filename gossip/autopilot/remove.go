@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"balsa/raft"
 )
@@ -51,12 +52,16 @@ func (a *Autopilot) HandOver(ctx context.Context, self raft.NodeID) error {
 	case err != nil:
 		return err
 	case len(removal.parts) == 0:
+		// A new leader lets its predecessor be removed first. Otherwise the two could take turns for long.
+		if !wait(ctx, a.config.Interval-a.leadsFor(), nil, nil) {
+			return errOthersFirst
+		}
 		return a.config.Raft.TransferLeadership(ctx, raft.None)
 	}
 	leader, successor := removal.parts[0].server, removal.parts[1].server
 	// The others go first, because the next leader does not know for how long the learners have kept up.
 	if successor.healthyFor < a.config.StabilizationTime+leaderGoesLast*a.config.Interval {
-		return removalError{raft.ErrChangePending, fmt.Sprintf("node %d was not removed yet, because it leads, and other removals go first: try again", self)}
+		return errOthersFirst
 	}
 	removal.change.Remove, removal.change.Set = nil, append(removal.change.Set, leader.setVote(false))
 	removal.parts[0].outcome = "demoted before its removal"
@@ -65,6 +70,18 @@ func (a *Autopilot) HandOver(ctx context.Context, self raft.NodeID) error {
 
 // leaderGoesLast is a number of checks. It is enough for the other callers of Remove to try again.
 const leaderGoesLast = 2
+
+var errOthersFirst = removalError{raft.ErrChangePending, "the node was not removed yet, because it leads, and other removals go first: try again"}
+
+// leadsFor returns for how long the autopilot has seen this node lead in its current term.
+func (a *Autopilot) leadsFor() time.Duration {
+	a.observing.Lock()
+	defer a.observing.Unlock()
+	if a.memory == nil {
+		return 0
+	}
+	return time.Since(a.memory.began)
+}
 
 func (a *Autopilot) planRemoval(ctx context.Context, id raft.NodeID) (*action, error) {
 	a.observing.Lock()

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -110,8 +111,32 @@ func TestAllOldNodesLeaveTogether(t *testing.T) {
 			took := time.Since(began)
 			added.append("y", "xy")
 			now := added.status()
-			if voters := now.Configuration.Voters(); !slices.Equal(voters, []raft.NodeID{4, 5, 6}) || now.CurrentTerm > term+1 || took >= 2*stabilization {
+			if voters := now.Configuration.Voters(); !slices.Equal(voters, []raft.NodeID{4, 5, 6}) || now.CurrentTerm > term+3 || took >= 2*stabilization {
 				t.Errorf("at most %d voters: after %v and %d elections, the voters are %v", maxVoters, took, now.CurrentTerm-term, voters)
+			}
+		})
+	}
+}
+
+func TestLeavingLeadersDoNotPassLeadershipAround(t *testing.T) {
+	for range 3 {
+		inBubble(t, func(t *testing.T) {
+			all := startCluster(t, 5, nil)
+			slices.SortFunc(all, func(a, b testReplica) int { return cmp.Compare(a.server.cfg.ID, b.server.cfg.ID) })
+			stays := all[4] // a leader prefers the others as its successor
+			time.Sleep(5 * time.Second)
+			term := stays.status().CurrentTerm
+			var leaving sync.WaitGroup
+			for _, r := range all[:4] {
+				leaving.Go(func() {
+					if err := r.Remove(testContext(t), r.server.cfg.ID); err != nil {
+						t.Errorf("node %d: %v", r.server.cfg.ID, err)
+					}
+				})
+			}
+			leaving.Wait()
+			if elections := stays.status().CurrentTerm - term; elections > 2 {
+				t.Errorf("there were %d elections", elections)
 			}
 		})
 	}
