@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -68,6 +67,7 @@ func TestLeaderStaysDuringRoutineWork(t *testing.T) {
 	}
 }
 
+// Fault 68.
 func TestLeaderWhoseMarshalBinaryHangsTransfersLeadership(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		all := startCluster(t, 3, nil)
@@ -118,26 +118,19 @@ func TestAllOldNodesLeaveTogether(t *testing.T) {
 	}
 }
 
-func TestLeavingLeadersDoNotPassLeadershipAround(t *testing.T) {
-	for range 3 {
-		inBubble(t, func(t *testing.T) {
-			all := startCluster(t, 5, nil)
-			slices.SortFunc(all, func(a, b testReplica) int { return cmp.Compare(a.server.cfg.ID, b.server.cfg.ID) })
-			stays := all[4] // a leader prefers the others as its successor
-			time.Sleep(5 * time.Second)
-			term := stays.status().CurrentTerm
-			var leaving sync.WaitGroup
-			for _, r := range all[:4] {
-				leaving.Go(func() {
-					if err := r.Remove(testContext(t), r.server.cfg.ID); err != nil {
-						t.Errorf("node %d: %v", r.server.cfg.ID, err)
-					}
-				})
-			}
-			leaving.Wait()
-			if elections := stays.status().CurrentTerm - term; elections > 2 {
-				t.Errorf("there were %d elections", elections)
-			}
-		})
-	}
+// Otherwise two leaving nodes could pass leadership back and forth.
+func TestNewLeaderThatLeavesRemovesItsPredecessorFirst(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		all := startCluster(t, 4, nil)
+		old, next := all[0], all[1]
+		check(t, old.node.TransferLeadership(t.Context(), next.server.cfg.ID))
+		term, left := next.status().CurrentTerm, make(chan error, 1)
+		go func() { left <- next.Remove(testContext(t), next.server.cfg.ID) }()
+		time.Sleep(300 * time.Millisecond) // the longest pause between two attempts
+		check(t, all[2].Remove(testContext(t), old.server.cfg.ID))
+		if now := all[2].status().CurrentTerm; now != term {
+			t.Errorf("there were %d elections", now-term)
+		}
+		check(t, <-left)
+	})
 }
