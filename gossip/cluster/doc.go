@@ -43,7 +43,7 @@
 //	former_leader.go    requests that wait for a node which no longer leads
 //	deleted_dir.go      files that are deleted while the node runs
 //	room.go             the free space on the disk
-//	permissions.go      the permissions of existing data
+//	permissions.go      the permissions of existing data; owner_unix.go explains files of another user
 //	listen.go           addresses and host names that do not exist yet
 //
 // Package raft/divergence detects diverged logs.

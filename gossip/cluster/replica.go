@@ -13,7 +13,6 @@ import (
 	"balsa/raft"
 	"balsa/raft/logstore"
 	"balsa/raft/node"
-	"balsa/raft/platform"
 )
 
 // Replica is a node that runs a [node.Machine]. Its methods are safe for concurrent use, and work on
@@ -63,7 +62,7 @@ func Replicate(ctx context.Context, cfg Config, m node.Machine) (*Replica, error
 		if cfg.RPC.Listener != nil {
 			_ = cfg.RPC.Listener.Close()
 		}
-		return nil, platform.ExplainOwner(cfg.DataDir, withAdvice(err))
+		return nil, ExplainOwner(cfg.DataDir, withAdvice(err))
 	}
 	go r.run()
 	return r, nil

@@ -16,7 +16,6 @@ import (
 	"balsa/raft"
 	"balsa/raft/logstore"
 	"balsa/raft/node"
-	"balsa/raft/platform"
 )
 
 // Restore creates the data directory of a node that is the only member of a new cluster. Start that node
@@ -35,7 +34,7 @@ import (
 // is no backup, it is [raft.ErrCorrupt]. A failed call leaves no data behind. If ctx ends during a method of m,
 // that method continues, and a source directory stays locked until it returns.
 func Restore(ctx context.Context, cfg Config, m node.Machine, source string) (err error) {
-	defer func() { err = platform.ExplainOwner(cfg.DataDir, err) }()
+	defer func() { err = ExplainOwner(cfg.DataDir, err) }()
 	if m == nil {
 		return errors.New("the state machine is nil")
 	}
@@ -52,7 +51,7 @@ func Restore(ctx context.Context, cfg Config, m node.Machine, source string) (er
 		return load(ctx, cfg, m, source)
 	})
 	if err != nil {
-		return fmt.Errorf("cannot restore from %q: %w", source, platform.ExplainOwner(source, err))
+		return fmt.Errorf("cannot restore from %q: %w", source, ExplainOwner(source, err))
 	}
 	state, err := marshalWithin(ctx, m)
 	if err == nil {

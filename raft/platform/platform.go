@@ -1,8 +1,7 @@
 // Package platform hides the differences between Linux, macOS and Windows that concern several
 // packages of balsa. docs/run/installing.md describes them for users.
 //
-// Files: platform.go (files and processes), errno.go (error numbers), text.go (text files),
-// owner_unix.go (files of another user).
+// Files: platform.go (files and processes), errno.go (error numbers), text.go (text files).
 package platform
 
 import (

@@ -19,7 +19,6 @@ import (
 	"balsa/kv"
 	"balsa/raft"
 	"balsa/raft/logstore"
-	"balsa/raft/platform"
 )
 
 // OfflineConfig selects the data directory of a node that is not running.
@@ -63,7 +62,7 @@ type Recovery struct {
 // into a new single-node cluster. Unless confirmed is set, it changes nothing and only returns
 // what it found. The node must not be running. If Recover is interrupted, call it again.
 func Recover(cfg OfflineConfig, confirmed bool) (_ Recovery, err error) {
-	defer func() { err = platform.ExplainOwner(cfg.DataDir, err) }()
+	defer func() { err = cluster.ExplainOwner(cfg.DataDir, err) }()
 	s := cfg.server()
 	defer s.closeDisk()
 	if err := s.checkNotReplica(); err != nil {

@@ -12,7 +12,6 @@ import (
 	"balsa/kv"
 	"balsa/raft"
 	"balsa/raft/logstore"
-	"balsa/raft/platform"
 )
 
 // Restore creates the data directory of a node that forms a new single-node cluster with the
@@ -21,7 +20,7 @@ import (
 // It verifies the whole backup before it writes anything. If it fails, it deletes what it has
 // written. If it is interrupted, a state without a log remains, which no node starts with.
 func Restore(cfg OfflineConfig, file io.ReadSeeker) (_ kv.BackupContents, _ gossip.UUID, err error) {
-	defer func() { err = platform.ExplainOwner(cfg.DataDir, err) }()
+	defer func() { err = cluster.ExplainOwner(cfg.DataDir, err) }()
 	s := cfg.server()
 	defer s.closeDisk()
 	if err := s.checkUnused(); err != nil {
