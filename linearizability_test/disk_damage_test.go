@@ -2,6 +2,7 @@ package linearizability_test
 
 import (
 	"context"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -95,7 +96,7 @@ func damagesLog(damage func(s *testRun, file string, length int64) error) func(c
 				s.t.Fatal(err)
 			}
 			victim.start()
-			if victim.exitsWith("run `balsa remove` with the ID of this node") {
+			if victim.exitsWith(fmt.Sprintf("run `balsa remove %d`", victim.ID)) {
 				wiped++
 				s.rejoin(victim)
 			}
