@@ -20,7 +20,7 @@ func (e *RemovedError) Error() string { return e.Message }
 var ErrHandedOver error = describedError{raft.ErrTransferring, "the node was not removed yet, but has handed over to the next leader: try again"}
 
 // Remove removes a member, if this server leads. Its errors are [ErrHandedOver], and those
-// of [autopilot.Autopilot.Remove].
+// of [autopilot.Autopilot.Remove] and [node.Node.TransferLeadership].
 func (s *Server) Remove(ctx context.Context, id raft.NodeID) error {
 	m := s.member.Load()
 	if m == nil || m.node.Leader() != s.cfg.ID {
@@ -34,13 +34,9 @@ func (s *Server) Remove(ctx context.Context, id raft.NodeID) error {
 		return m.autopilot.Remove(ctx, id)
 	}
 	err := m.autopilot.HandOver(ctx, id)
-	switch noTarget := errors.Is(err, raft.ErrNoTransferTarget); {
-	case noTarget && len(configuration.Voters()) == 1:
+	switch {
+	case errors.Is(err, raft.ErrNoTransferTarget) && len(configuration.Voters()) == 1:
 		return fmt.Errorf("%w: node %d is the last voter: promote a learner, or start its successor first", raft.ErrInvalidChange, id)
-	case noTarget:
-		return fmt.Errorf("%w: no other voter responds", raft.ErrNoLiveMajority)
-	case errors.Is(err, node.ErrTransferFailed):
-		return fmt.Errorf("%w: %v", raft.ErrChangePending, err) // nothing has changed, and the next attempt may succeed
 	case err == nil, errors.Is(err, node.ErrOutcomeUnknown): // it is still a member in any case
 		return ErrHandedOver
 	}

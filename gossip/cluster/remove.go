@@ -57,7 +57,11 @@ func (r *Replica) remove(ctx context.Context, request []byte) ([]byte, error) {
 	if len(request) != 8 {
 		return nil, fmt.Errorf("%w: the request has %d bytes", raft.ErrInvalidChange, len(request))
 	}
-	return nil, r.server.Remove(ctx, raft.NodeID(binary.LittleEndian.Uint64(request)))
+	err := r.server.Remove(ctx, raft.NodeID(binary.LittleEndian.Uint64(request)))
+	if errors.Is(err, raft.ErrNoTransferTarget) || errors.Is(err, node.ErrTransferFailed) {
+		return nil, raft.ErrTransferring // so that the caller tries again
+	}
+	return nil, err
 }
 
 // removal is the state of a call of Remove between its attempts.
