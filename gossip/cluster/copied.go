@@ -34,8 +34,8 @@ func (s *Server) stopIfCopied(ctx context.Context) {
 	}
 }
 
-// summarizeLog implements [gossip.Config].Log. Neither case waits for a write to the disk: a Raft node
-// answers from memory, and without one, nothing is written.
+// summarizeLog implements [gossip.Config].Log. It prefers the Raft node to the log store, which
+// would wait for a write in progress.
 func (s *Server) summarizeLog() gossip.LogSummary {
 	if m := s.member.Load(); m != nil {
 		if status, err := m.node.Status(context.Background()); err == nil && len(status.Terms) > 0 {

@@ -91,7 +91,7 @@ func (s *Server) stopIfRemoved(ctx context.Context) {
 			return
 		}
 		if reason := s.waitForRemoval(ctx); reason != "" {
-			s.confirmRemoval()
+			s.markRemoved()
 			if s.leaving.Load() == 0 { // a server that leaves at its own request ends without an error
 				s.fail(&RemovedError{reason})
 			}
