@@ -136,17 +136,23 @@ func start(out io.Writer, f folder) error {
 	if err := f.create(); err != nil {
 		return err
 	}
-	if err := f.copyPackage(); err != nil {
-		return err
-	}
 	broken, err := f.brokenSource(f.Root, f.Mutant)
 	if err != nil {
 		return err
 	}
-	if err := writeOverlay(f.path("overlay.json"), map[string]string{f.Mutant.File: f.Source()}); err != nil {
+	if err := errors.Join(f.writeSurroundings(broken), os.WriteFile(f.path(f.Mutant.File), broken, 0o644), f.record(progress{})); err != nil {
 		return err
 	}
-	files := map[string][]byte{f.Mutant.File: broken}
+	fmt.Fprintf(out, "%s\n\n%s\n\nThe bug is in    %s\nRead first       %s/README.md\nSee it happen    %s\n", f.Title, wrap(f.Report), f.Source(), f.Dir, f.Command("check"))
+	return nil
+}
+
+// writeSurroundings writes the files that the reader does not edit. broken is the one to repair.
+func (f folder) writeSurroundings(broken []byte) (err error) {
+	if err := f.copyPackage(); err != nil {
+		return err
+	}
+	files := map[string][]byte{baseFile: broken}
 	if f.Scenario() != "" {
 		if files["run.txt"], err = platform.ReadText(filepath.Join(f.Root, filepath.FromSlash(f.Scenario()))); err != nil {
 			return err
@@ -160,11 +166,7 @@ func start(out io.Writer, f folder) error {
 			return err
 		}
 	}
-	if err := f.record(progress{}); err != nil {
-		return err
-	}
-	fmt.Fprintf(out, "%s\n\n%s\n\nThe bug is in    %s\nRead first       %s/README.md\nSee it happen    %s\n", f.Title, wrap(f.Report), f.Source(), f.Dir, f.Command("check"))
-	return nil
+	return writeOverlay(f.path("overlay.json"), map[string]string{f.Mutant.File: f.Source()})
 }
 
 func (f folder) isStarted() bool {
@@ -187,11 +189,19 @@ func (f folder) create() error {
 	return os.WriteFile(f.path("../go.mod"), []byte("module exercises\n"), 0o644)
 }
 
-// copyPackage copies package raft. The copies are read-only, because changes to them would
-// have no effect.
+// copyPackage copies package raft, in place of earlier copies. They are read-only, because changes
+// to them would have no effect.
 func (f folder) copyPackage() error {
 	if err := os.MkdirAll(f.path("raft"), 0o755); err != nil {
 		return err
+	}
+	earlier, _ := fs.Glob(os.DirFS(f.path("")), "raft/*.go") // the pattern is valid
+	for _, name := range earlier {
+		if info, err := os.Stat(f.path(name)); err == nil && info.Mode()&0o200 == 0 && name != f.Mutant.File {
+			if err := os.Remove(f.path(name)); err != nil {
+				return err
+			}
+		}
 	}
 	names, err := fs.Glob(os.DirFS(f.Root), "raft/[^._]*.go") // like the go command
 	if err != nil {
@@ -200,6 +210,9 @@ func (f folder) copyPackage() error {
 	for _, name := range names {
 		if strings.HasSuffix(name, "_test.go") || name == f.Mutant.File || name == "raft/doc.go" { // it explains all rules
 			continue
+		}
+		if _, err := os.Stat(f.path(name)); err == nil {
+			continue // the reader has made it writable, and may have notes in it
 		}
 		text, err := platform.ReadText(filepath.Join(f.Root, name))
 		if err == nil {

@@ -69,6 +69,9 @@ func (a *attempt) update(ctx context.Context) error {
 	err = withOverlay(a.root, a.code(), func(overlay string) error {
 		return buildSimulator(ctx, a.root, a.dir, overlay, filepath.Base(a.folder), a.recorded)
 	})
+	if err != nil && a.code().Copies != nil {
+		err = fmt.Errorf("%w\nIf you have updated balsa, first run \"balsa exercise check %s\"", err, filepath.Base(a.folder))
+	}
 	if err != nil {
 		return fmt.Errorf("cannot build the lab with %s: %w", a.folder, err)
 	}
