@@ -291,6 +291,10 @@ func (n *node) startWith(terms []raft.Term, current raft.Term) {
 	w := &raft.Write{}
 	for i := n.disk.log.Last() + 1; int(i) <= len(terms); i++ {
 		id := raft.EntryID{Term: terms[i-1], Index: i}
+		if n.w.options.stage >= storeStage { // a student's store could not decode the command
+			w.Entries = append(w.Entries, raft.NewEntry(id, raft.EntryNoop, nil))
+			continue
+		}
 		c := command{serial: 1<<31 | uint64(id.Term)<<16 | uint64(i)} // no request has this number
 		w.Entries = append(w.Entries, raft.NewEntry(id, raft.EntryCommand, c.encode(fmt.Appendf(nil, "c%d", i))))
 	}

@@ -14,8 +14,9 @@ import (
 // course). "balsa exercise" and "balsa lab" set it in the programs that contain a student's code.
 var CourseServer func(*course.State, course.Host) course.Server
 
-// The stages of the course. Before savingStage, the host saves after every call.
-const savingStage, storeStage, lastStage = 3, 6, 7
+// The stages of the course. Before savingStage, the host saves after every call, and before
+// safetyStage, it sets LastLog in each RequestVote.
+const savingStage, safetyStage, storeStage, lastStage = 3, 4, 6, 7
 
 // courseVerbs are the actions on a student's server. With them, every write finishes before
 // the next call.
@@ -201,6 +202,9 @@ func (s *student) reportMessages(received raft.Message) {
 	for _, m := range s.sent {
 		if reply, ok := m.Body.(*raft.AppendEntriesReply); ok && reply.Success {
 			s.checkSaved("acknowledges", reply.MatchIndex)
+		}
+		if request, ok := m.Body.(*raft.RequestVote); ok && s.n.w.options.stage < safetyStage {
+			request.LastLog = s.state.Log[len(s.state.Log)-1].ID()
 		}
 		s.trace(raft.Event{Kind: raft.EventSent, Message: m})
 	}

@@ -72,7 +72,7 @@ func (h *storeHost) blank() {
 // checkSnapshotSaved precedes the other checks of a State, whose Log may be complete only after Save.
 func (h *storeHost) checkSnapshotSaved() {
 	if !sameSnapshot(h.state.Snapshot, h.n.storeSnapshot) {
-		panic("it has changed Snapshot, but has not called Save after that")
+		panic("it has changed Snapshot, but has not saved the new one")
 	}
 }
 
@@ -104,7 +104,11 @@ func (h *storeHost) Send(to raft.NodeID, body raft.Body) {
 // arriving returns the copy of a message that a server receives.
 func (s *student) arriving(body raft.Body) raft.Body {
 	if m, ok := body.(*raft.InstallSnapshot); ok {
-		return &course.InstallSnapshot{Snapshot: cloneSnapshot(s.n.w.hand.snapshots[m])}
+		terms := []raft.Term{0}
+		for _, r := range s.n.w.oracle.recordsUpTo(m.Snapshot.Last.Index) {
+			terms = append(terms, r.Entry.Term)
+		}
+		return &course.InstallSnapshot{Snapshot: cloneSnapshot(s.n.w.hand.snapshots[m]), Terms: terms}
 	}
 	return copyBody(body)
 }

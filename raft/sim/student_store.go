@@ -104,7 +104,7 @@ func parseStoreCommand(text string) (c course.Command, err error) {
 
 func validateStoreAction(a Action) (err error) {
 	switch {
-	case a.Verb == Log || !slices.Contains(courseVerbs, a.Verb) && !slices.Contains(storeVerbs, a.Verb):
+	case !slices.Contains(courseVerbs, a.Verb) && !slices.Contains(storeVerbs, a.Verb):
 		err = fmt.Errorf("a store has no action %q", a.Verb)
 	case a.Verb == Write:
 		_, err = parseStoreCommand(a.Text)
