@@ -19,6 +19,7 @@ import (
 
 	"balsa/api/client"
 	"balsa/api/wire"
+	"balsa/cmd/internal/course/problem"
 	"balsa/cmd/internal/shell"
 	"balsa/raft"
 	"balsa/rpc/certs"
@@ -128,7 +129,7 @@ func (c *connection) withAdvice(err error) error {
 			}
 			return fmt.Errorf("%w; write https:// in --%s, or only the address", err, endpointsFlag)
 		}
-		if a, ok := advice[e.Problem.Type]; ok {
+		if a, ok := advice[e.Problem.Type]; ok && !problem.IsFromCourse(e.Problem) {
 			return fmt.Errorf("%w; "+a.text, err, c.command(a.command))
 		}
 	case e.HandshakeFailed():

@@ -5,7 +5,11 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/spf13/pflag"
+
 	"balsa/api/client"
+	"balsa/api/wire"
+	"balsa/cmd/internal/course/problem"
 )
 
 // A user whose cluster is down needs no other one.
@@ -21,6 +25,14 @@ func TestDemoIsSuggestedOnlyWithoutEndpoints(t *testing.T) {
 		c := connection{endpoints: test.endpoints}
 		if err := c.withAdvice(down); !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%v: %v; want %q", test.endpoints, err, test.want)
+		}
+	}
+}
+
+func TestNodeOfCourseNeedsNoUpgrade(t *testing.T) {
+	for p, advised := range map[*wire.Problem]bool{wire.NewProblem(wire.EndpointNotFound, ""): true, problem.New(wire.EndpointNotFound, ""): false} {
+		if err := (&connection{flags: new(pflag.FlagSet)}).withAdvice(&client.Error{Kind: client.ErrRejected, Problem: p}); strings.Contains(err.Error(), "upgrade") != advised {
+			t.Errorf("%v; want advice: %t", err, advised)
 		}
 	}
 }

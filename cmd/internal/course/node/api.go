@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"balsa/api/wire"
+	"balsa/cmd/internal/course/problem"
 )
 
 // The API is the part of balsa's that balsa get, put and delete need.
@@ -34,10 +35,16 @@ func (n *node) apiHandler() http.Handler {
 			n.serveStatus(ctx, w)
 			return
 		}
-		c, problem := parseCommand(w, r)
-		result := result{Problem: problem}
-		if problem == nil {
+		c, invalid := parseCommand(w, r)
+		result := result{Problem: invalid}
+		switch {
+		case invalid != nil:
+		case !n.cfg.Store || c.Op == opGet:
 			result = n.execute(ctx, c)
+		case c.Expected != nil:
+			result = failure(wire.MalformedRequest, "your store has no conditional writes: leave out If-Match and If-None-Match")
+		default:
+			result = n.executeOnce(ctx, c)
 		}
 		switch {
 		case result.Problem != nil:
@@ -64,13 +71,13 @@ func parseCommand(w http.ResponseWriter, r *http.Request) (c command, _ *wire.Pr
 	key, isKey := strings.CutPrefix(r.URL.Path, keyPath)
 	c.Op, c.Key = operations[r.Method], []byte(key)
 	if !isKey || key == "" || c.Op == "" || r.URL.RawQuery != "" || r.Header.Get(wire.HeaderIdempotencyKey) != "" {
-		return c, wire.NewProblem(wire.EndpointNotFound,
-			"this node runs your own Raft, and has only GET, PUT and DELETE on "+keyPath+"KEY, without options: use balsa get, put or delete")
+		return c, problem.New(wire.EndpointNotFound,
+			"a node of the course has only GET, PUT and DELETE on "+keyPath+"KEY, without options: use balsa get, put or delete; the terminal of balsa exercise run shows the nodes")
 	}
 	if tag := r.Header.Get("If-Match"); tag != "" {
 		revision, err := strconv.ParseUint(strings.Trim(tag, `"`), 10, 64)
 		if err != nil {
-			return c, wire.NewProblem(wire.MalformedRequest, `If-Match must be a revision, such as "12"`)
+			return c, problem.New(wire.MalformedRequest, `If-Match must be a revision, such as "12"`)
 		}
 		c.Expected = &revision
 	} else if r.Header.Get("If-None-Match") == "*" {
@@ -78,7 +85,7 @@ func parseCommand(w http.ResponseWriter, r *http.Request) (c command, _ *wire.Pr
 	}
 	var err error
 	if c.Value, err = io.ReadAll(http.MaxBytesReader(w, r.Body, maxValue)); err != nil {
-		return c, wire.NewProblem(wire.TooLarge, "the value is incomplete, or longer than 1 MiB")
+		return c, problem.New(wire.TooLarge, "the value is incomplete, or longer than 1 MiB")
 	}
 	return c, nil
 }

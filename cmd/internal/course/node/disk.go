@@ -17,21 +17,26 @@ import (
 // disk is the persistent state of a node, as of the last Save. Its file has one line for each
 // sync, so that a student can read it: a checksum, a space, and a record in JSON.
 type disk struct {
-	file *os.File
-	term raft.Term
-	vote raft.NodeID
-	log  []raft.Entry
+	file     *os.File
+	term     raft.Term
+	vote     raft.NodeID
+	log      []raft.Entry
+	snapshot snapshot
 	// changed is set if the file lacks a Save. It then has only log[:synced].
 	changed bool
 	synced  int
+	// compacted is set if the file lacks the snapshot.
+	compacted bool
 }
 
-// record replaces the term, the vote, and the entries from the index From on.
+// record replaces the term, the vote, and the entries from the index From on. Only the first
+// record of a file of your-store can have a Snapshot, which replaces the entries before From.
 type record struct {
 	Term     raft.Term
 	VotedFor raft.NodeID
 	From     int
 	Entries  []raft.Entry `json:",omitempty"`
+	Snapshot *snapshot    `json:",omitempty"`
 }
 
 const logFile = "log"
@@ -82,7 +87,13 @@ func (d *disk) load(notices io.Writer) error {
 func (d *disk) replay(line []byte) bool {
 	var r record
 	_, text, _ := bytes.Cut(bytes.TrimSuffix(line, []byte("\n")), []byte(" "))
-	if !bytes.Equal(line, withChecksum(text)) || json.Unmarshal(text, &r) != nil || r.From < 2 || r.From > len(d.log) {
+	if !bytes.Equal(line, withChecksum(text)) || json.Unmarshal(text, &r) != nil {
+		return false
+	}
+	if r.Snapshot != nil {
+		d.snapshot, d.log = *r.Snapshot, r.Snapshot.compactedLog(d.log[1])
+	}
+	if r.From < 2 || r.From > len(d.log) {
 		return false
 	}
 	d.term, d.vote, d.log = r.Term, r.VotedFor, d.log[:r.From]
@@ -116,17 +127,52 @@ func (d *disk) save(term raft.Term, vote raft.NodeID, keep int, added []raft.Ent
 	d.term, d.vote, d.log, d.synced = term, vote, append(d.log[:keep], added...), min(d.synced, keep)
 }
 
+// saveSnapshot replaces the whole log. The save that follows adds the entries after the snapshot.
+func (d *disk) saveSnapshot(s snapshot) {
+	d.snapshot, d.log, d.changed, d.compacted = s, s.compactedLog(d.log[1]), true, true
+}
+
 func (d *disk) sync() error {
 	if !d.changed {
 		return nil
 	}
-	text, err := json.Marshal(record{d.term, d.vote, d.synced, d.log[d.synced:]})
+	r, write := record{Term: d.term, VotedFor: d.vote, From: d.synced}, d.append
+	if d.compacted {
+		r.From, r.Snapshot, write = len(d.snapshot.Terms), &d.snapshot, d.replace
+	}
+	r.Entries = d.log[r.From:]
+	text, err := json.Marshal(r)
 	if err != nil {
 		return err
 	}
-	if _, err := d.file.Write(withChecksum(text)); err != nil {
+	d.changed, d.compacted, d.synced = false, false, len(d.log)
+	return write(withChecksum(text))
+}
+
+func (d *disk) append(line []byte) error {
+	if _, err := d.file.Write(line); err != nil {
 		return err
 	}
-	d.changed, d.synced = false, len(d.log)
 	return d.file.Sync()
+}
+
+// replace begins a new file, in one atomic step.
+func (d *disk) replace(line []byte) (err error) {
+	name := d.file.Name()
+	if err := d.file.Close(); err != nil { // Windows renames no open file
+		return err
+	}
+	if d.file, err = os.Create(name + ".new"); err != nil {
+		return err
+	}
+	if err := errors.Join(d.append(line), d.file.Close()); err != nil {
+		return err
+	}
+	if err := os.Rename(d.file.Name(), name); err != nil {
+		return err
+	}
+	if d.file, err = os.OpenFile(name, os.O_WRONLY|os.O_APPEND, 0); err != nil {
+		return err
+	}
+	return platform.SyncDirectory(filepath.Dir(name))
 }

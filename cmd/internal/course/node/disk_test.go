@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"balsa/raft"
+	"balsa/raft/course"
 )
 
 func entry(index raft.Index, term raft.Term) raft.Entry {
@@ -96,5 +97,37 @@ func TestDamagedEarlierRecordIsRefusedAndKept(t *testing.T) {
 	_, err := openDisk(dir, entry(1, 1), io.Discard)
 	if after, _ := os.ReadFile(file); err == nil || !strings.Contains(err.Error(), "line 1 of") || !bytes.Equal(after, text) {
 		t.Errorf("%v, and the file is now:\n%s", err, after)
+	}
+}
+
+func TestSnapshotReplacesFile(t *testing.T) {
+	dir := t.TempDir()
+	n := &node{disk: open(t, dir, io.Discard)}
+	saveLog(t, n.disk, 3, entry(2, 2), entry(3, 3), entry(4, 3))
+	expect := func(snapshot string, want ...string) {
+		t.Helper()
+		n.Save()
+		if err := n.disk.sync(); err != nil {
+			t.Fatal(err)
+		}
+		d := open(t, dir, io.Discard)
+		d.file.Close()
+		last := d.snapshot.Last.Index
+		if string(d.snapshot.Data) != snapshot || !slices.Equal(ids(d.log[1:]), want) || !slices.Equal(ids(n.state.Log[1:]), want) ||
+			d.log[last].Kind != course.EntryCompacted || n.state.Log[last].Kind != course.EntryCompacted {
+			t.Errorf("the disk has %q and %v, and the server %v; want %q and %v", d.snapshot.Data, d.log, n.state.Log, snapshot, want)
+		}
+	}
+	n.state.CurrentTerm, n.state.Log = 4, slices.Clone(n.disk.log)
+	n.state.Snapshot = course.Snapshot{Last: raft.EntryID{Index: 3, Term: 3}, Data: []byte("own")}
+	expect("own", "1/t1", "2/t2", "3/t3", "4/t3")
+	n.state.Log = append(n.state.Log, entry(5, 3))
+	expect("own", "1/t1", "2/t2", "3/t3", "4/t3", "5/t3")
+
+	n.terms, n.state.Log = []raft.Term{0, 1, 2, 3, 4}, nil
+	n.state.Snapshot = course.Snapshot{Last: raft.EntryID{Index: 4, Term: 4}, Data: []byte("installed")}
+	expect("installed", "1/t1", "2/t2", "3/t3", "4/t4")
+	if text, _ := os.ReadFile(filepath.Join(dir, logFile)); bytes.Count(text, []byte("\n")) != 1 {
+		t.Errorf("the file has not shrunk:\n%s", text)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"balsa/raft"
+	"balsa/raft/course"
 )
 
 // The [course.Host] of the server. A misuse is a panic, which ends the node.
@@ -25,8 +26,11 @@ func (n *node) Send(to raft.NodeID, body raft.Body) {
 		body = &raft.AppendEntries{Prev: b.Prev, Entries: n.firstEntries(b), LeaderCommit: b.LeaderCommit, Round: b.Round}
 	case *raft.AppendEntriesReply:
 		body = new(*b)
+	case *course.InstallSnapshot:
+		s := n.withTerms(b.Snapshot)
+		body = &course.InstallSnapshot{Snapshot: s.Snapshot, Terms: s.Terms}
 	default:
-		panic(fmt.Sprintf("it sends a %T, but the course has only RequestVote, AppendEntries and their replies", body))
+		panic(fmt.Sprintf("it sends a %T, which is no message of the course", body))
 	}
 	n.outbox = append(n.outbox, raft.Message{From: n.cfg.ID, To: to, Term: n.state.CurrentTerm, Body: body})
 }
@@ -40,6 +44,9 @@ func (n *node) firstEntries(request *raft.AppendEntries) (entries []raft.Entry) 
 		}
 		if e.Index != prev.Index+1 || e.Term < max(1, prev.Term) { // the receiver could not decode it
 			panic(fmt.Sprintf("it sends an AppendEntries in which entry %s follows %s", e.ID(), prev))
+		}
+		if e.Kind == course.EntryCompacted {
+			panic(fmt.Sprintf("it sends entry %d, but that entry is compacted: send Snapshot instead", e.Index))
 		}
 		if n.disk.has(e) {
 			e = n.disk.log[e.Index]
@@ -64,6 +71,7 @@ func encoded(e raft.Entry) raft.Entry {
 }
 
 func (n *node) Save() {
+	n.compact()
 	log := n.state.Log
 	if len(log) < 2 {
 		panic("it has removed Log[0] or Log[1], which are the same on all servers for ever")
@@ -86,6 +94,6 @@ func (n *node) AnswerRead(id uint64, index raft.Index) {
 	if r, open := n.reads[id]; open {
 		delete(n.reads, id)
 		r.entry.Index = index
-		n.waiting = append(n.waiting, r)
+		n.confirmed = append(n.confirmed, r)
 	}
 }

@@ -5,8 +5,9 @@
 // applies the committed entries. A node has no clean stop: it ends when its process is killed.
 //
 // Reading order: node.go (the loop), host.go (what the server calls), disk.go, peers.go,
-// store.go (the state machine), requests.go (from a request to its result), api.go, status.go,
-// watchdog.go (panics and endless loops).
+// batch.go, store.go (the state machine), requests.go (from a request to its result), api.go,
+// status.go, watchdog.go (panics and endless loops). A [course.Store] brings its own state machine:
+// your_store.go, sessions.go and snapshot.go.
 package node
 
 import (
@@ -25,9 +26,10 @@ import (
 
 // Config describes a node.
 type Config struct {
-	// New creates the server.
-	New func(*course.State, course.Host) course.Server
-	ID  raft.NodeID
+	// New creates the server. With Store, it gets a [course.StoreHost], and must return a [course.Store].
+	New   func(*course.State, course.Host) course.Server
+	Store bool
+	ID    raft.NodeID
 	// Dir contains the log.
 	Dir string
 	// API is the address for clients, and RPC the one for the other nodes.
@@ -52,6 +54,7 @@ type node struct {
 	cfg      Config
 	links    map[raft.NodeID]link
 	watchdog watchdog
+	sessions sessions
 	events   chan func()
 
 	state  course.State
@@ -63,18 +66,37 @@ type node struct {
 	leader   raft.NodeID
 	election time.Time
 
-	store store
-	// reads wait for AnswerRead, and waiting requests for their entry to be applied.
-	reads    map[uint64]*request
-	lastRead uint64
-	waiting  []*request
+	// terms are those of the entries that some snapshot covers.
+	terms []raft.Term
+
+	machine stateMachine
+	// reads wait for AnswerRead, and confirmed ones for their entry to be applied.
+	reads     map[uint64]*request
+	lastRead  uint64
+	confirmed []*request
+}
+
+// stateMachine stands between the clients and a server: see [store] and [yourStore].
+type stateMachine interface {
+	// start creates the server.
+	start() course.Server
+	// write gives a write to the server, which leads.
+	write(*request)
+	// apply applies the committed entries, and answers the writes.
+	apply()
+	lastApplied() raft.Index
+	get(key []byte) result
+	// commandOf returns the command in an entry, if it has one.
+	commandOf(raft.Entry) (command, bool)
 }
 
 // Run runs a node until it fails, which is a [ServerError] if the server is to blame. The caller
 // must then end the process: nothing else can stop an endless loop in the server.
 func Run(cfg Config) error {
 	n := &node{cfg: cfg, links: map[raft.NodeID]link{}, events: make(chan func(), maxEvents), reads: map[uint64]*request{}}
-	n.store.items = map[string]item{}
+	if n.machine = (&store{node: n, items: map[string]item{}}); cfg.Store {
+		n.machine = &yourStore{node: n, machine: course.Machine{Values: map[string]string{}}, requests: map[uint64]*request{}}
+	}
 	var members raft.Configuration
 	for i, address := range cfg.Members {
 		id := raft.NodeID(i + 1)
@@ -93,6 +115,10 @@ func Run(cfg Config) error {
 	n.state = course.State{
 		ID: cfg.ID, Peers: slices.Sorted(maps.Keys(n.links)), CurrentTerm: n.disk.term, VotedFor: n.disk.vote, Log: slices.Clone(n.disk.log),
 		NextIndex: map[raft.NodeID]raft.Index{}, MatchIndex: map[raft.NodeID]raft.Index{},
+	}
+	if saved := n.disk.snapshot; saved.Last.Index > 0 {
+		n.state.Snapshot, n.state.CommitIndex, n.terms = saved.Snapshot, saved.Last.Index, slices.Clone(saved.Terms)
+		n.state.Snapshot.Data = slices.Clone(saved.Data)
 	}
 	api, apiErr := net.Listen("tcp", cfg.API)
 	rpc, rpcErr := net.Listen("tcp", cfg.RPC)
@@ -117,7 +143,7 @@ func (n *node) loop() (err error) {
 	defer n.watchdog.recoverInto(&err)
 	n.ResetElectionTimer()
 	n.call("New", func() {
-		if n.server = n.cfg.New(&n.state, n); n.server == nil {
+		if n.server = n.machine.start(); n.server == nil {
 			panic("it returns nil")
 		}
 	})
@@ -138,7 +164,8 @@ func (n *node) loop() (err error) {
 			n.links[m.To].send(m)
 		}
 		n.outbox = nil
-		n.apply()
+		n.machine.apply()
+		n.answerReads()
 	}
 }
 
@@ -171,6 +198,10 @@ func (n *node) ResetElectionTimer() {
 }
 
 func (n *node) receive(m raft.Message) {
+	if s, ok := m.Body.(*course.InstallSnapshot); ok {
+		n.receiveSnapshot(m, s)
+		return
+	}
 	n.call("Receive", func() { n.server.Receive(m) })
 	if _, ok := m.Body.(*raft.AppendEntries); ok && m.Term == n.state.CurrentTerm {
 		n.leader = m.From

@@ -6,14 +6,13 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"slices"
 
 	"balsa/raft"
 )
 
 // Nodes talk to each other in HTTP. Each request is a POST of JSON.
 const (
-	messagesPath = "/messages" // a list of encoded messages
+	messagesPath = "/messages" // a list of envelopes
 	forwardPath  = "/forward"  // a command for the leader; the response is its result
 )
 
@@ -49,24 +48,6 @@ func (l link) run() {
 	}
 }
 
-// encodeBatch encodes messages that leave together. Until a follower replies, a leader sends it
-// the same entries again and again, so a slow follower would get ever more to read. Therefore only
-// the last of these messages keeps more than one entry.
-func encodeBatch(messages []raft.Message) [][]byte {
-	batch, sentLater := make([][]byte, len(messages)), map[raft.EntryID]int{}
-	for i, m := range slices.Backward(messages) {
-		if request, ok := m.Body.(*raft.AppendEntries); ok && len(request.Entries) > 0 {
-			if count := len(request.Entries); count <= sentLater[request.Prev] {
-				request.Entries = request.Entries[:1]
-			} else {
-				sentLater[request.Prev] = count
-			}
-		}
-		batch[i] = m.AppendTo(nil)
-	}
-	return batch
-}
-
 func (l link) post(ctx context.Context, path string, in, out any) error {
 	body, err := json.Marshal(in)
 	if err != nil {
@@ -89,9 +70,9 @@ func (l link) post(ctx context.Context, path string, in, out any) error {
 
 func (n *node) peerHandler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("POST "+messagesPath, handleJSON(func(ctx context.Context, messages [][]byte) any {
-		for _, message := range messages {
-			m, err := raft.DecodeMessage(message)
+	mux.Handle("POST "+messagesPath, handleJSON(func(ctx context.Context, batch []envelope) any {
+		for _, e := range batch {
+			m, err := e.decode()
 			if _, isPeer := n.links[m.From]; err == nil && isPeer {
 				n.submit(ctx, func() { n.receive(m) })
 			}

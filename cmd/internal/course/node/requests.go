@@ -1,9 +1,7 @@
 package node
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"maps"
 	"net"
@@ -35,19 +33,28 @@ func (n *node) submit(ctx context.Context, event func()) {
 // execute executes a command on the leader. It tries again only while the command certainly has
 // had no effect.
 func (n *node) execute(ctx context.Context, c command) result {
-	for {
-		r := n.executeHere(ctx, c)
-		if l, known := n.links[r.Leader]; known {
-			r = forward(ctx, l, c)
-		}
-		deadline, _ := ctx.Deadline()
-		const pause = 50 * time.Millisecond
-		// An attempt that is cut short would turn a certain failure into an unknown outcome.
-		if r.Problem == nil || r.Problem.Type != wire.NoLeader || ctx.Err() != nil || time.Until(deadline) < 4*pause {
+	for ; ; time.Sleep(retryPause) {
+		if r := n.attempt(ctx, c); !r.is(wire.NoLeader) || !hasTime(ctx) {
 			return r
 		}
-		time.Sleep(pause)
 	}
+}
+
+const retryPause = 50 * time.Millisecond
+
+// hasTime reports whether another attempt is worthwhile. One that is cut short would turn a certain
+// failure into an unknown outcome.
+func hasTime(ctx context.Context) bool {
+	deadline, _ := ctx.Deadline()
+	return ctx.Err() == nil && time.Until(deadline) >= 4*retryPause
+}
+
+func (n *node) attempt(ctx context.Context, c command) result {
+	r := n.executeHere(ctx, c)
+	if l, known := n.links[r.Leader]; known {
+		return forward(ctx, l, c)
+	}
+	return r
 }
 
 func forward(ctx context.Context, leader link, c command) (r result) {
@@ -91,22 +98,8 @@ func (n *node) begin(r *request) {
 		n.reads[n.lastRead] = r
 		n.call("Read", func() { n.server.Read(n.lastRead) })
 	default:
-		data, _ := json.Marshal(r.command) // it has only texts and numbers
-		n.call("Propose", func() { r.entry = n.propose(data) })
-		n.waiting = append(n.waiting, r)
+		n.machine.write(r)
 	}
-}
-
-// propose returns the entry that the server has appended for a command.
-func (n *node) propose(data []byte) raft.EntryID {
-	before := len(n.state.Log)
-	n.server.Propose(slices.Clone(data))
-	for i := before; i < len(n.state.Log); i++ {
-		if e := n.state.Log[i]; bytes.Equal(e.Data, data) && e.Term == n.state.CurrentTerm && e.Kind != raft.EntryNoop {
-			return raft.EntryID{Index: raft.Index(i), Term: e.Term}
-		}
-	}
-	panic("it must append the command to Log, unchanged, in an entry of the current term")
 }
 
 func (n *node) failReads() {
@@ -116,29 +109,13 @@ func (n *node) failReads() {
 	clear(n.reads)
 }
 
-// apply applies the committed entries, and answers the requests that have waited for them.
-func (n *node) apply() {
-	type outcome struct {
-		term raft.Term
-		result
-	}
-	outcomes := map[raft.Index]outcome{}
-	for n.store.applied < n.state.CommitIndex && int(n.store.applied)+1 < len(n.state.Log) {
-		e := n.state.Log[n.store.applied+1]
-		r := n.store.apply(e)
-		outcomes[n.store.applied] = outcome{e.Term, r}
-	}
-	n.waiting = slices.DeleteFunc(n.waiting, func(r *request) bool {
-		switch o := outcomes[r.entry.Index]; {
-		case r.entry.Index > n.store.applied:
+// answerReads answers the confirmed reads whose entry is applied.
+func (n *node) answerReads() {
+	n.confirmed = slices.DeleteFunc(n.confirmed, func(r *request) bool {
+		if r.entry.Index > n.machine.lastApplied() {
 			return r.client.Err() != nil
-		case r.Op == opGet:
-			r.done <- n.store.get(r.Key)
-		case o.term == r.entry.Term:
-			r.done <- o.result
-		default:
-			r.done <- failure(wire.NoLeader, "another leader has replaced the entry of this write")
 		}
+		r.done <- n.machine.get(r.Key)
 		return true
 	})
 	maps.DeleteFunc(n.reads, func(_ uint64, r *request) bool { return r.client.Err() != nil })

@@ -14,14 +14,14 @@ func TestWriteWhoseEntryWasReplacedFails(t *testing.T) {
 	data, _ := json.Marshal(write)
 	lost := &request{write, t.Context(), raft.EntryID{Index: 2, Term: 2}, make(chan result, 1)}
 	kept := &request{write, t.Context(), raft.EntryID{Index: 2, Term: 3}, make(chan result, 1)}
-	n := &node{store: store{items: map[string]item{}}, waiting: []*request{lost, kept}}
+	n := &store{node: new(node), items: map[string]item{}, writes: []*request{lost, kept}}
 	n.state.Log = []raft.Entry{{}, entry(1, 1), raft.NewEntry(kept.entry, raft.EntryCommand, data)}
 	n.state.CommitIndex = 1
-	if n.apply(); len(n.waiting) != 2 {
+	if n.apply(); len(n.writes) != 2 {
 		t.Fatal("a write is answered before its entry is committed")
 	}
 	n.state.CommitIndex = 2
-	if n.apply(); len(n.waiting) != 0 {
+	if n.apply(); len(n.writes) != 0 {
 		t.Fatal("a write still waits")
 	}
 	if r := <-lost.done; r.Problem == nil || r.Problem.Type != wire.NoLeader {

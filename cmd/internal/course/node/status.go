@@ -17,8 +17,9 @@ type Status struct {
 	Role        string
 	CurrentTerm raft.Term
 	CommitIndex raft.Index
-	// Log has the last entries.
-	Log []Entry
+	// Snapshot is the last entry that the snapshot covers, and Log has the last entries after it.
+	Snapshot raft.EntryID `json:",omitzero"`
+	Log      []Entry
 }
 
 // Entry describes an entry of the log.
@@ -33,9 +34,10 @@ const maxShownEntries = 50
 func (n *node) serveStatus(ctx context.Context, w http.ResponseWriter) {
 	done := make(chan Status, 1)
 	n.submit(ctx, func() {
-		s := Status{Role: n.state.Role.String(), CurrentTerm: n.state.CurrentTerm, CommitIndex: n.state.CommitIndex}
-		for i := max(1, len(n.state.Log)-maxShownEntries); i < len(n.state.Log); i++ {
-			s.Log = append(s.Log, Entry{n.state.Log[i].ID(), describe(n.state.Log[i])})
+		s := Status{Role: n.state.Role.String(), CurrentTerm: n.state.CurrentTerm, CommitIndex: n.state.CommitIndex, Snapshot: n.state.Snapshot.Last}
+		seen := map[session]bool{}
+		for i := max(int(s.Snapshot.Index)+1, len(n.state.Log)-maxShownEntries); i < len(n.state.Log); i++ {
+			s.Log = append(s.Log, Entry{n.state.Log[i].ID(), n.describe(n.state.Log[i], seen)})
 		}
 		done <- s
 	})
@@ -47,16 +49,22 @@ func (n *node) serveStatus(ctx context.Context, w http.ResponseWriter) {
 	}
 }
 
-func describe(e raft.Entry) string {
-	switch c, ok := commandOf(e); {
+// describe describes an entry. seen has the commands of the entries before it.
+func (n *node) describe(e raft.Entry, seen map[session]bool) string {
+	c, ok := n.machine.commandOf(e)
+	retry := ""
+	if seen[c.Session] {
+		retry = " (retry)"
+	}
+	switch seen[c.Session] = c.Session.ID != 0; {
 	case e.Index == 1:
 		return "members"
 	case !ok:
 		return "no-op"
 	case c.Op == opPut:
-		return fmt.Sprintf("put %s=%s", abbreviate(c.Key), abbreviate(c.Value))
+		return fmt.Sprintf("put %s=%s%s", abbreviate(c.Key), abbreviate(c.Value), retry)
 	default:
-		return "delete " + abbreviate(c.Key)
+		return "delete " + abbreviate(c.Key) + retry
 	}
 }
 
