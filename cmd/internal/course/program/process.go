@@ -29,6 +29,8 @@ const maxLine = 32 << 20
 type Process struct {
 	command *exec.Cmd
 	kill    func()
+	// greeting is the first line that it should print.
+	greeting string
 	// in and out are this side of its standard input and output.
 	in, out *os.File
 	lines   *bufio.Reader
@@ -44,14 +46,12 @@ type Process struct {
 // Start starts the program and waits for its greeting. Its standard error goes to printed. It is
 // killed when ctx ends. With lines, it is asked to report the lines that run.
 func (p *Program) Start(ctx context.Context, printed io.Writer, lines bool) (*Process, *protocol.Error) {
-	command := exec.Command(p.Command[0], p.Command[1:]...)
-	command.Dir, command.Stderr, command.WaitDelay = p.Dir, printed, time.Second
-	// Without a fixed seed, the order of a set of strings in Python differs from process to process.
-	command.Env = append(command.Environ(), "PYTHONHASHSEED=0", "BALSA_LINES=")
+	command := p.command()
+	command.Stderr, command.WaitDelay = printed, time.Second
 	if lines {
 		command.Env = append(command.Env, "BALSA_LINES=1")
 	}
-	process := &Process{command: command, ended: make(chan struct{})}
+	process := &Process{command: command, greeting: protocol.Greeting(p.Store), ended: make(chan struct{})}
 	if err := process.start(); err != nil {
 		return nil, &protocol.Error{
 			Summary: "Your program cannot be started.", Detail: fmt.Sprintf("The command %s fails: %v.", shell.Command(p.Command...), err),
@@ -65,7 +65,7 @@ func (p *Program) Start(ctx context.Context, printed io.Writer, lines bool) (*Pr
 	process.running.Go(func() { process.watch(ctx) })
 	greeting, failed := process.exchange(nil, greetingTicks)
 	if failed == nil {
-		failed = protocol.CheckGreeting(greeting)
+		failed = protocol.CheckGreeting(greeting, p.Store)
 	}
 	if failed != nil {
 		process.Close()
@@ -136,7 +136,7 @@ func (p *Process) exchange(request []byte, ticks int32) ([]byte, *protocol.Error
 	if err == nil {
 		return p.line, nil
 	}
-	awaited := fmt.Sprintf(`its first line, {"Protocol":%d}`, protocol.Version)
+	awaited := "its first line, " + p.greeting
 	if request != nil {
 		awaited = "an answer to " + protocol.Excerpt(request)
 	}

@@ -21,7 +21,7 @@ const greets = `echo '{"Protocol":1}'; `
 // withChild returns a program that starts a child before it runs a script. All its processes hold a
 // named pipe open, which ends when none is left.
 func withChild(t *testing.T, script string) (p Program, awaitEnd func()) {
-	p = Program{t.TempDir(), []string{"sh", "-c", "exec 3>alive; sleep 600 >/dev/null 2>&1 & " + script}}
+	p = Program{Dir: t.TempDir(), Command: []string{"sh", "-c", "exec 3>alive; sleep 600 >/dev/null 2>&1 & " + script}}
 	name := filepath.Join(p.Dir, "alive")
 	if err := syscall.Mkfifo(name, 0o600); err != nil {
 		t.Fatal(err)
@@ -43,7 +43,7 @@ func TestBrokenProgramIsExplainedAndEnded(t *testing.T) {
 	level.CI(t)
 	for script, want := range map[string]string{
 		"echo hello; sleep 600":                     "Its first line must be {\"Protocol\":1}, but is `hello`",
-		`echo '{"Protocol":2}'; sleep 600`:          "It has version 2",
+		`echo '{"Protocol":3}'; sleep 600`:          "It has version 3",
 		"exit 3":                                    "(exit status 3) before it printed its first line",
 		greets + "read request":                     "until its standard input is closed",
 		greets + "read request; kill -9 $$":         "(signal: killed) before it printed an answer to `request`",
@@ -100,7 +100,7 @@ func TestEndIsNoticedAlthoughDaemonHasOutput(t *testing.T) {
 		t.Skip("needs setsid")
 	}
 	// The daemon ends with its standard input.
-	p := Program{t.TempDir(), []string{"sh", "-c", `mkfifo detached; exec 3<&0; setsid sh -c ': >detached; read line' <&3 2>&- & : <detached`}}
+	p := Program{Dir: t.TempDir(), Command: []string{"sh", "-c", `mkfifo detached; exec 3<&0; setsid sh -c ': >detached; read line' <&3 2>&- & : <detached`}}
 	if _, failed := p.Start(t.Context(), io.Discard, false); failed == nil || !strings.Contains(failed.Summary, "ended too early") {
 		t.Errorf("got %v", failed)
 	}

@@ -2,7 +2,8 @@
 // protocol of package protocol.
 //
 // Files: program.go (which command a folder has), process.go (the process and its limits),
-// group_unix.go (what it starts), record.go (a run with its lines), python (the skeleton, and the protocol in Python).
+// group_unix.go (what it starts), record.go (a run with its lines), replay.go (a run in a
+// debugger), python (the skeleton, and the protocol in Python).
 package program
 
 import (
@@ -26,7 +27,7 @@ const (
 	// CommandFile names the command of a program, in the student's folder.
 	CommandFile = "program.json"
 	// Variable is the environment variable that gives the nodes of a real cluster their [Program], as JSON.
-	Variable = "BALSA_EXERCISE_PROGRAM"
+	Variable = "_BALSA_EXERCISE_PROGRAM"
 	// PythonDir contains the skeleton in Python, relative to the root of the module.
 	PythonDir = "cmd/internal/course/program/python"
 )
@@ -36,6 +37,19 @@ type Program struct {
 	// Dir is the student's folder, in which Command runs. It is an absolute path.
 	Dir     string
 	Command []string
+	// Store is set for the exercise your-store, and Python for a program that balsa_host.py runs.
+	Store, Python bool
+}
+
+// storeFolder is the name of the folder of a store.
+const storeFolder = "your-store"
+
+func (p *Program) command() *exec.Cmd {
+	command := exec.Command(p.Command[0], p.Command[1:]...)
+	command.Dir = p.Dir
+	// Without a fixed seed, the order of a set of strings in Python differs from process to process.
+	command.Env = append(command.Environ(), "PYTHONHASHSEED=0", "BALSA_LINES=")
+	return command
 }
 
 // Find returns the program in a student's folder, or nil if the server is written in Go. root is
@@ -62,7 +76,7 @@ func Find(root, dir string) (*Program, error) {
 	if decoder.Decode(&content) != nil || len(content.Command) == 0 || content.Command[0] == "" {
 		return nil, fmt.Errorf(`%s must name the command of your program, as in {"command": ["node", "server.js"]}: see %s`, file, protocol.Page)
 	}
-	return &Program{dir, content.Command}, nil
+	return &Program{Dir: dir, Command: content.Command, Store: filepath.Base(dir) == storeFolder}, nil
 }
 
 // findPython returns the program of a folder with server.py and without Go files. The other Python
@@ -85,7 +99,7 @@ func findPython(root, dir string) (*Program, error) {
 	}
 	for _, name := range names {
 		if _, err := exec.LookPath(name); err == nil {
-			return &Program{dir, []string{name, "-B", host}}, nil
+			return &Program{Dir: dir, Command: []string{name, "-B", host, filepath.Base(dir)}, Store: filepath.Base(dir) == storeFolder, Python: true}, nil
 		}
 	}
 	return nil, fmt.Errorf("server.py needs Python 3.9 or later, but %s is not in your PATH: install it from https://www.python.org", names[0])

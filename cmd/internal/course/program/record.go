@@ -30,5 +30,6 @@ func (p *Program) Record(ctx context.Context, printed io.Writer, run func()) (pr
 		return r.Files[file]
 	})
 	run()
+	r.Notes = client.Notes()
 	return r, client.Failed()
 }

@@ -3,7 +3,7 @@
 // and calls of the Host. It starts no process, so the lab can use it in a browser: see package program.
 //
 // Files: client.go (one exchange), server.go (the calls and their effects), wire.go (the JSON
-// forms), repeat.go (finds a program that is not deterministic), lines.go (the student's lines),
+// forms), store.go (what version 2 adds to both), repeat.go (finds a program that is not deterministic), lines.go (the student's lines),
 // recording.go (answers for the lab).
 package protocol
 
@@ -13,13 +13,14 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 
 	"balsa/raft"
 )
 
-// Version is the version of the protocol.
-const Version = 1
+// Version is the latest version of the protocol. Version 1 has everything except stores.
+const Version = 2
 
 // Page describes the protocol.
 const Page = "docs/course/protocol.md"
@@ -44,6 +45,7 @@ type Client struct {
 	// answers is nil unless answers are compared, and source unless lines are recorded.
 	answers map[history]answer
 	source  *source
+	notes   []string
 }
 
 // NewClient returns a client of a program that has sent its greeting.
@@ -55,13 +57,26 @@ func NewClient(exchange func(request []byte) ([]byte, *Error)) *Client {
 // servers has panicked with this error.
 func (c *Client) Failed() *Error { return c.failed }
 
+// Notes returns the first notes that the program has added to its answers.
+func (c *Client) Notes() []string { return c.notes }
+
+const maxNotes = 3
+
 func (c *Client) fail(e *Error) {
 	c.failed = e
 	panic(e)
 }
 
-// CheckGreeting checks the first line of a program.
-func CheckGreeting(line []byte) *Error {
+// Greeting returns the first line of a program with the lowest version that it needs.
+func Greeting(store bool) string {
+	if store {
+		return `{"Protocol":2}`
+	}
+	return `{"Protocol":1}`
+}
+
+// CheckGreeting checks the first line of a program, which may have to be a store.
+func CheckGreeting(line []byte, store bool) *Error {
 	var greeting struct{ Protocol int }
 	line = bytes.TrimPrefix(line, []byte("\ufeff")) // .NET can begin a stream with a byte order mark
 	if bytes.IndexByte(line, 0) >= 0 {
@@ -69,8 +84,13 @@ func CheckGreeting(line []byte) *Error {
 	}
 	switch err := json.Unmarshal(line, &greeting); {
 	case err != nil || greeting.Protocol == 0:
-		return foreignOutput(fmt.Sprintf(`Its first line must be {"Protocol":%d}, but is %s.`, Version, Excerpt(line)))
-	case greeting.Protocol != Version:
+		return foreignOutput(fmt.Sprintf(`Its first line must be %s, but is %s.`, Greeting(store), Excerpt(line)))
+	case greeting.Protocol == 1 && store:
+		return &Error{
+			"Your program is not a store yet.", `Its first line is {"Protocol":1}, and that version has no clients and no snapshots.`,
+			`Print {"Protocol":2}, and follow the section "A store" of ` + Page + ".",
+		}
+	case greeting.Protocol < 1 || greeting.Protocol > Version:
 		return &Error{
 			"Your program uses another version of the protocol.",
 			fmt.Sprintf("It has version %d, and this balsa has version %d.", greeting.Protocol, Version), "Follow " + Page + " of this balsa.",
@@ -116,6 +136,9 @@ func (c *Client) ask(s *server, r request) (a answer) {
 	}
 	if err != nil {
 		panic(invalid("%s", describeMismatch(err)))
+	}
+	if a.Note != "" && len(c.notes) < maxNotes && !slices.Contains(c.notes, a.Note) {
+		c.notes = append(c.notes, a.Note)
 	}
 	if c.answers != nil {
 		c.compare(s, call, a)

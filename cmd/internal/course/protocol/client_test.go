@@ -23,12 +23,16 @@ func (h *host) Save()                            { h.note("save", h.CurrentTerm,
 func (h *host) ResetElectionTimer()              { h.note("timer", h.Role) }
 func (h *host) AnswerRead(uint64, raft.Index)    { h.note("read") }
 
-// converse creates server 1, and lets its election timer run out for each further answer.
-func converse(answers ...string) (h *host, requests []string, problem string) {
-	h = &host{State: course.State{
+func newHost() *host {
+	return &host{State: course.State{
 		ID: 1, Peers: []raft.NodeID{2, 3}, CurrentTerm: 1, NextIndex: map[raft.NodeID]raft.Index{}, MatchIndex: map[raft.NodeID]raft.Index{},
 		Log: []raft.Entry{{}, raft.NewEntry(raft.EntryID{Index: 1, Term: 1}, raft.EntryConfiguration, []byte{1, 3})},
 	}}
+}
+
+// converse creates server 1, and lets its election timer run out for each further answer.
+func converse(answers ...string) (h *host, requests []string, problem string) {
+	h = newHost()
 	defer func() {
 		if p := recover(); p != nil {
 			problem = fmt.Sprint(p)
@@ -56,7 +60,7 @@ func TestConversationOfThePageWorks(t *testing.T) {
 	for _, m := range regexp.MustCompile(`(?m)^([←→]) (.*)`).FindAllStringSubmatch(text, -1) {
 		lines[m[1]] = append(lines[m[1]], m[2])
 	}
-	if failed := CheckGreeting([]byte(lines["←"][0])); failed != nil {
+	if failed := CheckGreeting([]byte(lines["←"][0]), false); failed != nil {
 		t.Error(failed)
 	}
 	h, requests, problem := converse(lines["←"][1:]...)
@@ -66,10 +70,10 @@ func TestConversationOfThePageWorks(t *testing.T) {
 }
 
 func TestGreetingFromWindows(t *testing.T) {
-	if failed := CheckGreeting([]byte("\ufeff{\"Protocol\":1}\r\n")); failed != nil {
+	if failed := CheckGreeting([]byte("\ufeff{\"Protocol\":1}\r\n"), false); failed != nil {
 		t.Errorf("with a byte order mark: %v", failed)
 	}
-	if failed := CheckGreeting([]byte("\xff\xfe{\x00\"\x00P\x00")); failed == nil || !strings.Contains(failed.Remedy, "UTF-8") {
+	if failed := CheckGreeting([]byte("\xff\xfe{\x00\"\x00P\x00"), false); failed == nil || !strings.Contains(failed.Remedy, "UTF-8") {
 		t.Errorf("in UTF-16: %v", failed)
 	}
 }
@@ -102,12 +106,55 @@ func TestInvalidAnswerIsExplained(t *testing.T) {
 		state(`:2`, `:3`):                    "the log had only 2 entries",
 		state(`[]`, `[{"Index":2}]`):         `the Kind of entry 2 is ""`,
 		action(`{"Do":"send"}`):              `the Do of an action is "send"`,
+		action(`{"Do":"Fail","ID":1}`):       "only the exercise your-store allows",
 		action(`{"Do":"Save"}`):              "the CurrentTerm of Save is missing",
 		action(`{"Do":"Send","Message":{}}`): "the Term of a Message is missing",
 		`{"Number":1,"Panic":"a\nb\u001b"}`:  "a b",
 	} {
 		if _, _, problem := converse(answer); !strings.Contains(problem, want) || strings.ContainsAny(problem, "\n\x1b") {
 			t.Errorf("%s: got %q, want %q", answer, problem, want)
+		}
+	}
+}
+
+// storeHost fills up the log like a real one.
+type storeHost struct {
+	host
+	machine course.Machine
+}
+
+func (h *storeHost) Machine() *course.Machine       { return &h.machine }
+func (h *storeHost) Reply(id uint64, result string) { h.note("reply", id, result) }
+func (h *storeHost) Fail(id uint64)                 { h.note("fail", id) }
+
+func (h *storeHost) Save() {
+	h.note("save", string(h.Snapshot.Data), h.Log[len(h.Log)-1].Kind == course.EntryCompacted)
+	h.Log = []raft.Entry{{}, h.Log[1], {Index: 2, Term: 2, Kind: course.EntryCompacted}}
+}
+
+func TestActionsOfStore(t *testing.T) {
+	const snapshot = `"Snapshot":{"Last":{"Index":2,"Term":2},"Data":"d"},`
+	save := func(snapshot, entries string) string {
+		return `{"Do":"Save","CurrentTerm":1,` + snapshot + `"Keep":2,"Log":[` + entries + `]}`
+	}
+	for action, want := range map[string]string{
+		`{"Do":"Reply","ID":7,"Result":"ab"},{"Do":"Fail","ID":8}`: "[reply 7 ab fail 8] {map[x:a] 1}",
+		`{"Do":"Reply","ID":7,"Result":null}`:                      "the Result of Reply must be a string",
+		save(snapshot, `{"Index":2,"Term":2,"Kind":"no-op"}`):      "[save d true]",
+		save(snapshot, `{"Index":2,"Term":3,"Kind":"compacted"}`):  "entry 2 has term 3, but the Terms of InstallSnapshot give 2",
+		save(snapshot, ""): "its Log lacks entry 2",
+		save("", `{"Index":2,"Term":2,"Kind":"compacted"}`): "has reported no Snapshot that covers",
+	} {
+		h := &storeHost{host: *newHost()}
+		got := func() (text string) {
+			defer func() { text = fmt.Sprint(h.did, h.machine, recover()) }()
+			NewClient(func([]byte) ([]byte, *Error) {
+				return []byte(`{"Number":1,"Actions":[` + action + `],` + strings.Replace(follower, "{", `{"LastApplied":1,"Values":{"x":"a"},`, 1) + `}`), nil
+			}).New(&h.State, h)
+			return ""
+		}()
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", action, got, want)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -22,8 +23,7 @@ type line struct {
 	Line int
 	// Frame tells the calls of a function apart.
 	Frame int
-	// Result is that of a condition, and Values is the condition with the values in it.
-	Result *bool
+	// Values is a condition with the values in it.
 	Values string
 	// Fields are those on which a condition depends.
 	Fields string
@@ -56,7 +56,7 @@ type source struct {
 // lines. read returns the text of a file in the folder, or "".
 func (c *Client) NewWithLines(folder string, read func(file string) string) func(*course.State, course.Host) course.Server {
 	c.source = &source{numbers: map[function]int32{}, folder: folder, read: read}
-	return effects.Watch(c.New)
+	return effects.WatchStore(c.New, c.newStore)
 }
 
 // number returns the number of a function for [probe.Enter].
@@ -105,12 +105,17 @@ type frame struct {
 // context is the number of lines that are shown around a line without a function.
 const context = 6
 
-func (t *trace) record(l line) {
+// record records a line. result is that of a condition, or nil.
+func (t *trace) record(l line, result any) {
+	holds, isCondition := result.(bool)
+	if result != nil && !isCondition {
+		panic(invalid("the Result of a Line must be true or false"))
+	}
 	if t.source == nil {
 		return
 	}
-	if l.Result != nil {
-		effects.Evaluated(fmt.Sprint(path.Base(l.File), ":", l.Line), l.Fields, *l.Result) // the program has inverted it
+	if isCondition {
+		effects.Evaluated(fmt.Sprint(path.Base(l.File), ":", l.Line), l.Fields, holds) // the program has inverted it
 	}
 	if l.First == 0 && l.Last == 0 {
 		l.First, l.Last = max(1, l.Line-context), l.Line+context
@@ -131,7 +136,7 @@ func (t *trace) record(l line) {
 		t.calls[frame{l.function, l.Frame}] = call
 	}
 	first := int32(i * pointsPerLine)
-	if l.Result == nil {
+	if !isCondition {
 		call.Ran(first + statementPoint)
 		return
 	}
@@ -140,13 +145,23 @@ func (t *trace) record(l line) {
 		t.source.publish()
 	}
 	probe.Value(call, first+valuesPoint, cmp.Or(l.Values, strings.TrimSpace(lines[i].Text)))
-	probe.Value(call, first+conditionPoint, *l.Result)
+	probe.Value(call, first+conditionPoint, holds)
 }
 
 // panicAtLine is a panic in the last line that was recorded: see [probe.Watch].
 type panicAtLine string
 
 func (panicAtLine) InLastLine() {}
+
+// blame adds its line to the panic of the first of some actions. That is the next one that they report.
+func (t *trace) blame(p any, actions []action) any {
+	i := slices.IndexFunc(actions, func(a action) bool { return a.Do == "Line" })
+	if i < 0 || t.source == nil {
+		return p
+	}
+	t.record(actions[i].line, nil)
+	return t.panicOf(fmt.Sprint(p))
+}
 
 func (t *trace) panicOf(text string) any {
 	words := strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || !unicode.IsGraphic(r) }) // one line for a terminal

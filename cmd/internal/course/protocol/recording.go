@@ -8,6 +8,8 @@ type Recording struct {
 	Answers []string
 	// Files are the texts of the files whose lines have run.
 	Files map[string]string
+	// Notes are those of [Client.Notes].
+	Notes []string
 }
 
 // Replay returns a constructor of servers that give the recorded answers. They must get the same

@@ -2,10 +2,10 @@ package protocol
 
 import (
 	"cmp"
-	"encoding/base64"
 	"fmt"
 
 	"balsa/raft"
+	"balsa/raft/course"
 )
 
 // The JSON forms. Their names are those of package course, which the judge uses in its reports.
@@ -28,6 +28,7 @@ type answer struct {
 	Actions []action
 	State   *state
 	Panic   string
+	Note    string
 }
 
 type persistent struct {
@@ -36,6 +37,8 @@ type persistent struct {
 	// Keep is the number of entries before Log that are unchanged.
 	Keep uint `json:",omitempty"`
 	Log  *[]entry
+	// Snapshot is nil if it is unchanged.
+	Snapshot *snapshot `json:",omitempty"`
 }
 
 type state struct {
@@ -45,6 +48,9 @@ type state struct {
 	// A negative NextIndex wraps around as in Go, so that the judge names the same rule.
 	NextIndex  map[raft.NodeID]int64
 	MatchIndex map[raft.NodeID]raft.Index
+	// Only a store has these. Values is nil if it is unchanged.
+	LastApplied *raft.Index       `json:",omitempty"`
+	Values      map[string]string `json:",omitzero"`
 }
 
 type action struct {
@@ -54,9 +60,11 @@ type action struct {
 	Message *message
 	// Save
 	persistent
-	// AnswerRead
+	// AnswerRead, Reply and Fail
 	ID    *uint64
 	Index *raft.Index
+	// Result is a string in Reply, and a bool in Line.
+	Result any
 	// Line
 	line
 	State *state
@@ -69,7 +77,7 @@ type entry struct {
 	Data  string
 }
 
-// message is any of the four messages, as a program sends it.
+// message is any of the messages, as a program sends it.
 type message struct {
 	Type                                   string
 	From                                   raft.NodeID // ignored
@@ -79,11 +87,13 @@ type message struct {
 	LeaderCommit, MatchIndex, RejectedPrev raft.Index
 	Granted, Success                       bool
 	Round                                  uint64
+	Snapshot                               *snapshot
+	Terms                                  []raft.Term // ignored
 }
 
 var (
 	roles = map[string]raft.Role{"follower": raft.Follower, "candidate": raft.Candidate, "leader": raft.Leader}
-	kinds = map[string]raft.EntryKind{"command": raft.EntryCommand, "no-op": raft.EntryNoop, "configuration": raft.EntryConfiguration}
+	kinds = map[string]raft.EntryKind{"command": raft.EntryCommand, "no-op": raft.EntryNoop, "configuration": raft.EntryConfiguration, compacted: course.EntryCompacted}
 )
 
 func invalid(format string, args ...any) string {
@@ -101,7 +111,9 @@ func required[T any](field *T, name string) T {
 func encodeEntries(entries []raft.Entry) []entry {
 	all := make([]entry, len(entries))
 	for i, e := range entries {
-		all[i] = entry{e.Index, e.Term, cmp.Or(e.Kind, raft.EntryNoop).String(), base64.StdEncoding.EncodeToString(e.Data)}
+		if all[i] = (entry{e.Index, e.Term, compacted, ""}); e.Kind != course.EntryCompacted {
+			all[i].Kind, all[i].Data = cmp.Or(e.Kind, raft.EntryNoop).String(), encodeData(e)
+		}
 	}
 	return all
 }
@@ -110,11 +122,15 @@ func appendDecoded(log []raft.Entry, entries []entry) []raft.Entry {
 	for _, e := range entries {
 		kind, known := kinds[e.Kind]
 		if !known {
-			panic(invalid(`the Kind of entry %d is %.40q; want "command", "no-op" or "configuration"`, e.Index, e.Kind))
+			panic(invalid(`the Kind of entry %d is %.40q; want "command", "no-op", "configuration" or "compacted"`, e.Index, e.Kind))
 		}
-		data, err := base64.StdEncoding.DecodeString(e.Data)
+		if kind == course.EntryCompacted {
+			log = append(log, raft.Entry{Index: e.Index, Term: e.Term, Kind: kind})
+			continue
+		}
+		data, err := decodeData(e.Data)
 		if err != nil {
-			panic(invalid("the Data of entry %d is %.40q; want the unchanged Command of Propose, or an empty string", e.Index, e.Data))
+			panic(invalid("the Data of entry %d is %.40q; want the unchanged Command that it was given, or an empty string", e.Index, e.Data))
 		}
 		log = append(log, raft.NewEntry(raft.EntryID{Index: e.Index, Term: e.Term}, kind, data))
 	}
@@ -155,20 +171,35 @@ func encodeMessage(m raft.Message) any {
 			Hint                     raft.EntryID
 			Round                    uint64
 		}{header{"AppendEntriesReply", m.From, m.Term}, b.Success, b.MatchIndex, b.RejectedPrev, b.Hint, b.Round}
+	case *course.InstallSnapshot:
+		return struct {
+			header
+			Snapshot *snapshot
+			Terms    []raft.Term
+		}{header{"InstallSnapshot", m.From, m.Term}, encodeSnapshot(b.Snapshot), b.Terms}
 	}
 	panic(fmt.Sprintf("version %d of the protocol has no message %v", Version, m.Body))
 }
 
-func (m message) body() raft.Body {
+// body returns the message of a server with this state.
+func (m message) body(sender *course.State) raft.Body {
 	switch m.Type {
 	case "RequestVote":
 		return &raft.RequestVote{LastLog: m.LastLog}
 	case "RequestVoteReply":
 		return &raft.RequestVoteReply{Granted: m.Granted}
 	case "AppendEntries":
-		return &raft.AppendEntries{Prev: m.Prev, Entries: appendDecoded(nil, m.Entries), LeaderCommit: m.LeaderCommit, Round: m.Round}
+		entries := appendDecoded(nil, m.Entries)
+		for i, e := range entries { // a program need not remove the commands itself
+			if 1 < e.Index && e.Index <= sender.Snapshot.Last.Index {
+				entries[i].Kind = course.EntryCompacted
+			}
+		}
+		return &raft.AppendEntries{Prev: m.Prev, Entries: entries, LeaderCommit: m.LeaderCommit, Round: m.Round}
+	case "InstallSnapshot":
+		return &course.InstallSnapshot{Snapshot: m.Snapshot.or(sender.Snapshot)}
 	case "AppendEntriesReply":
 		return &raft.AppendEntriesReply{Success: m.Success, MatchIndex: m.MatchIndex, RejectedPrev: m.RejectedPrev, Hint: m.Hint, Round: m.Round}
 	}
-	panic(invalid("the Type of a Message is %.40q; want RequestVote, RequestVoteReply, AppendEntries or AppendEntriesReply", m.Type))
+	panic(invalid("the Type of a Message is %.40q; want RequestVote, RequestVoteReply, AppendEntries, AppendEntriesReply or InstallSnapshot", m.Type))
 }

@@ -10,11 +10,13 @@ from course import (
     Body,
     Entry,
     EntryID,
+    InstallSnapshot,
     Kind,
     Message,
     RequestVote,
     RequestVoteReply,
     Role,
+    Snapshot,
     State,
 )
 
@@ -46,9 +48,16 @@ def decode_id(id: Json) -> EntryID:
     return EntryID(id["Index"], id["Term"])
 
 
+def decode_snapshot(s: Json) -> Snapshot:
+    return Snapshot(decode_id(s["Last"]), s["Data"])
+
+
 def decode_state(request: Json) -> State:
     s = request["State"]
-    return State(request["Server"], request["Peers"], Role.FOLLOWER, s["CurrentTerm"], s["VotedFor"], decode_entries(s["Log"]), 0, {}, {})
+    state = State(request["Server"], request["Peers"], Role.FOLLOWER, s["CurrentTerm"], s["VotedFor"], decode_entries(s["Log"]), s["CommitIndex"], {}, {})
+    if "Snapshot" in s:
+        state.snapshot = decode_snapshot(s["Snapshot"])
+    return state
 
 
 def decode_message(m: Json) -> Message:
@@ -59,6 +68,8 @@ def decode_message(m: Json) -> Message:
         body = AppendEntriesReply(m["Success"], m["MatchIndex"], m["RejectedPrev"], decode_id(m["Hint"]), m["Round"])
     elif m["Type"] == "RequestVote":
         body = RequestVote(decode_id(m["LastLog"]))
+    elif m["Type"] == "InstallSnapshot":
+        body = InstallSnapshot(decode_snapshot(m["Snapshot"]))
     else:
         body = RequestVoteReply(m["Granted"])
     return Message(m["From"], m["Term"], body)
@@ -79,7 +90,15 @@ def encode_id(id: EntryID, name: str) -> Json:
     return {"Index": number(id.index, name + ".index"), "Term": number(id.term, name + ".term")}
 
 
-def encode_message(term: int, b: Body) -> Json:
+def encode_snapshot(s: Snapshot, reported: State) -> Json:
+    """Return the field Snapshot, unless it is unchanged."""
+    if s == reported.snapshot:
+        return {}
+    expect(s, Snapshot, "snapshot")
+    return {"Snapshot": {"Last": encode_id(s.last, "snapshot.last"), "Data": expect(s.data, str, "snapshot.data")}}
+
+
+def encode_message(term: int, b: Body, reported: State) -> Json:
     m: Json
     if isinstance(b, AppendEntries):
         m = {
@@ -102,33 +121,45 @@ def encode_message(term: int, b: Body) -> Json:
         m = {"Type": "RequestVote", "LastLog": encode_id(b.last_log, "last_log")}
     elif isinstance(b, RequestVoteReply):
         m = {"Type": "RequestVoteReply", "Granted": expect(b.granted, bool, "granted")}
+    elif isinstance(b, InstallSnapshot):
+        m = {"Type": "InstallSnapshot", **encode_snapshot(b.snapshot, reported)}
     else:
-        raise TypeError(f"send takes a RequestVote, an AppendEntries or one of their replies, not {b!r:.60}")
+        raise TypeError(f"send takes a message of course.py, such as a RequestVote, not {b!r:.60}")
     m["Term"] = number(term, "current_term")
     return m
 
 
-def encode_persistent(s: State, reported: list[Entry]) -> Json:
-    """Return term, vote and the changes since the log that was reported, which it brings up to date."""
-    log = expect(s.log, list, "log")
-    keep = min(len(log), len(reported))
-    if log != reported and log[:keep] != reported[:keep]:
-        keep = next(i for i in range(keep) if log[i] != reported[i])
+def encode_persistent(s: State, reported: State, store: bool) -> Json:
+    """Return term, vote and the changes since the state that was reported, which it brings up to date."""
+    log, old = expect(s.log, list, "log"), reported.log
+    keep = min(len(log), len(old))
+    if log != old and log[:keep] != old[:keep]:
+        keep = next(i for i in range(keep) if log[i] != old[i])
     fields = {
         "CurrentTerm": number(s.current_term, "current_term"),
         "VotedFor": None if s.voted_for is None else number(s.voted_for, "voted_for"),
         "Keep": keep,
         "Log": [encode_entry(e) for e in log[keep:]],
     }
-    reported[keep:] = log[keep:]
+    if store and s.snapshot is not reported.snapshot:
+        fields.update(encode_snapshot(s.snapshot, reported))
+        reported.snapshot = s.snapshot
+    old[keep:] = log[keep:]
     return fields
 
 
-def encode_state(s: State, reported: list[Entry]) -> Json:
-    return {
+def encode_state(s: State, reported: State, store: bool) -> Json:
+    fields = {
         "Role": expect(s.role, Role, "role").value,
         "CommitIndex": number(s.commit_index, "commit_index"),
         "NextIndex": {number(p, "a key of next_index"): expect(i, int, "each next_index") for p, i in expect(s.next_index, dict, "next_index").items()},
         "MatchIndex": {number(p, "a key of match_index"): number(i, "each match_index") for p, i in expect(s.match_index, dict, "match_index").items()},
-        **encode_persistent(s, reported),
     }
+    values = reported.values
+    if store:
+        fields["LastApplied"] = number(s.last_applied, "last_applied")
+        if s.values != values:
+            values = fields["Values"] = {expect(k, str, "each key of values"): expect(v, str, "each value") for k, v in expect(s.values, dict, "values").items()}
+    fields.update(encode_persistent(s, reported, store))
+    reported.values = values  # only now, because an exception discards the fields
+    return fields

@@ -6,6 +6,7 @@ the state and of the messages.
 
     balsa exercise check your-raft    run the stages, up to the first failure
     balsa exercise hint your-raft     get a hint for the current stage
+    balsa exercise replay your-raft   repeat a failure in pdb
     balsa lab --exercise your-raft    see a failure step by step, at your own lines
 
 Failures and hints spell names in the same way for all languages: VotedFor is your voted_for, and
@@ -19,7 +20,7 @@ The stages
    commit_index. The check lets no server with an outdated log start an election yet.
 3. Crashes (chapter 4): call save. In stages 1 and 2, the host does that for you.
 4. Safety (chapter 5; §5.4): the election restriction, and the rule for committing entries of
-   earlier terms, if you do not have it yet.
+   earlier terms, if you do not have it yet. Before this stage, the host sets last_log for you.
 5. Reads (chapter 6; §8): the no-op of a new leader, and read. Add the no-op last: it needs the
    rules of stage 4, and it hides mistakes in them.
 
