@@ -112,11 +112,14 @@ func TestStudentSeesMistakeInBrowser(t *testing.T) {
 		t.Fatalf("the simulator after an edit: %v, %v", response, err)
 	}
 	page.Do(chromedp.Navigate("about:blank"), chromedp.Navigate(address+link))
+	expectText(page, "#source .hit", `Mistake == "figure-8"`) // the step and the line that the check has named
+	page.Screenshot("figure-8-mistake")
+	page.Press(kb.End)
 	expectText(page, "#heading.bad", "Committed entries are never lost")
 	expectText(page, "#text", "which the leader of term 4 has committed")
 	page.Screenshot("figure-8")
 	browser.Evaluate[bool](page, "document.querySelector('#guarantees .bad button:last-child').click(), true")
-	expectText(page, "#source .hit", "s.CommitIndex = n")
+	expectText(page, "#source .hit", `Mistake == "figure-8"`)
 	page.Screenshot("figure-8-cause")
 	if browser.Evaluate[bool](page, "!!document.querySelector('#source input')") {
 		t.Error("the page offers to switch a rule off")

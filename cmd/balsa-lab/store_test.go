@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -40,4 +41,22 @@ func TestStoreIsShownInBrowser(t *testing.T) {
 	expectText(page, "#source h2", "your-store/store.go")
 	expectText(page, "#source .hit", "s.Values = state.Values")
 	page.Screenshot("stale-snapshot")
+}
+
+// The link opens at the faulty condition, which is not the last line of its step that has an effect.
+func TestStoreInPythonIsShownInBrowser(t *testing.T) {
+	level.CI(t)
+	if _, err := exec.LookPath("python3"); err != nil {
+		t.Skip("needs python3")
+	}
+	c := newCourse(t)
+	if err := os.CopyFS(filepath.Join(c.dir, "your-store"), os.DirFS("../balsa-exercise/testdata/python")); err != nil {
+		t.Fatal(err)
+	}
+	c.edit("your-store/store.py", func(text string) string { return strings.Replace(text, "c.serial <= serial", "c.serial == serial", 1) })
+	_, link := c.check("your-store", "--seeds", "1")
+	page := browser.Open(t, c.lab("your-store")+link)
+	expectText(page, "#heading.bad", "a late copy")
+	expectText(page, "#source .hit", "if c.serial == serial:")
+	page.Screenshot("late-copy")
 }

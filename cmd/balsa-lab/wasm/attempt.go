@@ -5,6 +5,7 @@ package main
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	_ "balsa/cmd/internal/course/yourraft" // with a student's files, it sets sim.CourseServer
@@ -18,13 +19,17 @@ var exercise string
 
 // replay is like [lab.Replay], but runs a link from "balsa exercise check" only with the code
 // of that exercise. The comments of such a link are a title, an introduction, the outcome,
-// the exercise, and perhaps the line of the mistake.
+// the exercise, and perhaps the step and the line of the mistake.
 func replay(scenario, actions, mutant string) (lab.Run, error) {
 	var wanted, intro, outcome, line string
+	var faulty int
 	if lines := strings.SplitN(scenario, "\n", 5); len(lines) == 5 && strings.HasPrefix(lines[3], "# exercise ") {
 		intro, outcome, wanted = strings.Trim(lines[1], "# "), strings.Trim(lines[2], "# "), strings.TrimPrefix(lines[3], "# exercise ")
-		if rest, found := strings.CutPrefix(lines[4], "# line "); found {
-			line, _, _ = strings.Cut(rest, "\n")
+		mistake, _, _ := strings.Cut(lines[4], "\n")
+		if rest, found := strings.CutPrefix(mistake, "# mistake "); found {
+			step, place, _ := strings.Cut(rest, " ")
+			faulty, _ = strconv.Atoi(step) // 0 is no step
+			line = place
 		}
 	}
 	switch {
@@ -34,25 +39,35 @@ func replay(scenario, actions, mutant string) (lab.Run, error) {
 	default:
 		return lab.Run{}, fmt.Errorf(`this lab runs your code of %s: to change other runs, start "balsa lab" without --exercise`, exercise)
 	}
-	if recorded != "" {
-		if err := loadAnswers(scenario, actions); err != nil {
-			return lab.Run{}, err
-		}
-	}
-	run, err := lab.Replay(scenario, actions, mutant)
+	run, err := replayWithCode(scenario, actions, mutant)
 	for _, step := range run.Steps {
 		if step.Decision != nil && exercise != "" {
 			step.Decision.Rule = "" // there is no mutant to switch on
 		}
 	}
-	if outcome != "" && err == nil { // the page removes it when the reader takes another way
-		last := &run.Steps[len(run.Steps)-1]
-		if last.Text = intro; line != "" && last.Decision != nil {
-			last.Decision = probe.Decide(line) // the record is still that of the last step
-		}
-		hideUnused(run.Steps)
+	if outcome == "" || err != nil { // the page removes it when the reader takes another way
+		return run, err
 	}
-	return run, err
+	run.Steps[len(run.Steps)-1].Text = intro
+	hideUnused(run.Steps)
+	if all := strings.Split(actions, "\n"); 0 < faulty && faulty < len(run.Steps) && faulty <= len(all) {
+		run.Steps[faulty].Text, run.Steps[faulty].Decision = intro, nil
+		// The probes have recorded only the last step.
+		if _, err := replayWithCode(scenario, strings.Join(all[:faulty], "\n"), mutant); err == nil && line != "" {
+			run.Steps[faulty].Decision = probe.Decide(line)
+		}
+	}
+	return run, nil
+}
+
+// replayWithCode is [lab.Replay] with the student's server, wherever that runs.
+func replayWithCode(scenario, actions, mutant string) (lab.Run, error) {
+	if recorded != "" {
+		if err := loadAnswers(scenario, actions); err != nil {
+			return lab.Run{}, err
+		}
+	}
+	return lab.Replay(scenario, actions, mutant)
 }
 
 // hideUnused hides the messages that never arrive, except those of the last step.

@@ -17,15 +17,24 @@ type blame struct {
 	step int
 	// corrected reports whether the step does the right thing when a condition is inverted.
 	corrected func(step) bool
-	// about selects among such conditions: those that depend on all fields of one of these lists.
-	// If there is none, any will do, unless only is set.
+	// about selects the faulty ones among such conditions: those that depend on all fields of one
+	// of these lists. If there is none, another one has decided the step, unless only is set.
 	about []string
 	only  bool
 	// first prefers the first condition to the last: the check belongs at the top of a function.
 	first bool
-	// values are for a mistake that is no condition: the line is the one that changes a value.
+	// values are for a step without such a condition: the line is the one that changes a value.
 	values []value
+	// wrong means that the line which changes the first value is faulty, and field that a line which
+	// computes this field of a message is.
+	wrong bool
+	field string
 }
+
+// anyCondition is an about that selects all conditions.
+var anyCondition = []string{""}
+
+var aboutVotes = []string{"VotedFor", "LastLog", "CurrentTerm", "Role"}
 
 // value is a comparable part of what a step has done so far.
 type value func(step) any
@@ -69,58 +78,69 @@ func (f *failure) blame(steps []step) blame {
 // blameStep is for the rules that are found broken in the step that breaks them.
 func blameStep(s step, r *rule) blame {
 	switch r {
-	case campaigns, yields, commitsStored:
+	case campaigns:
+		return blame{corrected: passes, about: anyCondition}
+	case yields:
+		return blame{corrected: passes, about: []string{"Role"}}
+	case commitsStored:
 		return blame{corrected: passes}
 	case adoptsTerm, termGrows, oldTerm, oldAppend:
 		return blame{corrected: passes, about: []string{"CurrentTerm"}, first: true, values: []value{term, role}}
 	case forgetsVote:
 		return blame{values: []value{term}}
 	case oneVote:
-		if s.grants() {
-			return blame{corrected: passes, about: []string{"VotedFor"}, values: []value{vote, sends}}
+		switch {
+		case !s.grants():
+			return blame{corrected: passes, about: []string{"CurrentTerm"}, only: true, first: true, values: []value{vote}, wrong: true}
+		case s.before.VotedFor != raft.None && s.before.CurrentTerm == s.now.CurrentTerm: // otherwise it was free to vote
+			return blame{corrected: passes, about: []string{"VotedFor"}, only: true}
 		}
-		return blame{corrected: passes, about: []string{"CurrentTerm"}, only: true, first: true, values: []value{vote}}
 	case grantsVote:
-		return blame{corrected: passes, about: []string{"VotedFor", "LastLog", "CurrentTerm", "Role"}}
+		return blame{corrected: passes, about: aboutVotes}
 	case restriction:
-		return blame{corrected: func(other step) bool { return !other.panicked() && term(other) == term(s) && vote(other) != vote(s) }, about: []string{"LastLog"}, values: []value{vote}}
+		return blame{corrected: func(other step) bool { return !other.panicked() && term(other) == term(s) && vote(other) != vote(s) }, about: []string{"LastLog"}, only: true, values: []value{vote}}
 	case needsMajority:
 		if reply, ok := s.received.Body.(*raft.RequestVoteReply); ok && !reply.Granted {
-			return blame{corrected: passes, about: []string{"Granted"}, first: true}
+			return blame{corrected: passes, about: []string{"Granted"}, only: true, first: true}
 		}
 		return blame{corrected: passes, values: []value{role, sends}}
 	case resetsTimer:
-		return blame{corrected: func(other step) bool { return other.resets > 0 && vote(other) == vote(s) }}
+		return blame{corrected: func(other step) bool { return other.resets > 0 && vote(other) == vote(s) }, about: []string{"Entries"}}
 	case keepsTimer:
-		return blame{values: []value{resets}}
+		return blame{values: []value{resets}, wrong: true}
 	case checksPrev:
-		return blame{corrected: passes, about: []string{"Prev", "Entries"}, only: true, values: []value{lastEntry, sends}}
+		b := blame{corrected: passes, about: []string{"Prev", "Entries"}, only: true, values: []value{lastEntry, sends}}
+		switch prev := s.received.Body.(*raft.AppendEntries).Prev; {
+		case s.sends > 1: // it may have rejected the message, and gone on
+			b.corrected = nil
+		case prev.Index <= lastOf(&s.before).Index: // a check of the length is not at fault
+			b.about = []string{"Prev Term", "Prev ID", "Prev Id", "Entries"}
+		}
+		return b
 	case keepsEntries:
 		removed := s.before.Log[common(s.before.Log, s.now.Log)+1].ID()
-		return blame{corrected: acknowledges, values: []value{func(s step) any { return holds(s.now.Log, removed) }}}
+		return blame{corrected: acknowledges, about: anyCondition, values: []value{func(s step) any { return holds(s.now.Log, removed) }}, wrong: true}
 	case reportsMatch:
 		request := s.received.Body.(*raft.AppendEntries)
 		if s.acknowledgement().MatchIndex == request.Prev.Index+raft.Index(len(request.Entries)) { // the log is wrong
-			return blame{corrected: acknowledges, values: []value{lastEntry, sends}}
+			return blame{corrected: acknowledges, about: []string{"Entries"}, values: []value{lastEntry, sends}}
 		}
-		return blame{values: []value{sends}}
+		return blame{values: []value{sends}, field: "MatchIndex"}
 	case tracksMatch:
-		return blame{values: []value{matchIndex, role}}
+		return blame{values: []value{matchIndex, role}, wrong: true}
 	case appendOnly, appendsOnce:
 		return blame{values: []value{lastEntry}}
 	case commitsKnown, leaderFirst:
-		return blame{values: []value{commitIndex, sends}}
+		return blame{values: []value{commitIndex, sends}, wrong: true}
 	case sendsLastLog:
-		if s.move.verb == sim.Timeout {
-			return blame{values: []value{sends}}
-		}
+		return blame{values: []value{sends}, field: "LastLog"}
 	case freshReads:
 		if s.readIndex != s.now.CommitIndex {
-			return blame{values: []value{answers}}
+			return blame{values: []value{answers}, wrong: true}
 		}
 		b := blame{corrected: passes, values: []value{answers}}
 		if !hasCommittedInTerm(s.now) {
-			b.about, b.only = []string{"CommitIndex"}, true
+			b.about, b.only = []string{"CommitIndex CurrentTerm"}, true
 		}
 		return b
 	}
@@ -180,6 +200,7 @@ func blameNextIndex(steps []step, leader, follower raft.NodeID) blame {
 	if elected := blameChange(steps, leader, role); elected.step > set.step {
 		return elected
 	}
+	set.wrong = true
 	return set
 }
 
@@ -205,7 +226,7 @@ func stalls(s step, r *rule) blame {
 	switch m := s.received.Body.(type) {
 	case *raft.RequestVote:
 		if r == grantsVote {
-			return blame{corrected: step.grants}
+			return blame{corrected: step.grants, about: aboutVotes}
 		}
 	case *raft.RequestVoteReply:
 		if r == wins && m.Granted {
@@ -214,9 +235,9 @@ func stalls(s step, r *rule) blame {
 	case *raft.AppendEntries:
 		switch reply := s.acknowledgement(); {
 		case r == replicates && reply == nil && holds(s.before.Log, m.Prev):
-			return blame{corrected: acknowledges}
+			return blame{corrected: acknowledges, about: []string{"Prev"}}
 		case r == learnsCommit && reply != nil && min(m.LeaderCommit, reply.MatchIndex) > s.now.CommitIndex:
-			return blame{corrected: raisesCommit, about: []string{"LeaderCommit"}}
+			return blame{corrected: raisesCommit, about: []string{"LeaderCommit", "Entries"}}
 		case r == answersReads && reply != nil && reply.Round != m.Round:
 			return blame{values: []value{sends}}
 		}
@@ -227,10 +248,10 @@ func stalls(s step, r *rule) blame {
 			return blame{values: []value{sends}, corrected: func(other step) bool {
 				return other.sends == 0 && other.now.NextIndex[from] == s.now.NextIndex[from]
 			}, about: []string{"NextIndex", "MatchIndex"}, only: true}
-		case r == replicates && !m.Success && m.RejectedPrev+1 == next && s.now.NextIndex[from] >= next:
+		case r == replicates && !m.Success && m.RejectedPrev > 1 && m.RejectedPrev+1 == next && s.now.NextIndex[from] >= next:
 			return blame{corrected: func(s step) bool {
 				return !s.panicked() && s.now.NextIndex[from] < next && s.now.MatchIndex[from] == s.before.MatchIndex[from]
-			}}
+			}, about: []string{"NextIndex", "RejectedPrev"}}
 		case r == commits && m.Success && m.MatchIndex == lastOf(s.now).Index:
 			return blame{corrected: raisesCommit}
 		case r == answersReads && m.Success && m.Round > 0 && hasCommittedInTerm(s.now):

@@ -32,7 +32,7 @@ func (s step) checkMatchIndex() *failure {
 }
 
 func (s step) commitsPastLog() *failure {
-	return s.here(commitsStored.broken("%s sets CommitIndex to %s, but its log ends at %d", s.now.ID, showIndex(s.now.CommitIndex), lastOf(s.now).Index), commitIndex)
+	return s.here(commitsStored.broken("%s sets CommitIndex to %s, but its log ends at %d", s.now.ID, showIndex(s.now.CommitIndex), lastOf(s.now).Index), miswrites(commitIndex))
 }
 
 // checkNextIndex explains why a leader panics or is stuck. Without such a symptom, any NextIndex

@@ -8,7 +8,8 @@
 //
 // Files: stages.go (the stages), cases.go, random.go and progress.go (their runs), cluster.go
 // (one run), rules.go, timer.go and indexes.go (the checks of a step), shorten.go, blame.go and
-// locate.go (the step and the line of a mistake), report.go (the result, in words).
+// locate.go (the step and the line of a mistake), report.go (the result, in words), grade.go
+// (partial credit), script.go (a failed run for a debugger).
 // store.go begins those of the second exercise.
 package judge
 
@@ -50,23 +51,21 @@ func (s *Seeds) Set(text string) error {
 	return nil
 }
 
-// Check runs the stages on [sim.CourseServer], up to the first failure. It calls begins before
-// each stage. It calls replay with a function that repeats the failed run, so that the caller
+// Check runs the stages of an exercise on [sim.CourseServer], up to the first failure. It counts them
+// from 1, and calls begins before each. It calls replay with a function that repeats the failed run, so that the caller
 // can capture what the server prints in it.
 //
 // A failure counts for the stage of its rule, whichever run has found it. So the report can have
 // fewer passed stages than have begun.
-func Check(seeds Seeds, begins func(stage int), replay func(func())) Report {
-	return checkStages(0, len(Stages), seeds, begins, replay)
-}
-
-// checkStages runs some stages after those of an earlier exercise, which it does not count.
-func checkStages(earlier, stages int, seeds Seeds, begins func(stage int), replay func(func())) Report {
+func Check(exercise string, seeds Seeds, begins func(stage int), replay func(func())) Report {
 	var s search
+	all, first := StagesOf(exercise)
+	earlier, stages := first-1, len(all)
 	for stage := earlier + 1; stage <= earlier+stages; stage++ {
 		begins(stage - earlier)
 		if failed, passed := s.checkStage(stage, seeds); failed != nil {
-			return Report{Passed: passed - earlier, Advice: s.advice, Failure: explain(failed.cluster, passed+1, failed.source, replay), Hint: failed.failure.rule.hint(passed + 1)}
+			f := explain(failed.cluster, passed+1, failed.source, replay)
+			return Report{Passed: passed - earlier, Advice: s.advice, Failure: f, Hint: failed.failure.rule.hint(passed + 1), Script: failed.script(f)}
 		}
 	}
 	return Report{Passed: stages, Advice: s.advice}
@@ -129,7 +128,11 @@ func (s *search) fails(r *namedRun) bool {
 
 // runStage returns the first run of a stage that fails, shortened.
 func (s *search) runStage(stage int, seeds Seeds) (shortest *namedRun) {
-	for _, test := range stageOf(stage).cases {
+	cases := stageOf(stage).cases
+	if stage == clientStage {
+		cases = slices.Concat(cases, raftCasesForStore())
+	}
+	for _, test := range cases {
 		r := &namedRun{newCluster(stage, test.nodes), test.name}
 		if test.run(r.cluster); s.fails(r) {
 			return &namedRun{shorten(r.cluster), r.source}

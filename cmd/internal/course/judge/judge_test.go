@@ -4,6 +4,8 @@ import (
 	"compress/flate"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"io"
 	"reflect"
 	"strings"
@@ -23,7 +25,7 @@ type constructor = func(*course.State, course.Host) course.Server
 
 func check(create constructor, seeds uint64) Report {
 	sim.CourseServer = create
-	return Check(Seeds{1, seeds}, func(int) {}, func(run func()) { run() })
+	return Check(Exercise, Seeds{1, seeds}, func(int) {}, func(run func()) { run() })
 }
 
 // solution returns the server that has the code of the stages up to one, with a mistake or without.
@@ -253,6 +255,100 @@ func TestCommitPastLogGetsRuleOfLeader(t *testing.T) {
 		r := check(func(s *course.State, h course.Host) course.Server { return hasty{create(s, h), s, panics} }, 1)
 		if r.Passed != 1 || r.Failure.Rule != commitsStored.text {
 			t.Errorf("panics=%t: %s", panics, show(r))
+		}
+	}
+}
+
+func grade(exercise string) (passed, all int) {
+	for _, c := range Cases(exercise, 0) {
+		if c.Grade(); c.Passed {
+			passed++
+		}
+		all++
+	}
+	return passed, all
+}
+
+func TestCasesGivePartialCredit(t *testing.T) {
+	sim.CourseServer = yourraft.New
+	before, all := grade(Exercise)
+	if before != 0 {
+		t.Errorf("the skeleton passes %d cases", before)
+	}
+	for stage := 1; stage <= len(Stages); stage++ {
+		sim.CourseServer = solution(stage, "")
+		passed, _ := grade(Exercise)
+		if passed <= before || (passed == all) != (stage == len(Stages)) {
+			t.Errorf("the solution of stage %d passes %d of %d cases, and the one before it %d", stage, passed, all, before)
+		}
+		before = passed
+	}
+	sim.CourseServer = solution(readStage, "timer-any-vote")
+	if passed, _ := grade(Exercise); passed == all || passed < all-len(electionCases) {
+		t.Errorf("with one needless reset of the timer, %d of %d cases pass", passed, all)
+	}
+	useStore(storeSolution(snapshotStage))
+	if passed, all := grade(StoreExercise); passed != all {
+		t.Errorf("a correct store passes %d of %d cases", passed, all)
+	}
+}
+
+func TestScriptRepeatsFailedRun(t *testing.T) {
+	r := check(solution(4, "figure-8"), 1)
+	var steps, faulty []string
+	err := Replay(strings.ReplaceAll(r.Script, "\n", "\r\n"), func(step string, isFaulty bool) {
+		if steps = append(steps, step); isFaulty {
+			faulty = append(faulty, step)
+		}
+	})
+	want := fmt.Sprintf("%d. %s", r.Failure.Cause, r.Failure.Steps[r.Failure.Cause-1].Event)
+	if err != nil || len(steps) != len(r.Failure.Steps) || len(faulty) != 1 || faulty[0] != want {
+		t.Errorf("%v, with the faulty steps %q, want %q:\n%s", err, faulty, want, r.Script)
+	}
+	for _, damaged := range []string{"", "hello", r.Script + "explode n1\n"} {
+		if err := Replay(damaged, func(string, bool) {}); !errors.Is(err, ErrScript) {
+			t.Errorf("%q: %v", damaged, err)
+		}
+	}
+}
+
+// careless spoils the term of Prev: in the messages that it sends, or else in those that it receives.
+type careless struct {
+	course.Server
+	course.Host
+	sender bool
+}
+
+func spoil(body raft.Body) {
+	if m, ok := body.(*raft.AppendEntries); ok {
+		m.Prev.Term = min(m.Prev.Term, 1)
+	}
+}
+
+func (c *careless) Send(to raft.NodeID, body raft.Body) {
+	if c.sender {
+		spoil(body)
+	}
+	c.Host.Send(to, body)
+}
+
+func (c *careless) Receive(m raft.Message) {
+	if !c.sender {
+		spoil(m.Body)
+	}
+	c.Server.Receive(m)
+}
+
+func TestNeedlessRejectionsGetAdvice(t *testing.T) {
+	create := solution(readStage, "")
+	for sender, want := range map[bool]string{true: "a Prev that is not in its log", false: "although it has Prev"} {
+		r := check(func(s *course.State, h course.Host) course.Server {
+			c := &careless{Host: h, sender: sender}
+			c.Server = create(s, c)
+			return c
+		}, 1)
+		if !strings.Contains(strings.Join(r.Advice, " "), want) {
+			t.Errorf("want %q: %s", want, show(r))
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -13,6 +14,9 @@ type mistake struct {
 	// step counts from 1, and is zero if it is unknown. line and code are empty if they are.
 	step       int
 	line, code string
+	// faulty is set if the mistake is in that line. Otherwise the line has only decided the step:
+	// it may be correct, and lack a check before it or a call after it.
+	faulty bool
 	// searched is set if the server's code has the probes that the search for a line needs.
 	searched bool
 }
@@ -53,20 +57,31 @@ func (c *cluster) locate() mistake {
 	if b.step == 0 || !m.searched {
 		return m
 	}
-	m.line = c.findCondition(b)
-	for _, v := range b.values {
+	m.line, m.faulty = c.findCondition(b)
+	for i, v := range b.values {
 		if m.line == "" {
 			other, do := c.before(b.step)
 			other.latest = step{c: other, now: other.states[steps[b.step-1].now.ID], before: steps[b.step-1].before}
 			m.line = effects.Statement(func() any { return v(other.latest) }, do)
+			m.faulty = m.line != "" && i == 0 && b.wrong
 		}
 	}
 	if m.line != "" {
 		_, do := c.before(b.step)
 		words := strings.FieldsFunc(effects.Code(m.line, do), func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
 		m.code = strings.Join(words, " ")
+		m.faulty = m.faulty && !copiesVariable.MatchString(m.code) || b.field != "" && computes(m.code, b.field)
 	}
 	return m
+}
+
+// copiesVariable matches a statement such as "s.CommitIndex = n". Its wrong value comes from another line.
+var copiesVariable = regexp.MustCompile(`^[\w.\[\]]+ = [a-z_]\w*;?( (//|#).*)?$`)
+
+// computes reports whether a line gives a field of a message something else than a plain variable,
+// as in "MatchIndex: s.last().Index". A function that only sends its arguments is not at fault.
+func computes(code, field string) bool {
+	return regexp.MustCompile(`(?i)` + field + `"? *[:=] *\w+ ?[-+.(\[]`).MatchString(strings.ReplaceAll(code, "_", ""))
 }
 
 // before returns the run as it was before a step, and a function that makes the step.
@@ -76,10 +91,11 @@ func (c *cluster) before(step int) (*cluster, func()) {
 	return other, func() { other.repeat(c.moves[step-1:step], false) }
 }
 
-// findCondition returns the line of the condition that has let the mistake happen, or "".
-func (c *cluster) findCondition(b blame) (line string) {
+// findCondition returns the line of a condition that has let the mistake happen, or "". It is
+// faulty if it is the only one about the broken rule.
+func (c *cluster) findCondition(b blame) (line string, faulty bool) {
 	if b.corrected == nil {
-		return ""
+		return "", false
 	}
 	_, do := c.before(b.step)
 	conditions := effects.Conditions(-1, do)
@@ -96,11 +112,12 @@ func (c *cluster) findCondition(b blame) (line string) {
 		if effects.Conditions(i, do); !b.corrected(other.latest) {
 			continue
 		}
-		if line = conditions[i].Line; relevant {
-			break
+		if faulty && conditions[i].Line != line {
+			return line, false
 		}
+		line, faulty = conditions[i].Line, relevant
 	}
-	return line
+	return line, faulty
 }
 
 func containsAll(set, wanted []string) bool {

@@ -27,20 +27,23 @@ type verdict struct {
 	earlier string
 }
 
+// near begins a code that may be correct. It is the line of the faulty step, but not that of the failure.
+const near = "near: "
+
 // switchedMistakes are those that the server figure2 has a switch for.
 var switchedMistakes = map[string]verdict{
 	"no-retry":              {1, campaigns, `"no-retry"`, ""},
-	"own-vote-not-counted":  {1, wins, "if !s.majority(votes)", ""},
-	"count-replies":         {1, needsMajority, "if !s.majority(votes)", ""},
-	"votes-kept":            {1, needsMajority, "if !s.majority(votes)", ""},
+	"own-vote-not-counted":  {1, wins, near + "if !s.majority(votes)", ""},
+	"count-replies":         {1, needsMajority, near + "if !s.majority(votes)", ""},
+	"votes-kept":            {1, needsMajority, near + "if !s.majority(votes)", ""},
 	"stale-vote":            {1, oldTerm, `"stale-vote"`, ""},
 	"vote-cleared":          {1, oneVote, "s.VotedFor = raft.None", ""},
 	"term-of-reply-ignored": {1, adoptsTerm, `"term-of-reply-ignored"`, ""},
 	"timer-any-vote":        {1, keepsTimer, "s.ResetElectionTimer()", ""},
-	"timer-not-reset":       {1, resetsTimer, `"timer-not-reset"`, ""},
+	"timer-not-reset":       {1, resetsTimer, near + `"timer-not-reset"`, ""},
 
-	"ping-pong":           {2, quiet, "s.Send(p, &raft.AppendEntries{Prev", ""},
-	"heartbeat-unchecked": {2, checksPrev, "checks && s.Log[b.Prev.Index].Term", ""},
+	"ping-pong":           {2, quiet, near + "s.Send(p, &raft.AppendEntries{Prev", ""},
+	"heartbeat-unchecked": {2, checksPrev, near + "checks && s.Log[b.Prev.Index].Term", ""},
 	"index-panic":         {2, checksPrev, `"index-panic"`, ""},
 	"next-below-one":      {2, nextInRange, "s.NextIndex[p]--", ""},
 	"always-truncate":     {2, keepsEntries, `"always-truncate"`, ""},
@@ -48,21 +51,21 @@ var switchedMistakes = map[string]verdict{
 	"commit-own-last":     {2, commitsKnown, "min(b.LeaderCommit, s.last().Index)", ""},
 	"commit-on-append":    {2, leaderFirst, "max(s.CommitIndex, lastNew)", ""},
 	"match-own-last":      {2, tracksMatch, "s.MatchIndex[p] = s.last().Index", ""},
-	"match-kept":          {2, tracksMatch, "s.Role = raft.Leader", ""},
+	"match-kept":          {2, tracksMatch, near + "s.Role = raft.Leader", ""},
 	"stale-reply":         {2, oldAppend, `"stale-reply"`, ""},
 
-	"candidacy-unsaved": {3, saves, "s.CurrentTerm++", ""},
-	"term-unsaved":      {3, saves, "s.CurrentTerm = m.Term", ""},
-	"vote-unsaved":      {3, saves, "s.VotedFor = m.From", ""},
-	"log-unsaved":       {3, saves, "append(s.Log[:e.Index], e)", ""},
-	"proposal-unsaved":  {3, saves, "append(s.Log, raft.NewEntry", "n1 leads"},
+	"candidacy-unsaved": {3, saves, near + "s.CurrentTerm++", ""},
+	"term-unsaved":      {3, saves, near + "s.CurrentTerm = m.Term", ""},
+	"vote-unsaved":      {3, saves, near + "s.VotedFor = m.From", ""},
+	"log-unsaved":       {3, saves, near + "append(s.Log[:e.Index], e)", ""},
+	"proposal-unsaved":  {3, saves, near + "append(s.Log, raft.NewEntry", "n1 leads"},
 
 	"longest-log": {4, restriction, "upToDate = b.LastLog.Index >= mine.Index", ""},
 	"figure-8":    {4, ownTerm, `"figure-8"`, "commits"},
 
 	"no-noop":            {5, answersReads, "", ""},
-	"local-read":         {5, freshReads, `"local-read"`, ""},
-	"any-reply-confirms": {5, freshReads, "if !s.majority(n)", ""},
+	"local-read":         {5, freshReads, near + `"local-read"`, ""},
+	"any-reply-confirms": {5, freshReads, near + "if !s.majority(n)", ""},
 	"early-read":         {5, freshReads, `"early-read"`, ""},
 }
 
@@ -92,46 +95,59 @@ var reportedMistakes = map[string]edit{
 	"next-decremented-twice": {replace(backsUp, "else {\ns.NextIndex[p]--"), verdict{2, nextInRange, "s.NextIndex[p]--", ""}},
 }
 
+// misleadingMistakes are those next to which a correct line, or an earlier stage, is easily blamed.
+var misleadingMistakes = map[string]edit{
+	"ignores-vote":          {replace("free := s.VotedFor == raft.None || s.VotedFor == m.From", "free := true"), verdict{1, oneVote, "", ""}},
+	"forgets-to-record":     {replace("s.VotedFor = m.From\n", ""), verdict{1, oneVote, "", ""}},
+	"sends-last-committed":  {replace("LastLog: s.last().ID()", "LastLog: s.Log[s.CommitIndex].ID()"), verdict{4, sendsLastLog, "s.Log[s.CommitIndex]", ""}},
+	"refuses-with-round":    {replace(rejectsOld, rejectsPrev), verdict{5, freshReads, near + "heard < s.majority()", ""}},
+	"rejects-and-goes-on":   {replace(rejectsPrev+"\n\t\treturn", rejectsPrev+"\nif req.Prev.Index > s.last().Index {\nreturn\n}"), verdict{2, checksPrev, near + "append(s.Log[:e.Index]", ""}},
+	"compares-in-two-lines": {replace(comparesLogs, "req.LastLog.Index >= mine.Index\nif req.LastLog.Term > mine.Term {\nfresh = req.LastLog.Term > mine.Term\n}"), verdict{4, restriction, near + "if req.LastLog.Term >", ""}},
+	"next-never-raised":     {replace("s.NextIndex[p] = max(s.NextIndex[p], s.MatchIndex[p]+1)", ""), verdict{2, replicates, "", ""}},
+	"commits-a-variable":    {replace("s.CommitIndex = max(s.CommitIndex, min(req.LeaderCommit, end))", "n := min(req.LeaderCommit, s.last().Index)\ns.CommitIndex = n"), verdict{2, commitsKnown, near + "s.CommitIndex = n", ""}},
+	"sends-no-last-log":     {replace("LastLog: s.last().ID()", ""), verdict{4, sendsLastLog, near + "RequestVote{}", ""}},
+}
+
 // moreMistakes are of the same kinds. They run at night.
 var moreMistakes = map[string]edit{
 	"timer-on-old-candidate": {replace("s.Send(m.From, &raft.RequestVoteReply{})", "s.ResetElectionTimer() // old\ns.Send(m.From, &raft.RequestVoteReply{})"), verdict{1, keepsTimer, "// old", ""}},
 	"timer-on-reply":         {replace("s.ballots[m.From] = true", "s.ballots[m.From] = true\ns.ResetElectionTimer() // reply"), verdict{1, keepsTimer, "// reply", ""}},
 	"timer-before-logs":      {replace("if free && fresh {", "if free {\ns.ResetElectionTimer() // early\n}\nif free && fresh {"), verdict{1, keepsTimer, "// early", ""}},
-	"timer-after-check":      {replace(followsLeader, "s.Role = raft.Follower", "for i, e := range", "s.ResetElectionTimer()\nfor i, e := range"), verdict{1, resetsTimer, comparesPrev, ""}},
+	"timer-after-check":      {replace(followsLeader, "s.Role = raft.Follower", "for i, e := range", "s.ResetElectionTimer()\nfor i, e := range"), verdict{1, resetsTimer, near + comparesPrev, ""}},
 	"timer-only-heartbeats":  {replace(followsLeader, "s.Role = raft.Follower\nif len(req.Entries) == 0 {\ns.ResetElectionTimer()\n}"), verdict{1, resetsTimer, "if len(req.Entries) == 0", ""}},
 	"timer-not-for-vote":     {replace("// vote\n\t\ts.ResetElectionTimer()", ""), verdict{1, resetsTimer, "", ""}},
 	"steps-down-in-own-term": {replace("m.Term > s.CurrentTerm", "m.Term >= s.CurrentTerm"), verdict{1, oneVote, "m.Term >= s.CurrentTerm", ""}},
-	"keeps-vote":             {replace("s.VotedFor = raft.None\n", ""), verdict{1, forgetsVote, "s.CurrentTerm = term", ""}},
+	"keeps-vote":             {replace("s.VotedFor = raft.None\n", ""), verdict{1, forgetsVote, near + "s.CurrentTerm = term", ""}},
 	"votes-twice":            {replace("s.VotedFor == raft.None || s.VotedFor == m.From", "s.VotedFor != s.ID"), verdict{1, oneVote, "free :=", ""}},
-	"counts-refusals":        {replace(" || !reply.Granted", ""), verdict{1, needsMajority, "s.Role != raft.Candidate", ""}},
-	"counts-old-votes":       {replace("m.Term < s.CurrentTerm || s.Role != raft.Candidate", "s.Role != raft.Candidate"), verdict{1, oldTerm, "s.Role != raft.Candidate", ""}},
+	"counts-refusals":        {replace(" || !reply.Granted", ""), verdict{1, needsMajority, "", ""}},
+	"counts-old-votes":       {replace("m.Term < s.CurrentTerm || s.Role != raft.Candidate", "s.Role != raft.Candidate"), verdict{1, oldTerm, near + "s.Role != raft.Candidate", ""}},
 
 	"heartbeat-returns-early": {replace("if "+comparesPrev, "if len(req.Entries) == 0 {\ns.Send(m.From, &raft.AppendEntriesReply{Success: true, MatchIndex: req.Prev.Index, Round: req.Round})\nreturn\n}\nif "+comparesPrev), verdict{2, learnsCommit, "if len(req.Entries) == 0", "n"}},
-	"ignores-prev-term":       {replace(comparesPrev, "req.Prev.Index > s.last().Index"), verdict{2, checksPrev, "if req.Prev.Index >", ""}},
+	"ignores-prev-term":       {replace(comparesPrev, "req.Prev.Index > s.last().Index"), verdict{2, checksPrev, near + "append(s.Log[:e.Index]", ""}},
 	"ignores-conflicts":       {replace("e.Index > s.last().Index || s.Log[e.Index].Term != e.Term", "e.Index > s.last().Index"), verdict{2, reportsMatch, "if e.Index >", ""}},
 	"truncates-always":        {replace("for i, e := range", "s.Log = s.Log[:req.Prev.Index+1]\nfor i, e := range"), verdict{2, keepsEntries, "s.Log[:req.Prev.Index+1]", ""}},
 	"reports-log-end":         {replace("MatchIndex: end", "MatchIndex: s.last().Index"), verdict{2, reportsMatch, "MatchIndex: s.last().Index", ""}},
 	"next-past-end":           {replace("s.MatchIndex[p]+1)", "s.MatchIndex[p]+2)"), verdict{2, nextInRange, "s.MatchIndex[p]+2", "n1"}},
 	"next-begins-at-zero":     {replace("s.NextIndex[p] = s.last().Index + 1", "s.NextIndex[p] = 0"), verdict{2, nextInRange, "s.NextIndex[p] = 0", ""}},
-	"next-not-set":            {replace("s.NextIndex[p] = s.last().Index + 1", ""), verdict{2, nextInRange, "s.Role = raft.Leader", ""}},
+	"next-not-set":            {replace("s.NextIndex[p] = s.last().Index + 1", ""), verdict{2, nextInRange, near + "s.Role = raft.Leader", ""}},
 	"match-past-end":          {replace("reply.MatchIndex)", "reply.MatchIndex+1)"), verdict{2, tracksMatch, "reply.MatchIndex+1", ""}},
 	"match-wraps":             {replace("s.MatchIndex[p] = 0", "s.MatchIndex[p] = s.CommitIndex - 1"), verdict{2, tracksMatch, "s.CommitIndex - 1", ""}},
-	"commits-on-minority":     {replace("copies >= s.majority()", "copies >= s.majority()-1"), verdict{2, commitsStored, "copies >= s.majority()-1", ""}},
-	"commits-on-all":          {replace("copies >= s.majority()", "copies > s.majority()"), verdict{2, commits, "copies > s.majority()", ""}},
+	"commits-on-minority":     {replace("copies >= s.majority()", "copies >= s.majority()-1"), verdict{2, commitsStored, near + "copies >= s.majority()-1", ""}},
+	"commits-on-all":          {replace("copies >= s.majority()", "copies > s.majority()"), verdict{2, commits, near + "copies > s.majority()", ""}},
 	"rejects-without-prev":    {replace(rejectsPrev, "s.Send(m.From, &raft.AppendEntriesReply{Round: req.Round})"), verdict{2, replicates, "", ""}},
 
-	"entries-unsaved": {replace("s.Save() // entries", ""), verdict{3, saves, "append(s.Log[:e.Index]", ""}},
+	"entries-unsaved": {replace("s.Save() // entries", ""), verdict{3, saves, near + "append(s.Log[:e.Index]", ""}},
 
-	"no-restriction":    {replace("mine := s.last().ID()", "", comparesLogs, "true"), verdict{4, restriction, "if free && fresh", ""}},
+	"no-restriction":    {replace("mine := s.last().ID()", "", comparesLogs, "true"), verdict{4, restriction, near + "s.VotedFor = m.From", ""}},
 	"compares-terms":    {replace(comparesLogs, "req.LastLog.Term >= mine.Term"), verdict{4, restriction, "fresh :=", ""}},
 	"needs-both":        {replace(comparesLogs, "req.LastLog.Term >= mine.Term && req.LastLog.Index >= mine.Index"), verdict{4, restriction, "fresh :=", ""}},
 	"compares-in-func":  {replace(comparesLogs, "s.isFresh(req.LastLog, mine)", "func (s *server) lead", "func (s *server) isFresh(a, b raft.EntryID) bool {\nreturn a.Term > b.Term || a.Index >= b.Index\n}\nfunc (s *server) lead"), verdict{4, restriction, "return a.Term > b.Term", ""}},
 	"sends-own-term":    {replace("LastLog: s.last().ID()", "LastLog: raft.EntryID{Index: s.last().Index, Term: s.CurrentTerm}"), verdict{4, sendsLastLog, "LastLog: raft.EntryID", ""}},
-	"commits-old-terms": {replace(" && s.Log[n].Term == s.CurrentTerm", ""), verdict{4, ownTerm, "if copies >= s.majority()", "commits"}},
+	"commits-old-terms": {replace(" && s.Log[n].Term == s.CurrentTerm", ""), verdict{4, ownTerm, near + "if copies >= s.majority()", "commits"}},
 
-	"round-not-copied": {replace("MatchIndex: end, Round: req.Round", "MatchIndex: end"), verdict{5, answersReads, "Success: true, MatchIndex: end", "n2"}},
-	"keeps-old-rounds": {replace("s.round, s.acked, s.reads = 0, map[raft.NodeID]uint64{}, nil", "s.round, s.reads = 0, nil\nif s.acked == nil {\ns.acked = map[raft.NodeID]uint64{}\n}"), verdict{5, freshReads, "heard < s.majority()", ""}},
-	"reads-alone":      {replace("heard < s.majority()", "heard < s.majority()-1"), verdict{5, freshReads, "heard < s.majority()-1", ""}},
+	"round-not-copied": {replace("MatchIndex: end, Round: req.Round", "MatchIndex: end"), verdict{5, answersReads, near + "Success: true, MatchIndex: end", "n2"}},
+	"keeps-old-rounds": {replace("s.round, s.acked, s.reads = 0, map[raft.NodeID]uint64{}, nil", "s.round, s.reads = 0, nil\nif s.acked == nil {\ns.acked = map[raft.NodeID]uint64{}\n}"), verdict{5, freshReads, near + "heard < s.majority()", ""}},
+	"reads-alone":      {replace("heard < s.majority()", "heard < s.majority()-1"), verdict{5, freshReads, near + "heard < s.majority()-1", ""}},
 }
 
 // writeServers writes one package with figure2 and with a file for each edit, so that one build is
@@ -169,6 +185,7 @@ func writeServers(t *testing.T, edits map[string]edit) (dir string) {
 func TestMistakesAreFoundAtTheirLine(t *testing.T) {
 	level.CI(t)
 	edits, verdicts := maps.Clone(reportedMistakes), maps.Clone(switchedMistakes)
+	maps.Copy(edits, misleadingMistakes)
 	if level.Pick(false, false, true) {
 		maps.Copy(edits, moreMistakes)
 	}
@@ -203,27 +220,31 @@ func (want verdict) check(t *testing.T, r Report, dir string) {
 	if f == nil || r.Passed+1 != want.stage || f.Rule != want.rule.text || len(f.Steps) > 30 || f.Link == "" {
 		t.Fatalf("want stage %d and the rule %q within 30 steps: %s", want.stage, want.rule.text, show(r))
 	}
-	code := ""
-	if file, number, found := strings.Cut(f.Line, ":"); found {
+	faulty, code := f.faultyStep(), ""
+	line := f.Steps[faulty-1].Line
+	if file, number, found := strings.Cut(line, ":"); found {
 		text, err := os.ReadFile(filepath.Join(dir, file))
-		var line int
-		if _, bad := fmt.Sscan(number, &line); err != nil || bad != nil {
-			t.Fatalf("there is no line %s", f.Line)
+		var n int
+		if _, bad := fmt.Sscan(number, &n); err != nil || bad != nil {
+			t.Fatalf("there is no line %s", line)
 		}
-		code = strings.TrimSpace(strings.Split(string(text), "\n")[line-1])
+		code = strings.TrimSpace(strings.Split(string(text), "\n")[n-1])
 	}
-	if !strings.Contains(code, want.code) || want.code == "" && code != "" || f.Code != code && !strings.Contains(f.Detail, f.Line) {
-		t.Errorf("the line is %q, want %q: %s", code, want.code, show(r))
+	wanted, isNear := strings.CutPrefix(want.code, near)
+	if !strings.Contains(code, wanted) || wanted == "" && code != "" {
+		t.Errorf("the line is %q, want %q: %s", code, wanted, show(r))
 	}
-	faulty := len(f.Steps)
-	if f.Cause > 0 {
-		faulty = f.Cause
+	if isNear && f.Line+f.Code != "" || !isNear && (f.Line != line || f.Code != code && !strings.Contains(f.Detail, f.Line)) {
+		t.Errorf("the failure names %q, want %q: %s", f.Code, want.code, show(r))
 	}
 	if (f.Cause > 0) != (want.earlier != "") || !strings.Contains(f.Steps[faulty-1].Result, want.earlier) {
 		t.Errorf("the cause is step %d, want one with %q: %s", f.Cause, want.earlier, show(r))
 	}
-	if f.Steps[faulty-1].Line != f.Line || slices.ContainsFunc(f.Steps[faulty:], func(s Step) bool { return s.Line != "" }) {
-		t.Errorf("%s is not the last line of the steps: %s", f.Line, show(r))
+	if slices.ContainsFunc(f.Steps[faulty:], func(s Step) bool { return s.Line != "" }) {
+		t.Errorf("%s is not the last line of the steps: %s", line, show(r))
+	}
+	if !strings.HasSuffix(f.Link, fmt.Sprint("/", faulty)) {
+		t.Errorf("the link does not open step %d: %s", faulty, f.Link)
 	}
 	if strings.Contains(f.Detail, "durable") || strings.Contains(f.Detail, "quorum") {
 		t.Errorf("%q has words of the simulator", f.Detail)

@@ -21,6 +21,8 @@ type Report struct {
 	Failure *Failure
 	// Hint is the index of the first hint of the failed stage that helps with the failure.
 	Hint int
+	// Script is the failed run, for [Replay]. It is empty if the failure has no steps.
+	Script string
 }
 
 // Failure explains why a check has failed. docs/course/exercises.md describes its JSON form.
@@ -37,7 +39,7 @@ type Failure struct {
 	Steps []Step `json:"steps,omitempty"`
 	// Cause is the step that has made the mistake, counted from 1, unless it is the last one.
 	Cause int `json:"cause,omitempty"`
-	// Line is the line of that step that has made it, if the judge can tell, and Code is its text.
+	// Line is the line of that step that has made it, if the judge is sure, and Code is its text.
 	Line string `json:"line,omitempty"`
 	Code string `json:"code,omitempty"`
 	// Servers are the states at the end.
@@ -81,7 +83,7 @@ func explain(c *cluster, stage int, source string, replay func(func())) *Failure
 	case r == stops && c.stage == replicationStage && c.ignoresFirstCommand():
 		return &Failure{Summary: "Stage 1 is done. Next, write Propose: append the command to Log, unchanged, in an entry of the current term.", Chapter: f.Chapter}
 	case r == stops:
-		f.Summary = "Your server cannot continue."
+		f.Summary, f.Chapter = "Your server cannot continue.", 0 // no chapter helps with an exception
 	case r == campaigns && len(c.lines) == 1 && len(c.flights) == 0 && c.states[n1].CurrentTerm == 1 && c.states[n1].Role == raft.Follower:
 		f.Summary = "Begin with ElectionTimeout: make the server a candidate in the next term, with its own vote, and send RequestVote to all Peers."
 		return &Failure{Summary: f.Summary, Chapter: f.Chapter}
@@ -139,15 +141,19 @@ func (f *Failure) addRun(c *cluster, stage int, m mistake) {
 	if last := run.Steps[len(run.Steps)-1]; len(last.Violations)+len(last.Risks) > 0 && (c.failure.violation != nil || c.failure.rule == leaderFirst) {
 		outcome = f.Summary // the simulator has found it, so the lab adds the detail
 	}
-	var line []string
-	if f.Line != "" && f.Cause == 0 {
-		line = append(line, "line "+f.Line)
+	var more []string
+	if m.searched {
+		more = append(more, fmt.Sprintf("mistake %d %s", f.faultyStep(), m.line))
 	}
 	if s, err := sim.ParseScenario([]byte(c.scenario() + strings.Join(c.lines, "\n"))); err == nil {
 		exercise := map[bool]string{false: Exercise, true: StoreExercise}[c.store != nil]
-		f.Link = Link(s, exercise, fmt.Sprintf("Your Raft, stage %d: %s", stage, stageOf(stage).Name), cmp.Or(f.Rule, f.Summary), outcome, line...)
+		title := fmt.Sprintf("Your Raft, stage %d: %s", stage, stageOf(stage).Name)
+		f.Link = linkTo(f.faultyStep(), s, append([]string{title, cmp.Or(f.Rule, f.Summary), outcome, "exercise " + exercise}, more...))
 	}
 }
+
+// faultyStep returns the step with the mistake, or else the last one.
+func (f *Failure) faultyStep() int { return cmp.Or(f.Cause, len(f.Steps)) }
 
 // addMistake makes the line of the mistake the last one that the steps show. Later lines are
 // consequences, and would distract from it.
@@ -156,14 +162,16 @@ func (f *Failure) addMistake(m mistake, panics bool) {
 	if m.step < last && (m.line != "" || !m.searched) {
 		f.Cause = m.step
 	}
-	if panics && last > 0 {
+	if panics && last > 0 && strings.Contains(f.Detail+f.Steps[last-1].Result, f.Steps[last-1].Line) { // not after the method has returned
 		f.Line = f.Steps[last-1].Line
 	}
 	if !m.searched {
 		return
 	}
-	f.Line, f.Code = m.line, m.code
-	faulty := cmp.Or(f.Cause, last) - 1
+	if m.faulty {
+		f.Line, f.Code = m.line, m.code
+	}
+	faulty := f.faultyStep() - 1
 	for i := range f.Steps[faulty:] {
 		f.Steps[faulty+i].Line = ""
 	}
@@ -171,19 +179,22 @@ func (f *Failure) addMistake(m mistake, panics bool) {
 }
 
 // Link returns a link to the last step of a run with the student's code of an exercise.
-// cmd/balsa-lab/wasm reads the name of the exercise, and the line to show in the last step from more.
-func Link(s sim.Scenario, exercise, title, intro, outcome string, more ...string) string {
+func Link(s sim.Scenario, exercise, title, intro, outcome string) string {
 	steps := 0
 	for _, a := range s.Actions {
 		if a.Verb != sim.Next {
 			steps++
 		}
 	}
-	comments := append([]string{title, intro, outcome, "exercise " + exercise}, more...)
+	return linkTo(steps, s, []string{title, intro, outcome, "exercise " + exercise})
+}
+
+// linkTo returns a link to a step. cmd/balsa-lab/wasm reads the comments.
+func linkTo(step int, s sim.Scenario, comments []string) string {
 	for i, text := range comments {
 		comments[i] = strings.Join(strings.Fields(text), " ") // one line each
 	}
-	return sim.LabLink(s.ForLink(comments...), fmt.Sprint(steps))
+	return sim.LabLink(s.ForLink(comments...), fmt.Sprint(step))
 }
 
 func (c *cluster) describeServers() []string {

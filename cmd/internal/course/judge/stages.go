@@ -23,14 +23,14 @@ const (
 var Stages = []Stage{
 	{"Elections", 2, []string{
 		"This stage is about ElectionTimeout, the cases for RequestVote and its reply, a HeartbeatTimeout that sends an empty AppendEntries to all Peers, and the case for AppendEntries. You can ignore logs.",
-		"Begin Receive with the rule for all messages: if m.Term is newer, adopt it, set VotedFor to raft.None, and become a follower. After that, a message is either of the current term or out of date.",
+		"Begin Receive with the rule for all messages: if m.Term is newer, adopt it, clear VotedFor, and become a follower. After that, a message is either of the current term or out of date.",
 		"Keep the votes in a set of servers, and begin a new set for each election, with your own vote. A reply counts only if you are still a candidate, it is of the current term, and it is granted.",
 		"Find every call of ResetElectionTimer. Two are enough: one where you grant a vote, and one for an AppendEntries, after you have refused an earlier term and before you check Prev.",
 	}, electionCases},
 	{"Replication", 3, []string{
-		"A new leader sets NextIndex to len(Log) and MatchIndex to 0 for all Peers. Write one function that sends a follower Log[NextIndex:], with the entry before as Prev, and use it for heartbeats, too.",
-		"A follower first checks Prev. Then it goes through the entries: it skips those that it has, and cuts its log only where the terms differ. Its reply has MatchIndex or RejectedPrev.",
-		"After Success, the leader raises MatchIndex to that of the reply, and commits the highest index that a majority has. After a rejection, it sets NextIndex to RejectedPrev, but at least to 1.",
+		"A new leader sets NextIndex to len(Log) and MatchIndex to 0 for all Peers. Write one function that sends a follower Log[NextIndex:], with the entry before as Prev and its own CommitIndex as LeaderCommit, and use it for heartbeats, too.",
+		"A follower first checks Prev. Then it goes through the entries: it skips those that it has, and cuts its log only where the terms differ. It raises CommitIndex to LeaderCommit, but not beyond the last entry of the message. Its reply has MatchIndex or RejectedPrev.",
+		"After Success, the leader raises MatchIndex to that of the reply, sets NextIndex to MatchIndex+1, and commits the highest index that a majority has. A rejection is news only if its RejectedPrev is NextIndex-1: then set NextIndex to RejectedPrev, but at least to 1, and send again. Ignore other rejections, which are old or repeated.",
 	}, replicationCases},
 	{"Crashes", 4, []string{
 		"The host no longer saves for you. Find every line that changes CurrentTerm, VotedFor or Log.",
@@ -44,7 +44,7 @@ var Stages = []Stage{
 	}, safetyCases},
 	{"Reads", 6, []string{
 		"A leader's CommitIndex can be too low for two reasons: it is new and does not know what its predecessor has committed, or it has been replaced and does not know that.",
-		"A new leader appends a raft.EntryNoop, and answers no read before an entry of its term is committed.",
+		"A new leader appends a no-op, and answers no read before an entry of its term is committed.",
 		"In Read, increment a counter, remember the read with it, and send it as Round. Followers copy Round from requests of the current term. When a majority has replied in your term with that Round or a later one, answer with CommitIndex.",
 	}, readCases},
 }

@@ -24,18 +24,41 @@ func answerTo(id uint64) value {
 	}
 }
 
-// at blames the line of a step that changes the first of some values.
-func (f *failure) at(step int, changed ...value) *failure {
-	f.known = &blame{step: step, values: changed}
+// changes is the blame for the line that changes the first of some values, which may be correct.
+func changes(changed ...value) blame { return blame{values: changed} }
+
+// miswrites is the blame for a line that must not have changed a value in this way.
+func miswrites(changed value) blame { return blame{values: []value{changed}, wrong: true} }
+
+// misjudges is the blame for a wrong condition about a field, and for no other line.
+func misjudges(field string) blame {
+	return blame{corrected: passes, about: []string{field}, only: true}
+}
+
+func (f *failure) at(step int, b blame) *failure {
+	b.step, f.known = step, &b
 	return f
 }
 
 // here is at for the current step. The start of a server cannot be searched.
-func (s step) here(f *failure, changed ...value) *failure {
+func (s step) here(f *failure, b blame) *failure {
 	if s.move.verb == sim.Start {
 		return f
 	}
-	return f.at(len(s.c.moves), changed...)
+	return f.at(len(s.c.moves), b)
+}
+
+// blameAnswer returns the blame for a wrong call of Reply or Fail in a step.
+func (c *cluster) blameAnswer(r *rule, given answer) blame {
+	entry := c.store.attempts[given.id].entry
+	replaced := int(entry.Index) < len(c.store.committed) && !c.store.isCommitted(entry)
+	switch applies := c.moves[given.step-1].verb == apply; {
+	case r == matchesEntry && applies && replaced:
+		return misjudges("Term")
+	case r == failsSurely && !applies: // only an entry that is applied can rule a request out
+		return miswrites(answerTo(given.id))
+	}
+	return changes(answerTo(given.id))
 }
 
 // explainStoreStop finds the rule for a snapshot that the host has refused.
@@ -43,9 +66,9 @@ func (s step) explainStoreStop(stop *failure) *failure {
 	_, reason, _ := strings.Cut(stop.detail, " stops itself: it ")
 	switch {
 	case strings.HasPrefix(reason, "saves a snapshot") && s.move.verb == sim.Compact:
-		return s.here(compacts.broken("%s %s", s.now.ID, reason), snapshotLast)
+		return s.here(compacts.broken("%s %s", s.now.ID, reason), miswrites(snapshotLast))
 	case strings.HasPrefix(reason, "has changed Snapshot"):
-		return s.here(savesSnapshot.broken("%s %s", s.now.ID, reason), snapshotLast)
+		return s.here(savesSnapshot.broken("%s %s", s.now.ID, reason), changes(snapshotLast))
 	}
 	return nil
 }
@@ -63,7 +86,7 @@ func (c *cluster) explainStore(f *Failure) (unwritten bool) {
 	next := ""
 	switch r := c.failure.rule; {
 	case (r == applies || r == proposes && c.failure.expected) && c.store.ignoresFirstRequest():
-		next = "Begin with Request: put the command into the log with s.Propose(c.Encode()), and remember the request."
+		next = "Begin with Request: encode the command, put it into the log with Propose, and remember the request."
 	case r == applies && !slices.ContainsFunc(c.nodes, func(id raft.NodeID) bool { return c.store.seen[id] > 0 }):
 		next = "Next, write Apply: apply the entries up to CommitIndex to Values, move LastApplied along, and Reply."
 	case r == compacts && len(c.store.snapshotSteps) == 0 && c.latest.now.Snapshot.Last.Index == 0:

@@ -16,6 +16,9 @@ func deletion(key string, session, serial uint32) course.Command {
 	return course.Command{Session: session, Serial: serial, Key: key, Delete: true}
 }
 
+// The sessions of the writes in the cases of Raft, and of those at the end of a run.
+const raftClient, newClient = 98, 99
+
 // The first commands of four clients.
 var ann, bob, cay, dan = appendTo("x", "a", 1, 1), appendTo("x", "b", 2, 1), appendTo("x", "c", 3, 1), appendTo("x", "d", 4, 1)
 
@@ -152,6 +155,15 @@ var snapshotCases = []testCase{
 		c.delay()
 		c.serve(n1, n1n3, dan)
 	}},
+	{"a candidate that needs a snapshot", 3, func(c *cluster) {
+		c.act(sim.Timeout, n3) // in the term that n1 wins
+		c.elect(n1, n2)
+		c.serve(n1, n1n2, ann)
+		c.compact(n1)
+		c.delay()
+		c.handle(sim.Deliver, c.nextSnapshot(n1, n3))
+		c.serve(n1, c.nodes, bob)
+	}},
 	{"a late snapshot", 3, func(c *cluster) {
 		c.leaveBehind()
 		late := c.nextSnapshot(n1, n3)
@@ -162,6 +174,14 @@ var snapshotCases = []testCase{
 		c.compact(n3)
 		c.handle(sim.Copy, late)
 		c.restart(n3)
+		c.handle(sim.Deliver, late)
+		c.recover()
+	}},
+	{"a snapshot from a leader that has been replaced", 3, func(c *cluster) {
+		c.leaveBehind()
+		late := c.nextSnapshot(n1, n3)
+		c.elect(n2, n1)
+		c.act(sim.Timeout, n3)
 		c.handle(sim.Deliver, late)
 		c.recover()
 	}},
@@ -190,6 +210,23 @@ var snapshotCases = []testCase{
 		c.serve(n2, c.nodes, appendTo("y", "f", 6, 1))
 		c.recover()
 	}},
+	{"a snapshot before entries of another leader", 3, func(c *cluster) {
+		c.elect(n1, n2)
+		c.serve(n1, c.nodes, ann)
+		c.compact(n3)
+		c.request(n1, bob, cay)
+		c.elect(n2, n3)
+		c.serve(n2, n2n3, dan)
+		c.elect(n3, n2)
+		if f := c.find(n3, n1, appendEntries); f != nil {
+			c.handle(sim.Deliver, f)
+			for range 4 { // a leader may back up too far
+				c.handle(sim.Copy, c.find(n1, n3, appendReply))
+			}
+		}
+		c.handle(sim.Deliver, c.find(n3, n1, installSnapshot))
+		c.recover()
+	}},
 	{"a request that a snapshot covers", 3, func(c *cluster) {
 		c.elect(n1, n2)
 		c.request(n1, ann, bob)
@@ -201,6 +238,22 @@ var snapshotCases = []testCase{
 		c.handle(sim.Deliver, c.nextSnapshot(n2, n1))
 		c.serve(n2, c.nodes, dan)
 	}},
+}
+
+// raftCasesForStore returns the cases of the first five stages, because the student may have changed
+// the Raft under the store. They expect no results except for reads, because a store may send a
+// snapshot in place of entries.
+func raftCasesForStore() (all []testCase) {
+	for _, stage := range Stages {
+		for _, test := range stage.cases {
+			all = append(all, testCase{test.name, test.nodes, func(c *cluster) {
+				if test.run(c); c.failure != nil && c.failure.expected && c.failure.rule != answersReads {
+					c.failure = nil
+				}
+			}})
+		}
+	}
+	return all
 }
 
 func (c *cluster) request(leader raft.NodeID, commands ...course.Command) {
@@ -315,7 +368,6 @@ func (c *cluster) lagging(leader raft.NodeID, followers []raft.NodeID) *failure 
 // serveClients ends a run: each client retries its last command, and a new client writes and
 // reads. Porcupine then judges all that the clients have seen.
 func (c *cluster) serveClients(leader raft.NodeID) {
-	const newClient = 99
 	c.serve(leader, c.nodes, appendTo("y", "z", newClient, 1))
 	for _, w := range slices.Clone(c.store.writes) {
 		if c.store.awaited(w) && w.Session != newClient {
@@ -324,10 +376,7 @@ func (c *cluster) serveClients(leader raft.NodeID) {
 	}
 	for key := range storeKeys {
 		c.do(move{verb: sim.Read, node: leader, number: key}, nil)
-		c.await(leader, c.nodes, func() *failure {
-			c.apply(leader)
-			return c.unanswered(leader)
-		})
+		c.await(leader, c.nodes, func() *failure { return c.unanswered(leader) })
 	}
 	if c.failure == nil && !c.isLinearizable() {
 		c.fail(linearizable.broken("No order of the writes and reads explains all of their results"))

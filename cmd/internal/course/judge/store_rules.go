@@ -11,7 +11,7 @@ import (
 )
 
 var (
-	proposes       = &rule{7, "", "Request puts its command into the log, unchanged: s.Propose(c.Encode())."}
+	proposes       = &rule{7, "", "Request puts its command into the log, unchanged: it calls Propose with the encoded command."}
 	applies        = &rule{7, "", "Apply goes through the entries after LastApplied, up to CommitIndex, and moves LastApplied along. Entries without a command count, too."}
 	appliesInOrder = &rule{7, "State Machine Safety", "Every server applies the committed entries, and no others, each once and in order. Values has the effects of those up to LastApplied."}
 	executesOnce   = &rule{7, "State Machine Safety", "When it applies a command, every server compares its Serial with the highest one that it has executed for the session. Only a command with a higher Serial is executed."}
@@ -26,12 +26,12 @@ var (
 	savesSnapshot  = &rule{9, "Durability", "If a method changes Snapshot, call Save after the change. Only Save compacts the log."}
 	snapshotGrows  = &rule{9, "State Machine Safety", "Never replace Snapshot by an older one: the entries in between are compacted. A message can be late, and Compact can come before Apply has restored a newer snapshot."}
 	restores       = &rule{9, "State Machine Safety", "If Snapshot.Last.Index is beyond LastApplied, and only then, Apply replaces the whole state machine by Snapshot.Data, and sets LastApplied to that index. No old key remains."}
-	keepsSessions  = &rule{9, "State Machine Safety", "A snapshot contains the sessions, each with its Serial and its result, and Apply restores them. (encoding/json omits fields whose names begin in lower case.)"}
+	keepsSessions  = &rule{9, "State Machine Safety", "A snapshot contains the sessions, each with its Serial and its result, and Apply restores them. (With JSON, Go omits fields whose names begin in lower case, and Python turns the int keys of a dict into strings.)"}
 	coveredUnknown = &rule{9, "", "A snapshot does not tell which entries it covers. Forget the requests that wait for these indexes, without an answer: a retry gets the result from its session."}
 	keepsSuffix    = &rule{9, "Leader Completeness", "If the log has the snapshot's last entry, with the same index and term, the entries after it stay. The leader may have counted them."}
 	discardsLog    = &rule{9, "State Machine Safety", "If the log has another term at the snapshot's last index, a follower that installs the snapshot discards its whole log."}
 	installs       = &rule{9, "Leader Completeness", "A follower replies to InstallSnapshot with Success and the snapshot's Last.Index as MatchIndex, once it has saved the snapshot or has the entries. The rest of its log may be wrong."}
-	sendsSnapshot  = &rule{9, "", "If NextIndex is Snapshot.Last.Index or less, a leader sends InstallSnapshot, again and again until it gets a reply. The follower installs it if it needs to, and replies with Success in any case."}
+	sendsSnapshot  = &rule{9, "", "If NextIndex is Snapshot.Last.Index or less, a leader sends InstallSnapshot, again and again until it gets a reply. The follower installs it if it needs to, and in any case replies with Success, and with Last.Index as MatchIndex. The leader then raises NextIndex."}
 	hearsSnapshot  = &rule{9, "", "An InstallSnapshot of the current term comes from the leader. As for an AppendEntries, become a follower, and call ResetElectionTimer."}
 )
 
@@ -66,7 +66,7 @@ func (s step) checkRequest() *failure {
 		}
 	}
 	if len(appended) > 0 {
-		return s.here(proposes.broken("%s appends entry %d, which does not contain the command", s.now.ID, appended[0].Index), lastEntry)
+		return s.here(proposes.broken("%s appends entry %d, which does not contain the command", s.now.ID, appended[0].Index), changes(lastEntry))
 	}
 	return nil
 }
@@ -79,7 +79,11 @@ func (s step) checkInstall() *failure {
 		return nil
 	}
 	before, now, last := &s.before, s.now, m.Snapshot.Last
-	switch reply := s.acknowledgement(); {
+	reply, wrongMatch := s.acknowledgement(), changes(sends)
+	if reply != nil && reply.MatchIndex != last.Index {
+		wrongMatch.field = "MatchIndex"
+	}
+	switch {
 	case s.received.Term < before.CurrentTerm && now.Role != before.Role:
 		return oldTerm.broken("%s is in term %d, and becomes %s because of a message of term %d", now.ID, before.CurrentTerm, now.Role, s.received.Term)
 	case s.received.Term == now.CurrentTerm && now.Role != raft.Follower:
@@ -91,15 +95,17 @@ func (s step) checkInstall() *failure {
 	case holds(before.Log, last) && len(now.Log) < len(before.Log):
 		removed := before.Log[len(now.Log)].ID()
 		f := keepsSuffix.broken("%s has the snapshot's last entry %s, but removes its entry %s", now.ID, last, removed)
-		return s.here(f, func(s step) any { return holds(s.now.Log, removed) })
+		return s.here(f, changes(func(s step) any { return holds(s.now.Log, removed) }))
 	case !holds(now.Log, now.Snapshot.Last) && int(last.Index) < len(now.Log):
-		return s.here(discardsLog.broken("%s saves a snapshot up to %s, but keeps its own entry %s", now.ID, last, now.Log[last.Index].ID()), snapshotLast)
+		return s.here(discardsLog.broken("%s saves a snapshot up to %s, but keeps its own entry %s", now.ID, last, now.Log[last.Index].ID()), changes(snapshotLast))
 	case reply == nil || reply.MatchIndex == 0:
+	case reply.MatchIndex == last.Index && int(last.Index) < len(now.Log) && !holds(now.Log, last):
+		return s.here(discardsLog.broken("%s reports Success for a snapshot up to %s, but keeps its own entry %s", now.ID, last, now.Log[last.Index].ID()), blame{})
 	case reply.MatchIndex > lastOf(now).Index:
-		return s.here(installs.broken("%s reports MatchIndex=%d, but its log ends with %s", now.ID, reply.MatchIndex, lastOf(now)), sends)
+		return s.here(installs.broken("%s reports MatchIndex=%d, but its log ends with %s", now.ID, reply.MatchIndex, lastOf(now)), wrongMatch)
 	case s.c.leads(s.received.From) && s.c.states[s.received.From].CurrentTerm == now.CurrentTerm:
 		if equal := common(now.Log, s.c.states[s.received.From].Log); reply.MatchIndex > equal {
-			return s.here(installs.broken("%s reports MatchIndex=%d, but its log equals the leader's only up to entry %d", now.ID, reply.MatchIndex, equal), sends)
+			return s.here(installs.broken("%s reports MatchIndex=%d, but its log equals the leader's only up to entry %d", now.ID, reply.MatchIndex, equal), wrongMatch)
 		}
 	}
 	return nil
@@ -113,13 +119,13 @@ func (s step) checkSnapshot() *failure {
 	}
 	switch {
 	case now < before:
-		return s.here(snapshotGrows.broken("%s replaces its snapshot up to entry %d by one up to entry %d", id, before, now), snapshotLast)
+		return s.here(snapshotGrows.broken("%s replaces its snapshot up to entry %d by one up to entry %d", id, before, now), changes(snapshotLast))
 	case s.move.verb != sim.Compact || now == max(before, applied):
 		return nil
 	case now == before:
-		return s.here(compacts.broken("%s has applied entry %d, but saves no snapshot", id, applied), snapshotLast)
+		return s.here(compacts.broken("%s has applied entry %d, but saves no snapshot", id, applied), changes(snapshotLast))
 	}
-	return s.here(compacts.broken("%s saves a snapshot up to entry %d, but its LastApplied is %d", id, now, applied), snapshotLast)
+	return s.here(compacts.broken("%s saves a snapshot up to entry %d, but its LastApplied is %d", id, now, applied), miswrites(snapshotLast))
 }
 
 func (s step) checkMachine() *failure {
@@ -135,9 +141,9 @@ func (s step) checkMachine() *failure {
 	}
 	switch {
 	case to < from:
-		return s.here(broken.broken("%s moves LastApplied back from %d to %d", id, from, to), lastApplied)
+		return s.here(broken.broken("%s moves LastApplied back from %d to %d", id, from, to), changes(lastApplied))
 	case int(to) >= len(r.committed):
-		return s.here(appliesInOrder.broken("%s has LastApplied=%d, but only the entries up to %d are known to be committed", id, to, len(r.committed)-1), lastApplied)
+		return s.here(appliesInOrder.broken("%s has LastApplied=%d, but only the entries up to %d are known to be committed", id, to, len(r.committed)-1), changes(lastApplied))
 	case s.move.verb == apply && to == from && from < s.before.CommitIndex:
 		return map[bool]*rule{true: restores, false: applies}[restoring].broken("%s has CommitIndex=%d, but leaves LastApplied at %d", id, s.now.CommitIndex, to)
 	case restoring && to > from:
@@ -160,7 +166,7 @@ func (s step) checkMachine() *failure {
 		if restoring {
 			detail += s.origin(snapshot)
 		}
-		return s.here(broken.broken("%s", detail), valueOf(key), values)
+		return s.here(broken.broken("%s", detail), changes(valueOf(key), values))
 	}
 	return nil
 }
@@ -174,10 +180,12 @@ func (s step) skippedCopy(e applied, detail string) *failure {
 		detail += fmt.Sprintf(". Entry %d repeats %s of entry %d", e.id.Index, describeCommand(w.Command), w.executed.Index)
 	}
 	f := s.aboutSession(w, executesOnce, detail)
-	if f.rule == keepsSessions {
-		return f // the session may be missing from the snapshot, or not restored
+	// The comparison is certain to be wrong only if the server has just seen the higher Serial.
+	// Otherwise the session may not have been recorded, or may have been lost.
+	if serial := s.c.store.serialAt(w.Session, e.id.Index); f.rule == executesOnce && serial > max(w.Serial, s.c.store.serialAt(w.Session, e.id.Index-2)) {
+		return s.here(f, misjudges("Serial"))
 	}
-	return s.here(f, valueOf(w.Key))
+	return f
 }
 
 // serialAt returns the highest Serial of a session that the entries up to an index have executed.
@@ -221,7 +229,7 @@ func (s step) checkAnswers(answers []answer) *failure {
 			if f.rule == keepsSessions {
 				return f
 			}
-			return s.here(f, answerTo(given.id))
+			return s.here(f, s.c.blameAnswer(f.rule, given))
 		}
 	}
 	// A server may be right to fail a request that seems open. So wait until it is proved wrong.
@@ -229,7 +237,7 @@ func (s step) checkAnswers(answers []answer) *failure {
 		for _, a := range w.attempts {
 			if a.failed != nil && a.entry.Index > 0 && a.entry == w.executed {
 				f := failsSurely.broken("Request %d has failed in step %d, but its entry %s is now committed, and %s takes effect", a.failed.id, a.failed.step, a.entry, w.Command)
-				return f.at(a.failed.step, answerTo(a.failed.id))
+				return f.at(a.failed.step, s.c.blameAnswer(failsSurely, *a.failed))
 			}
 		}
 	}

@@ -21,7 +21,7 @@ func useStore(create func(*course.State, course.StoreHost) course.Store) {
 
 func checkStore(create func(*course.State, course.StoreHost) course.Store, seeds uint64) Report {
 	useStore(create)
-	return CheckStore(Seeds{1, seeds}, func(int) {}, func(run func()) { run() })
+	return Check(StoreExercise, Seeds{1, seeds}, func(int) {}, func(run func()) { run() })
 }
 
 func storeSolution(stage int) func(*course.State, course.StoreHost) course.Store {
@@ -105,7 +105,7 @@ func TestStoreAcceptsWritesOfLab(t *testing.T) {
 }
 
 // storeMistakes are planted in testdata/figure2/store.go, where a comment with its name marks the
-// line that the student should be shown. Without such a comment, no line is certain.
+// line of the faulty step. Without such a comment, no line is certain.
 var storeMistakes = map[string]struct {
 	stage int
 	rule  *rule
@@ -134,13 +134,35 @@ var storeMistakes = map[string]struct {
 	"stale-snapshot-unanswered": {7, sendsSnapshot}, // docs/course/pitfalls.md, 56 and 57
 
 	// The book and the skeleton warn of these.
-	"checked-at-request":       {6, executesOnce},
-	"late-copy-executed":       {6, executesOnce},
-	"retry-gets-current-value": {6, repeatsResult},
-	"covered-request-failed":   {7, coveredUnknown},
-	"compacted-entry-sent":     {7, stops},
-	"snapshot-unsaved":         {7, savesSnapshot},
-	"snapshot-keeps-timer":     {7, hearsSnapshot},
+	"checked-at-request":         {6, executesOnce},
+	"late-copy-executed":         {6, executesOnce},
+	"retry-gets-current-value":   {6, repeatsResult},
+	"covered-request-failed":     {7, coveredUnknown},
+	"compacted-entry-sent":       {7, stops},
+	"snapshot-unsaved":           {7, savesSnapshot},
+	"snapshot-keeps-timer":       {7, hearsSnapshot},
+	"snapshot-reports-log-end":   {7, installs},
+	"candidate-refuses-snapshot": {7, hearsSnapshot},
+}
+
+// faultyLines are the mistakes whose line is also that of the failure. The other lines may be correct.
+var faultyLines = strings.Fields(`index-only late-copy-executed one-waiter-per-index fail-on-same-index fail-on-step-down
+	fail-on-overwrite labeled-with-current-term labeled-with-commit compacted-entry-sent`)
+
+// Only the fixed cases run. In random runs, some of these mistakes are rare.
+func TestMistakesOfRaftAreFoundInStore(t *testing.T) {
+	level.CI(t)
+	for name, want := range switchedMistakes {
+		useStore(storeSolution(snapshotStage))
+		figure2.Mistake = name
+		seeds := Seeds{First: 1}
+		if name == "term-unsaved" || name == "stale-reply" { // these have no case
+			seeds = DefaultSeeds
+		}
+		if r := Check(StoreExercise, seeds, func(int) {}, func(run func()) { run() }); r.Failure == nil || name == "figure-8" && r.Failure.Rule != want.rule.text {
+			t.Errorf("%s: %s", name, show(r))
+		}
+	}
 }
 
 func TestMistakesOfStoresAreFoundAtTheirLine(t *testing.T) {
@@ -160,9 +182,12 @@ func TestMistakesOfStoresAreFoundAtTheirLine(t *testing.T) {
 		}
 		r := reports[name]
 		f := r.Failure
-		if f == nil || clientStage+r.Passed != want.stage || f.Rule != want.rule.text || f.Line != line || len(f.Steps) > 50 || f.Link == "" {
+		if f == nil || clientStage+r.Passed != want.stage || f.Rule != want.rule.text || len(f.Steps) > 50 || f.Link == "" {
 			t.Errorf("%s: want the rule %q in stage %d, at the line %q: %s", name, want.rule.text, want.stage, line, show(r))
 			continue
+		}
+		if got := f.Steps[f.faultyStep()-1].Line; got != line || (f.Line != "") != slices.Contains(faultyLines, name) {
+			t.Errorf("%s: the step has the line %q and the failure %q, want %q: %s", name, got, f.Line, line, show(r))
 		}
 		t.Logf("%s: %d steps of %s: %s (%s)", name, len(f.Steps), f.Run, f.Detail, f.Line)
 	}

@@ -16,7 +16,7 @@ func main() {
 	reports := map[string]judge.Report{}
 	for _, name := range os.Args[1:] {
 		yourraft.Mistake = name
-		reports[name] = judge.Check(judge.Seeds{First: 1, Last: 40}, func(int) {}, func(run func()) { run() })
+		reports[name] = judge.Check(judge.Exercise, judge.Seeds{First: 1, Last: 40}, func(int) {}, func(run func()) { run() })
 	}
 	json.NewEncoder(os.Stdout).Encode(reports)
 }

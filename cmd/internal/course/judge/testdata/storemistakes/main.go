@@ -15,7 +15,7 @@ func main() {
 	reports := map[string]judge.Report{}
 	for _, name := range os.Args[1:] {
 		yourraft.Mistake = name
-		reports[name] = judge.CheckStore(judge.Seeds{First: 1, Last: 10}, func(int) {}, func(run func()) { run() })
+		reports[name] = judge.Check(judge.StoreExercise, judge.Seeds{First: 1, Last: 10}, func(int) {}, func(run func()) { run() })
 	}
 	json.NewEncoder(os.Stdout).Encode(reports)
 }
