@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -152,6 +153,45 @@ func TestStartKeepsWork(t *testing.T) {
 	}
 	if _, err := s.run("start", "your-raft"); err == nil || s.read(s.file()) != "mine" {
 		t.Errorf("the second start: %v, and the file has %d bytes", err, len(s.read(s.file())))
+	}
+}
+
+func TestFolderWorksInPartnersClone(t *testing.T) {
+	level.CI(t)
+	s := newStudent(t)
+	f := courseFolder(root, options{dir: s.dir})
+	vet := func() {
+		t.Helper()
+		clone := t.TempDir()
+		command := exec.Command("go", "vet", "./...")
+		command.Dir = clone
+		if err := os.CopyFS(clone, os.DirFS(f.path(""))); err != nil {
+			t.Fatal(err)
+		}
+		if out, err := command.CombinedOutput(); err != nil || !strings.Contains(s.read(f.path(".gitignore")), "/data\n") {
+			t.Errorf("%v\n%s", err, out)
+		}
+	}
+	vet()
+	if err := errors.Join(os.RemoveAll(f.path(moduleCopy)), os.Remove(f.path(".gitignore"))); err != nil {
+		t.Fatal(err)
+	}
+	const released = "module yourraft\n\ngo 1.26.0\n\nrequire balsa v0.0.0\n\nreplace balsa => \"/where/balsa/was\"\n"
+	writeFile(t, f.path("go.mod"), released+"// my own\n")
+	if err := f.repairModule(); err != nil || !strings.HasPrefix(s.read(f.path("go.mod")), released) {
+		t.Errorf("the student's own go.mod is replaced (%v)", err)
+	}
+	writeFile(t, f.path("go.mod"), released)
+	s.checkWith("1")
+	vet()
+}
+
+func TestHelpIsNoError(t *testing.T) {
+	for _, arguments := range []string{"run --help", "run your-raft -- --help", "-h"} {
+		var out strings.Builder
+		if err := run(&out, root, strings.Fields(arguments)); err != nil || !strings.Contains(out.String(), "--base-api-port") {
+			t.Errorf("%s: %v\n%s", arguments, err, &out)
+		}
 	}
 }
 

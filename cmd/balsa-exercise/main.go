@@ -9,13 +9,14 @@
 // The bugs are mutants, and the checks are those that kill them. So the mutation tests prove
 // that each exercise fails at first, and that the real code solves it.
 //
-// The exercise your-store continues your-raft: see store.go.
-//
 // Files: exercises.go (the exercises), folder.go (what "start" writes), source.go (the broken
-// copy), check.go, hint.go, course.go (the same three commands for your-raft), result.go (the
-// result of a check), judge (the program that runs the stages of the course), run.go (run and
-// torture), cluster (the program that they build). program.go has the parts for a server in another
-// language. The engine of the course is in cmd/internal/course.
+// copy), check.go, hint.go, result.go (the result of a check), update.go and merge.go (a folder from
+// an earlier version).
+//
+// For your-raft and your-store: course.go (the same three commands), skeleton.go and store.go (what
+// "start" writes), check_go.go with the program judge, check_program.go (for other languages),
+// replay.go with the program replay, and run.go (run and torture) with the program cluster. build.go
+// builds the last two. The engine of the course is in cmd/internal/course.
 package main
 
 import (
@@ -34,8 +35,11 @@ const usage = `usage: balsa exercise [list] [--dir DIR]
        balsa exercise start NAME [--dir DIR] [--language go|python|other]
        balsa exercise check NAME [--dir DIR] [--json] [--seeds FIRST-LAST]
        balsa exercise hint NAME [--dir DIR]
-       balsa exercise run your-raft [--dir DIR] [--base-api-port PORT]
-       balsa exercise torture your-raft [--dir DIR] [-- FLAGS OF TORTURE]`
+       balsa exercise replay your-raft|your-store [--dir DIR]
+       balsa exercise run your-raft|your-store [--dir DIR] [--base-api-port PORT]
+       balsa exercise torture your-raft|your-store [--dir DIR] [-- FLAGS OF TORTURE]
+
+Write your own Raft, or fix bugs in a copy of balsa's. For more, run: balsa exercise --help`
 
 // errUnsolved means that a check has failed, and that this has been reported.
 var errUnsolved = errors.New("not solved yet")
@@ -91,8 +95,15 @@ func parse(arguments []string) (o options, words []string, err error) {
 
 func run(out io.Writer, root string, arguments []string) error {
 	o, words, err := parse(arguments)
+	if errors.Is(err, flag.ErrHelp) || asksForHelp(words) {
+		_, err := fmt.Fprintln(out, usage)
+		return err
+	}
 	if err != nil {
 		return fmt.Errorf("%w\n%s", err, usage)
+	}
+	if len(words) == 1 && (words[0] == "run" || words[0] == "torture") {
+		words = append(words, judge.Exercise)
 	}
 	checks := len(words) == 2 && words[0] == "check"
 	switch {
@@ -106,18 +117,16 @@ func run(out io.Writer, root string, arguments []string) error {
 		return fmt.Errorf("there is no skeleton for --language %q: use go, python, or other for any other language", o.language)
 	case o.port != nil && (len(words) == 0 || words[0] != "run"):
 		return errors.New("--base-api-port is for run only")
-	case len(words) > 0 && (words[0] == "run" || words[0] == "torture"):
-		return runForReal(out, root, o, words[0], words[1:])
 	case len(words) == 0, len(words) == 1 && words[0] == "list":
 		return list(out, root, o)
-	case len(words) != 2 || !slices.Contains([]string{"start", "check", "hint"}, words[0]):
+	case len(words) != 2 || courseCommands[words[0]] == nil:
 		return errors.New("invalid arguments\n" + usage)
 	case words[1] == judge.Exercise:
-		commands := map[string]func(io.Writer, folder) error{"start": startCourse, "check": checkCourse, "hint": hintCourse}
-		return commands[words[0]](out, courseFolder(root, o))
+		return courseCommands[words[0]](out, courseFolder(root, o))
 	case words[1] == judge.StoreExercise:
-		commands := map[string]func(io.Writer, folder) error{"start": startStore, "check": checkCourse, "hint": hintCourse}
-		return commands[words[0]](out, storeFolder(root, o))
+		return courseCommands[words[0]](out, storeFolder(root, o))
+	case repairCommands[words[0]] == nil:
+		return fmt.Errorf("%s is only for your own server: name %s or %s", words[0], judge.Exercise, judge.StoreExercise)
 	}
 	e, err := find(words[1])
 	if err != nil {
@@ -127,8 +136,18 @@ func run(out io.Writer, root string, arguments []string) error {
 	if err != nil {
 		return err
 	}
-	commands := map[string]func(io.Writer, folder) error{"start": start, "check": check, "hint": hint}
-	return commands[words[0]](out, f.with(o))
+	return repairCommands[words[0]](out, f.with(o))
+}
+
+var (
+	repairCommands = map[string]func(io.Writer, folder) error{"start": start, "check": check, "hint": hint}
+	courseCommands = map[string]func(io.Writer, folder) error{
+		"start": startCourse, "check": checkCourse, "hint": hintCourse, "replay": replayCourse, "run": runCourse, "torture": tortureCourse,
+	}
+)
+
+func asksForHelp(words []string) bool {
+	return slices.Contains(words, "--help") || slices.Contains(words, "-h")
 }
 
 func find(name string) (exercise, error) {

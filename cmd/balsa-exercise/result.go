@@ -15,7 +15,9 @@ type result struct {
 	Exercise string `json:"exercise"`
 	Solved   bool   `json:"solved"`
 	// Checks are those that have run. Only the last one can have failed.
-	Checks  []checkResult  `json:"checks"`
+	Checks []checkResult `json:"checks"`
+	// Cases are all fixed cases of your-raft or your-store. They are run only for the JSON form.
+	Cases   []judge.Case   `json:"cases,omitempty"`
 	Seeds   string         `json:"seeds,omitempty"`
 	Advice  []string       `json:"advice,omitempty"`
 	Failure *judge.Failure `json:"failure,omitempty"`
@@ -112,6 +114,9 @@ func (r *result) printFailure(out io.Writer) {
 	}
 	if f.Link != "" {
 		fmt.Fprintf(out, "\nTo see the run step by step, start \"%s\" and open:\n  %s\n", r.folder.LabCommand(), f.Link)
+	}
+	if len(f.Steps) > 0 {
+		fmt.Fprintf(out, "\nTo repeat it in a debugger:\n  %s\n", r.folder.Command("replay"))
 	}
 	if len(r.Checks) > 0 { // it compiles
 		fmt.Fprintf(out, "\nTo get a hint:\n  %s\n", r.folder.Command("hint"))

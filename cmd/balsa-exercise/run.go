@@ -6,20 +6,17 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"go/scanner"
 	"io"
 	"os"
 	"os/exec"
 	"os/signal"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 
 	"balsa/cmd/internal/course/judge"
 	"balsa/cmd/internal/course/program"
-	"balsa/raft/lab/instrument"
 	"balsa/raft/platform"
 )
 
@@ -38,17 +35,9 @@ func (o *options) setPort(text string) error {
 	return nil
 }
 
-// runForReal implements the commands run and torture. The name of the exercise may be missing,
-// because only one has a server to run.
-func runForReal(out io.Writer, root string, o options, command string, names []string) error {
-	if len(names) > 0 && !slices.Equal(names, []string{judge.Exercise}) {
-		return fmt.Errorf("only the server of %[1]s runs as real processes: balsa exercise %[2]s %[1]s", judge.Exercise, command)
-	}
-	f := courseFolder(root, o)
-	if command == "torture" {
-		return tortureCourse(out, f)
-	}
-	if err := f.runCluster(out, os.Stdin, "run", "data", strconv.Itoa(*cmp.Or(o.port, new(defaultAPIPort)))); err != nil {
+// runCourse runs the student's server as a store.
+func runCourse(out io.Writer, f folder) error {
+	if err := f.runCluster(out, os.Stdin, "run", "data", strconv.Itoa(*cmp.Or(f.options.port, new(defaultAPIPort)))); err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "\nTo test your Raft under faults, run:\n  %s\n", f.Command("torture"))
@@ -60,11 +49,16 @@ func tortureCourse(out io.Writer, f folder) error {
 	if err := f.runCluster(out, strings.NewReader(""), "torture", "torture", f.options.tortureFlags...); err != nil {
 		return err
 	}
-	if slices.Contains(f.options.tortureFlags, "--help") || slices.Contains(f.options.tortureFlags, "-h") {
+	if asksForHelp(f.options.tortureFlags) {
 		return nil // nothing was tested
 	}
-	fmt.Fprintf(out, "\nYour Raft has kept a real store linearizable under these faults. That is the end of the course.\n"+
-		"Compare it with balsa's, in the folder raft.\n\nIf you want more, repair membership changes and snapshots:\n  %s\n",
+	if f.Rule == judge.Exercise {
+		fmt.Fprintf(out, "\nYour Raft has kept a real store linearizable under these faults.\n\nNext, give it your own state machine and snapshots:\n  %s\n",
+			f.command("exercise", "start", judge.StoreExercise))
+		return nil
+	}
+	fmt.Fprintf(out, "\nYour store has stayed linearizable under these faults. That is the end of the course.\n"+
+		"Compare it with balsa's: raft/snapshot.go and kv/session.go.\n\nIf you want more, repair membership changes:\n  %s\n",
 		f.command("exercise", "start", "member.joint"))
 	return nil
 }
@@ -93,20 +87,16 @@ func (f folder) runCluster(out io.Writer, in io.Reader, command, subfolder strin
 	}
 	built, described := filepath.Join(dir, platform.Program("cluster")), []byte(nil)
 	if foreign == nil {
-		err = f.buildWithServer(ctx, dir, built)
+		err = f.buildWithServer(ctx, dir, f.clusterBuild(built))
 	} else {
 		described, _ = json.Marshal(foreign) // it has only texts
-		err = f.buildCluster(ctx, built)
+		err = f.build(ctx, f.clusterBuild(built))
 	}
 	if ctx.Err() != nil {
 		return errors.New("interrupted")
 	}
-	if problems, ok := errors.AsType[scanner.ErrorList](err); ok {
-		fmt.Fprintf(out, "\nYour server does not compile.\n\n%s", printableLines(f.listProblems(problems)))
-		return errUnsolved
-	}
 	if err != nil {
-		return err
+		return f.explainBuild(out, err)
 	}
 	if !p.Solved {
 		fmt.Fprintf(out, "\nYour server has not passed all stages yet, so it may elect no leader, answer no reads or\nlose writes. To see what is missing, run: %s\n", f.Command("check"))
@@ -133,54 +123,8 @@ func (f folder) runCluster(out io.Writer, in io.Reader, command, subfolder strin
 	return err
 }
 
-// buildWithServer builds the program cluster with the student's files as they are. The probes of the
-// judge would slow it down, and take a loop over a long log for an endless one.
-func (f folder) buildWithServer(ctx context.Context, dir, built string) error {
-	root, err := filepath.Abs(f.Root)
-	if err != nil {
-		return err
-	}
-	server, err := filepath.Abs(f.path(""))
-	if err != nil {
-		return err
-	}
-	// This refuses the same code as the check, with the same messages.
-	overlay, _, err := instrument.Build{Server: server}.Generate(root, dir)
-	if err != nil {
-		return err
-	}
-	files, err := f.goFiles()
-	if err != nil {
-		return err
-	}
-	skeleton := filepath.Join(root, "cmd", "internal", "course", "yourraft")
-	replace := map[string]string{filepath.Join(skeleton, "server.go"): "", filepath.Join(skeleton, "store.go"): ""}
-	for name, text := range files {
-		plain := filepath.Join(dir, "plain-"+name)
-		if err := os.WriteFile(plain, []byte(text), 0o600); err != nil {
-			return err
-		}
-		replace[filepath.Join(skeleton, name)] = plain
-	}
-	if err := writeOverlay(overlay, replace); err != nil {
-		return err
-	}
-	// Optimized code can have no line for an endless loop.
-	return f.buildCluster(ctx, built, "-overlay="+overlay, "-gcflags=./cmd/internal/course/yourraft=-N -l")
-}
-
-// buildCluster builds the program cluster. Its own flags are those of the judge, so that both share
-// compiled packages.
-func (f folder) buildCluster(ctx context.Context, built string, flags ...string) error {
-	root, err := filepath.Abs(f.Root)
-	if err != nil {
-		return err
-	}
-	arguments := slices.Concat([]string{"build", "-gcflags=./...=-dwarf=false", "-ldflags=-s -w", "-o", built}, flags, []string{"./cmd/balsa-exercise/cluster"})
-	build := exec.CommandContext(ctx, "go", arguments...)
-	build.Dir = root
-	if messages, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("go build: %w\n%s", err, messages)
-	}
-	return nil
+// clusterBuild returns the arguments of "go build" for the program cluster. Its -gcflags are those
+// of the judge, so that both share compiled packages.
+func (f folder) clusterBuild(built string) []string {
+	return []string{"-gcflags=./...=-dwarf=false", unoptimized, "-ldflags=-s -w -X main.exercise=" + f.Rule, "-o", built, "./cmd/balsa-exercise/cluster"}
 }

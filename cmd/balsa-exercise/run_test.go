@@ -126,6 +126,12 @@ func (t *terminal) await(pattern string) (match []string) {
 	return match
 }
 
+// leader returns the first node that has led.
+func (t *terminal) leader() int {
+	id, _ := strconv.Atoi(t.await(`n(\d)  leader`)[1])
+	return id
+}
+
 // expectEnd checks how the command ends, and that no node remains.
 func (t *terminal) expectEnd(code int, pattern string) {
 	t.Helper()
@@ -185,7 +191,8 @@ func TestServerRunsAsProcesses(t *testing.T) {
 		t.Fatal(err)
 	}
 	program := filepath.Join(t.TempDir(), "cluster.exe")
-	if err := courseFolder(root, options{dir: s.dir}).buildWithServer(t.Context(), t.TempDir(), program); err != nil {
+	f := courseFolder(root, options{dir: s.dir})
+	if err := f.buildWithServer(t.Context(), t.TempDir(), f.clusterBuild(program)); err != nil {
 		t.Fatal(err)
 	}
 	t.Run("kills and restarts lose nothing", func(t *testing.T) {
@@ -196,7 +203,7 @@ func TestServerRunsAsProcesses(t *testing.T) {
 			term.put(node, fmt.Sprint(node))
 			term.expectValue(node%3+1, fmt.Sprint(node))
 		}
-		leader, _ := strconv.Atoi(term.await(`n(\d)  leader`)[1])
+		leader := term.leader()
 		fmt.Fprintln(term.keyboard, "kill", leader)
 		term.await(fmt.Sprintf("n%d  down", leader))
 		term.put(leader%3+1, "4")
@@ -254,6 +261,70 @@ func TestServerRunsAsProcesses(t *testing.T) {
 	}
 }
 
+// writeStore gives the student a store with a mistake of figure2, or with none.
+func (s student) writeStore(mistake string) folder {
+	f := storeFolder(root, options{dir: s.dir})
+	if err := os.CopyFS(f.path(""), os.DirFS("../internal/course/judge/testdata/figure2")); err != nil {
+		s.Fatal(err)
+	}
+	writeFile(s.T, f.path("server.go"), strings.Replace(s.read(f.path("server.go")), "Mistake string", fmt.Sprintf("Mistake = %q", mistake), 1))
+	return f
+}
+
+func TestStoreCatchesUpFromItsSnapshot(t *testing.T) {
+	level.CI(t)
+	f, program, data := student{T: t, dir: t.TempDir()}.writeStore(""), filepath.Join(t.TempDir(), "cluster.exe"), t.TempDir()
+	if err := f.buildWithServer(t.Context(), t.TempDir(), f.clusterBuild(program)); err != nil {
+		t.Fatal(err)
+	}
+	term := launchReady(t, program, data)
+	leader := term.leader()
+	follower := leader%3 + 1
+	fmt.Fprintln(term.keyboard, "kill", follower)
+	term.await("was killed")
+	const value = "a;b +=\xff\n"
+	for range 10 {
+		term.put(leader, "earlier")
+	}
+	term.put(leader, value)
+	term.await(`leader .* snapshot up to`)
+	fmt.Fprintln(term.keyboard, "start", follower)
+	term.await(fmt.Sprintf(`(?s)n%d\| Your store installs the snapshot.*n%[1]d  follower[^\n]* snapshot up to`, follower))
+	term.keyboard.Close()
+	term.expectEnd(0, "All nodes have stopped")
+
+	term = launchReady(t, program, data)
+	term.expectValue(follower, value)
+	c, key := term.client(1), []byte("a//b")
+	if _, err := c.CompareAndSet(t.Context(), key, 7, nil); err == nil || !strings.Contains(err.Error(), "no conditional writes") {
+		t.Errorf("a conditional write: %v", err)
+	}
+	term.eventually("a refusal", func() bool {
+		_, err := c.Put(t.Context(), key, make([]byte, 1<<19))
+		return err != nil && strings.Contains(err.Error(), "at most 1 MiB")
+	})
+	term.eventually("no key", func() bool {
+		_, err := c.Delete(t.Context(), key)
+		return errors.Is(err, client.ErrNotFound)
+	})
+}
+
+func TestTortureJudgesStore(t *testing.T) {
+	level.Night(t)
+	provideChecker(t)
+	python := newPythonStudent(t)
+	python.startPythonStore()("", "")
+	inGo, wrong := student{T: t, dir: t.TempDir()}, student{T: t, dir: t.TempDir()}
+	inGo.writeStore("")
+	wrong.writeStore("no-sessions")
+	for s, want := range map[student]string{python: "the end of the course", inGo: "the end of the course", wrong: "no single server could have given"} {
+		var out strings.Builder
+		if err := run(&out, root, []string{"torture", "your-store", "--dir", s.dir}); !strings.Contains(out.String(), want) {
+			t.Errorf("%v, want %q:\n%s", err, want, &out)
+		}
+	}
+}
+
 func TestRunRefusesWhatCannotRun(t *testing.T) {
 	s := newStudent(t)
 	line := s.writeTimeout("", "s.CurrentTerm = = 1")
@@ -286,7 +357,7 @@ func TestTortureJudgesServer(t *testing.T) {
 		changes            []string
 		result             error
 	}{
-		{"correct", "kill-all,partition", "the end of the course", nil, nil},
+		{"correct", "kill-all,partition", "kept a real store", nil, nil},
 		{"reads without a majority", "partition", "no single server could have given", []string{`Mistake == "local-read"`, "true"}, errUnsolved},
 		{"panic", "kill", `failed in Read \(server.go:\d+\): panic: oh`, []string{"s.round++", `panic("oh")`}, errUnsolved},
 	} {
@@ -307,7 +378,7 @@ func TestHelpOfTortureIsNoSuccess(t *testing.T) {
 	provideChecker(t)
 	var out strings.Builder
 	err := run(&out, root, []string{"torture", "your-raft", "--dir", newStudent(t).dir, "--", "--help"})
-	if err != nil || !strings.Contains(out.String(), "--duration") || strings.Contains(out.String(), "the end of the course") {
+	if err != nil || !strings.Contains(out.String(), "--duration") || strings.Contains(out.String(), "kept a real store") {
 		t.Errorf("%v\n%s", err, &out)
 	}
 }

@@ -121,8 +121,9 @@ func (f folder) explainUpdate(u *update, r *result) error {
 	case len(r.Checks) == 0:
 		reason = "With today's code, your edit does not compile:\n" + r.Failure.Output
 	}
+	kept, unwritten := f.writeBeside("before-update", u.own)
 	fresh, err := f.writeBeside("today", u.today)
-	if err != nil {
+	if err := errors.Join(unwritten, err); err != nil {
 		return err
 	}
 	const most = 30
@@ -130,8 +131,8 @@ func (f folder) explainUpdate(u *update, r *result) error {
 		u.edit = append(u.edit[:most], "...")
 	}
 	return fmt.Errorf("balsa has changed since you started this exercise, and your edit cannot be carried over.\n%s\n\n"+
-		"Your file and your progress are unchanged. To go on, copy today's file\n  %s\nover\n  %s\nand repeat your edit in it:\n  %s",
-		strings.TrimSpace(reason), fresh, f.Source(), strings.Join(u.edit, "\n  "))
+		"Your file and your progress are unchanged. To go on, copy today's file\n  %s\nover\n  %s\nand repeat your edit in it:\n  %s\nYour present file is also in\n  %s",
+		strings.TrimSpace(reason), fresh, f.Source(), strings.Join(u.edit, "\n  "), kept)
 }
 
 // writeBeside writes a version of the reader's file without overwriting another one, and returns its path.

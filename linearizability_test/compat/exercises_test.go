@@ -3,6 +3,7 @@ package compat
 import (
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -40,6 +41,39 @@ func TestProgressOfReadersRemains(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The release writes the folders, and its own code is the solution.
+func TestSolvedExercisesStillPass(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	check := func(t *testing.T, dir string, arguments ...string) {
+		mustRun(t, repository, "go", append([]string{"run", "./cmd/balsa-exercise", "check", "--dir", dir}, arguments...)...)
+	}
+	for _, r := range releases[1:] {
+		t.Run(r.String(), func(t *testing.T) {
+			dir, source := t.TempDir(), r.source(t)
+			started := filepath.Join(source, "exercises") // the first of them has no --dir
+			_ = os.RemoveAll(started)                     // of an earlier run
+			mustRun(t, source, r.program(t), "exercise", "start", "vote.once")
+			if err := os.CopyFS(dir, os.DirFS(started)); err != nil {
+				t.Fatal(err)
+			}
+			writeFile(t, filepath.Join(dir, "vote.once/raft/election.go"), readFile(t, filepath.Join(source, "raft/election.go")))
+			writeFile(t, filepath.Join(dir, "vote.once/progress.json"), `{"Solved":true}`)
+			check(t, dir, "vote.once")
+		})
+	}
+	forEachArchive(t, exercisesArchive, func(t *testing.T, dir string) { check(t, dir, "your-raft", "--seeds", "1-5") })
+	for _, r := range releases[3:] {
+		dir, source := t.TempDir(), r.source(t)
+		// By name, because its folder differs between the releases.
+		solution := filepath.Join(source, strings.TrimSpace(mustRun(t, source, "find", ".", "-path", "*/testdata/frugal")))
+		if err := os.CopyFS(filepath.Join(dir, "your-store"), os.DirFS(solution)); err != nil {
+			t.Fatal(err)
+		}
+		check(t, dir, "your-store", "--seeds", "1-5")
+	}
 }
 
 // pythonArchive has the folder of a student whose server is in Python. It has the data of

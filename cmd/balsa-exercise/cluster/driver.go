@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"time"
 
@@ -49,6 +50,9 @@ func answer(c *client.Client, in history.Input) history.Output {
 	key, value := []byte(in.Key), []byte(in.Value)
 	var item client.Item
 	var err error
+	if isStore() && !slices.Contains([]history.Kind{history.Get, history.Put, history.Delete}, in.Kind) {
+		return history.Output{Outcome: "unsupported"}
+	}
 	switch in.Kind {
 	case history.Get:
 		if item, err = c.Get(ctx, key); err == nil {

@@ -21,11 +21,17 @@ import (
 	"balsa/cmd/internal/child"
 	"balsa/cmd/internal/course/node"
 	"balsa/cmd/internal/course/program"
-	yourraft "balsa/cmd/internal/course/yourraft" // the student may have renamed the package
+	_ "balsa/cmd/internal/course/yourraft" // with a student's files, it sets sim.CourseServer
 	"balsa/raft"
+	"balsa/raft/sim"
 )
 
 const nodes = 3
+
+// exercise is your-raft or your-store. The linker sets it.
+var exercise string
+
+func isStore() bool { return exercise == "your-store" }
 
 // The exit codes. That of a node whose server has failed differs from 1, which a killed process
 // has on Windows.
@@ -85,7 +91,7 @@ func runNode(arguments []string) error {
 		return err
 	}
 	cfg := node.Config{
-		New: yourraft.New, ID: raft.NodeID(id), Dir: arguments[1], API: arguments[2], RPC: arguments[3], Members: arguments[4:], Notices: os.Stderr,
+		New: sim.CourseServer, Store: isStore(), ID: raft.NodeID(id), Dir: arguments[1], API: arguments[2], RPC: arguments[3], Members: arguments[4:], Notices: os.Stderr,
 	}
 	if described := os.Getenv(program.Variable); described != "" {
 		return runWithProgram(cfg, described)

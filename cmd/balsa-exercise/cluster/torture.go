@@ -18,7 +18,7 @@ import (
 	"balsa/raft/platform"
 )
 
-// maxRate limits the operations per second. The course has no snapshots, and a server may repair a
+// maxRate limits the operations per second. A server may have no snapshots, and may repair a
 // log one entry at a time, so the logs must stay short.
 const maxRate = 300
 
@@ -80,5 +80,5 @@ func explainFailure(dir string, code int) error {
 		fmt.Println("\nYour store has lost a write, or has given answers that no single server could have given.")
 		return errWrong
 	}
-	return errors.New("there is no result, for the reason above; if your server passes the five stages, try again when the machine is less busy")
+	return errors.New("there is no result, for the reason above; if your server passes all stages, try again when the machine is less busy")
 }

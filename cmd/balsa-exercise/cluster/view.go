@@ -60,6 +60,11 @@ In this terminal, type:
 
 Each change appears below. 3/t2 is entry 3 of term 2, and * marks an entry that the node does
 not know to be committed.`, endpoints, addresses[1], addresses[2])
+	if isStore() {
+		c.printf(`
+Compact is called after every few entries. To see a node catch up from a snapshot, kill a
+follower, write until the leader's snapshot has grown, and start the follower again.`)
+	}
 }
 
 var statusClient = http.Client{Transport: new(http.Transport), Timeout: time.Second}
@@ -107,7 +112,10 @@ func (c *cluster) poll() string {
 // describeLog describes the last entries of a log.
 func describeLog(s *node.Status, most int) (entries []string) {
 	last := s.Log[max(0, len(s.Log)-most):]
-	if len(last) > 0 && last[0].Index > 1 {
+	if s.Snapshot.Index > 0 {
+		entries = append(entries, fmt.Sprintf("snapshot up to %s", s.Snapshot))
+	}
+	if len(last) > 0 && last[0].Index > s.Snapshot.Index+1 {
 		entries = append(entries, "...")
 	}
 	for _, e := range last {

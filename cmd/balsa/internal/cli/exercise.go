@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -16,23 +17,28 @@ func newExercise() *cobra.Command {
 	var asJSON bool
 	var port int
 	cmd := &cobra.Command{
-		Use:     "exercise [list | start NAME | check NAME | hint NAME | run NAME | torture NAME]",
+		Use:     "exercise [list | start NAME | check NAME | hint NAME | replay NAME | run NAME | torture NAME]",
 		Short:   "Write your own Raft, or fix bugs in a copy of the Raft code",
 		GroupID: groupLearn,
 		Long: `In the exercise your-raft, you write your own Raft, in five stages: in Go, in Python, or in
-any other language. Then you run it as a real store. In your-store, you add clients and
-snapshots to a server in Go, in two more stages.
+any other language. In your-store, you add clients and snapshots, in two more stages. Both
+run as real processes, too.
 
 Each other exercise is a copy of balsa's Raft code with one bug. You get a description of
 the symptom and, in most cases, a short run that shows it. Find the bug and fix it in your own
 editor, and let balsa check your solution.
 
-  list                list the exercises, with those that you have solved
-  start NAME          write the folder exercises/NAME
-  check NAME          check your solution
-  hint NAME           print a hint; there are three
-  run your-raft       run your server as three processes, for curl, balsa put and balsa get
-  torture your-raft   test such a cluster under faults; flags after -- are for balsa torture
+  list           list the exercises, with those that you have solved
+  start NAME     write the folder exercises/NAME
+  check NAME     check your solution
+  hint NAME      print the next hint
+
+For your-raft and your-store:
+
+  replay NAME    repeat the run in which the last check has failed, in pdb or Delve
+  run NAME       run your server as three processes, for curl, balsa put and balsa get;
+                 type kill 1, start 1, log 1 or quit to control them
+  torture NAME   test such a cluster under faults; flags after -- are for balsa torture
 
 This command needs Go, and either a checkout of balsa or its release archive. The folder
 exercises is in the root of the checkout, or else in the working directory.
@@ -50,7 +56,7 @@ Exit codes:
   balsa exercise start vote.once
   balsa exercise check vote.once`,
 		Args:      cobra.ArbitraryArgs,
-		ValidArgs: []string{"list", "start", "check", "hint", "run", "torture"},
+		ValidArgs: []string{"list", "start", "check", "hint", "replay", "run", "torture"},
 		RunE: func(cmd *cobra.Command, arguments []string) error {
 			folder, err := exercisesDir(dir)
 			if err != nil {
@@ -59,6 +65,8 @@ Exit codes:
 			var tortureFlags []string
 			if at := cmd.ArgsLenAtDash(); at > 0 && arguments[0] == "torture" {
 				arguments, tortureFlags = arguments[:at], append([]string{"--"}, arguments[at:]...)
+			} else if slices.Contains(arguments, "--help") {
+				return cmd.Help()
 			}
 			arguments = append(arguments, "--dir", folder)
 			if cmd.Flags().Changed("base-api-port") {
