@@ -121,12 +121,12 @@ func buildSimulator(ctx context.Context, root, dir, overlay, exercise string, re
 	if err := writeFile(filepath.Join(dir, "wasm_exec.js"), support); err != nil {
 		return err
 	}
-	link := "-ldflags=-s -w -X 'main.exercise=" + exercise + "'"
+	link, tags := "-ldflags=-s -w -X 'main.exercise="+exercise+"'", "-tags="
 	if recorded {
-		link += " -X main.recorded=yes"
+		tags += "recorded"
 	}
 	_, err = goCommand(ctx, []string{"PWD=" + root, "GOOS=js", "GOARCH=wasm"},
-		"build", "-C", root, "-overlay", overlay, "-trimpath", link,
+		"build", "-C", root, "-overlay", overlay, "-trimpath", link, tags,
 		"-o", filepath.Join(dir, "lab.wasm"), "./cmd/balsa-lab/wasm")
 	return err
 }

@@ -1,4 +1,4 @@
-//go:build js && wasm
+//go:build js && wasm && recorded
 
 package main
 
@@ -9,11 +9,18 @@ import (
 	"syscall/js"
 
 	"balsa/cmd/internal/course/protocol"
+	"balsa/raft/lab"
 	"balsa/raft/sim"
 )
 
-// recorded is not empty if the student's server is a program outside the browser. The linker sets it.
-var recorded string
+// replayWithCode is [lab.Replay] for a student's program, which runs outside the browser. Only such a
+// lab has this file, which keeps the protocol out of every other download.
+func replayWithCode(scenario, actions, mutant string) (lab.Run, error) {
+	if err := loadAnswers(scenario, actions); err != nil {
+		return lab.Run{}, err
+	}
+	return lab.Replay(scenario, actions, mutant)
+}
 
 // loadAnswers lets the lab's server record what the student's program answers in a run, and makes
 // the simulator replay that.

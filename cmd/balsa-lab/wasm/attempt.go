@@ -60,16 +60,6 @@ func replay(scenario, actions, mutant string) (lab.Run, error) {
 	return run, nil
 }
 
-// replayWithCode is [lab.Replay] with the student's server, wherever that runs.
-func replayWithCode(scenario, actions, mutant string) (lab.Run, error) {
-	if recorded != "" {
-		if err := loadAnswers(scenario, actions); err != nil {
-			return lab.Run{}, err
-		}
-	}
-	return lab.Replay(scenario, actions, mutant)
-}
-
 // hideUnused hides the messages that never arrive, except those of the last step.
 func hideUnused(steps []lab.Step) {
 	arrives := map[int]bool{}
