@@ -271,7 +271,7 @@ func TestPythonServesUnderTorture(t *testing.T) {
 	for code, want := range map[string]string{"self.round += 1": "kept a real store", "1 / 0": "ZeroDivisionError: division by zero (server.py:"} {
 		s.editPython("self.round += 1", code)
 		var out strings.Builder
-		if err := run(&out, root, []string{"torture", "your-raft", "--dir", s.dir, "--", "--faults", "kill"}); !strings.Contains(out.String(), want) || strings.Contains(out.String(), "no command uses") {
+		if err := run(&out, root, []string{"torture", "your-raft", "--dir", s.dir, "--", "--faults", "kill"}); !strings.Contains(out.String(), want) {
 			t.Errorf("%v, want %q:\n%s", err, want, &out)
 		}
 	}

@@ -5,11 +5,13 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"balsa/api/client"
 	"balsa/api/wire"
 	"balsa/cmd/internal/course/problem"
+	"balsa/cmd/internal/course/program"
 )
 
 // A user whose cluster is down needs no other one.
@@ -34,5 +36,14 @@ func TestNodeOfCourseNeedsNoUpgrade(t *testing.T) {
 		if err := (&connection{flags: new(pflag.FlagSet)}).withAdvice(&client.Error{Kind: client.ErrRejected, Problem: p}); strings.Contains(err.Error(), "upgrade") != advised {
 			t.Errorf("%v; want advice: %t", err, advised)
 		}
+	}
+}
+
+// balsa exercise torture passes this variable on to balsa torture.
+func TestVariableOfCourseGetsNoWarning(t *testing.T) {
+	t.Setenv(program.Variable, "{}")
+	t.Setenv("BALSA_MISSPELLED", "1")
+	if unknown := strings.Join(unknownVariables(new(cobra.Command)), " "); strings.Contains(unknown, program.Variable) || !strings.Contains(unknown, "BALSA_MISSPELLED") {
+		t.Errorf("the unknown variables are %s", unknown)
 	}
 }
