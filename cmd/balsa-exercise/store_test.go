@@ -55,3 +55,9 @@ func TestStartOfStoreCopiesServerAndOverwritesNothing(t *testing.T) {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
+
+func TestCommentIsNoPackageClause(t *testing.T) {
+	if got := packageOf(map[string]string{"a.go": "/* This is the\npackage for my Raft. */\npackage mine\n", "z_test.go": "package mine_test\n"}); got != "package mine" {
+		t.Errorf("got %q", got)
+	}
+}
