@@ -10,7 +10,8 @@ import (
 	"balsa/kv/history"
 )
 
-// A test calls Begin before each request to its store, and End with the response.
+// A test calls Begin before each request to its store, and End with the response. It must also
+// check the coverage, because a store that rejects every write is linearizable.
 func ExampleRecorder() {
 	store := map[string]string{}
 	recorder := history.NewRecorder()
@@ -26,8 +27,16 @@ func ExampleRecorder() {
 	h := recorder.History()
 	h.Model = history.Values // this store has no revisions
 	fmt.Println(history.Check(context.Background(), h, time.Minute).Result)
+
+	var covered history.Coverage
+	covered.Add(h)
+	if err := covered.Err(); err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(covered)
 	// Output:
 	// linearizable
+	// 1 of 1 read and 1 of 1 write succeeded, on 1 key
 }
 
 // Client 2 reads "x" after "y" has replaced it.
