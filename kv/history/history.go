@@ -122,7 +122,8 @@ type Output struct {
 	Values List `json:"values,omitempty"`
 	// Revision is the new revision after a successful write, the revision of the value
 	// for a read, and the actual revision of the key for a conflict. 0 means that the
-	// key does not exist. For a lock, it is the fencing token.
+	// key does not exist. A read or deletion that finds no key may have the store's
+	// current revision, or none. For a lock, it is the fencing token.
 	Revision uint64 `json:"revision,omitempty"`
 	// Applied is the revision up to which the state that served a read had applied all
 	// writes. It is 0 if it was not reported or not recorded.

@@ -164,6 +164,7 @@ func (t *knownStates) apply(k *keyState, op *Operation) {
 	}
 	switch model := t.store.model; {
 	case out.Outcome == Conflict:
+	case model == Revisions && op.deletesNothing() && out.Revision == 0:
 	case in.Kind == Get:
 		// The revision of a deletion matters, but a read does not show it.
 		if (model != Revisions || out.Found) && k.learns() {

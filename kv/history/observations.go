@@ -42,6 +42,8 @@ func (s *observations) add(op *Operation) {
 		s.values[out.Value] = true
 	}
 	switch {
+	case in.Kind.reads() && !out.Found:
+		s.absent = true
 	case in.Kind.reads() || out.Outcome == Conflict:
 		s.addRevision(out.Revision)
 	case in.Kind.compares():

@@ -44,6 +44,9 @@ func (p specification) apply(op *Operation) (specification, bool) {
 		after, possible := p.saw(out.Revision)
 		return after, possible && out.Revision != in.Expected
 	}
+	if in.Kind == Get && !out.Found {
+		return p, !p.present
+	}
 	if in.Kind == Get {
 		after, possible := p.saw(out.Revision)
 		return after, possible && out.Found == p.present && out.Value == p.value
@@ -53,6 +56,9 @@ func (p specification) apply(op *Operation) (specification, bool) {
 		if p, possible = p.saw(in.Expected); !possible {
 			return p, false
 		}
+	}
+	if in.Kind.deletes() && !out.Found && out.Outcome == OK {
+		return specification{revision: max(p.revision, out.Revision)}, !p.present && (out.Revision == 0 || out.Revision >= p.revision)
 	}
 	if out.Revision <= p.revision || (in.Kind.deletes() && out.Found != p.present) {
 		return p, false
@@ -258,8 +264,13 @@ func short(rng *rand.Rand) []Operation {
 		out := unknown
 		lost := in.Kind != Get && rng.IntN(3) == 0
 		if !lost || rng.IntN(3) > 0 {
+			before := revision
 			revision += 1 + rng.Uint64N(2)
 			store, out = execute(store, in, revision)
+			if in.Kind.deletes() && out == at(revision) { // it found no key
+				revision = []uint64{revision, before}[rng.IntN(2)]
+				out.Revision = []uint64{revision, revision, 0}[rng.IntN(3)]
+			}
 			seen = max(seen, store.revision)
 		}
 		if lost {

@@ -61,7 +61,7 @@ func (o *object) appendText(end Text) {
 	})
 }
 
-// Registers with revisions. Every write, including a deletion, has a revision, and the
+// Registers with revisions. Every change, including a deletion, has a revision, and the
 // revisions of a key strictly increase. The field more of a cell is the revision. That of a
 // write of unknown outcome is not known until a response shows it. Until then, more is the
 // lowest revision that it can have.
@@ -90,6 +90,7 @@ func (o *object) revision(n int64) *revision {
 
 func (o *object) orderRevisions() {
 	slices.Sort(o.knownRevisions)
+	o.knownRevisions = slices.Compact(o.knownRevisions) // see deleteNothing
 	for i, n := range o.knownRevisions {
 		if i > 0 {
 			o.revision(n).previous = o.knownRevisions[i-1]
@@ -125,11 +126,14 @@ func (o *object) observe(revision uint64, v *value) {
 }
 
 func (o *object) getRevision(out Output) {
-	if out.Found != (out.Revision != 0) {
+	switch {
+	case !out.Found:
+		o.observe(0, nil) // its revision can only be the store's, as in etcd
+	case out.Revision == 0:
 		o.do(0, impossible)
-		return
+	default:
+		o.observe(out.Revision, o.found(out))
 	}
-	o.observe(out.Revision, o.found(out))
 }
 
 func (o *object) putRevision(op *Operation) {
@@ -144,11 +148,31 @@ func (o *object) putRevision(op *Operation) {
 }
 
 func (o *object) deleteRevision(op *Operation) {
-	found := op.Output.Found || op.Output.Outcome == Unknown // without a key, it has no effect
-	o.anyValue = o.anyValue || found
+	if op.deletesNothing() {
+		o.deleteNothing(int64(op.Output.Revision))
+		return
+	}
+	o.anyValue = true
 	o.newRevision(op, func(c cell, n int64) (cell, bool) {
-		return cell{more: max(n, c.more+1)}, found == (c.value != nil)
+		return cell{more: max(n, c.more+1)}, c.value != nil // without a key, it has no effect
 	})
+}
+
+// deletesNothing reports whether a deletion has succeeded without finding the key.
+func (o *Operation) deletesNothing() bool {
+	return o.Input.Kind.deletes() && o.Output.Outcome == OK && !o.Output.Found
+}
+
+// deleteNothing translates the deletion of a missing key. It changes nothing, so it needs no new
+// revision: etcd returns its current one, and other stores return none.
+func (o *object) deleteNothing(n int64) {
+	if n == 0 {
+		o.observe(0, nil)
+		return
+	}
+	r := o.revision(n)
+	o.knownRevisions = append(o.knownRevisions, n)
+	o.do(0, func(c cell) (cell, bool) { return cell{more: n}, c.value == nil && r.previous <= c.more && c.more <= n })
 }
 
 // newRevision translates the part of a write that creates a revision. change receives 0 if

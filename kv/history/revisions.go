@@ -89,7 +89,7 @@ func (c *changeChecker) checkWrites(operations []Operation) {
 	for _, op := range operations {
 		effect := writtenState{op.Input.Key, op.Input.Value, op.Input.Kind.deletes()}
 		switch {
-		case op.Input.Kind.reads():
+		case op.Input.Kind.reads() || op.deletesNothing():
 		case op.Output.Outcome == Unknown:
 			unknown[effect]++
 		case op.Output.Outcome == OK:
@@ -157,7 +157,9 @@ func (c *changeChecker) checkOrder(operations []Operation) {
 // that is possible once the given revision has been reached.
 func (c *changeChecker) place(op Operation, reached uint64) (revision uint64, possible bool) {
 	revision = op.Output.Revision
-	if !op.Input.Kind.reads() && op.Output.Outcome == OK {
+	if op.deletesNothing() || op.Input.Kind == Get && !op.Output.Found {
+		revision = 0
+	} else if !op.Input.Kind.reads() && op.Output.Outcome == OK {
 		return revision, revision > reached
 	}
 	// A read or a failed comparison has seen a version, which lasted until the next one.

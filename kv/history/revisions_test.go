@@ -46,7 +46,7 @@ func randomRevisions(seed uint64, n int) ([]Change, []Operation) {
 			op.Output = Output{Outcome: Conflict, Revision: now.Revision}
 		case 3:
 			if op.Input.Kind = Delete; now.Revision == 0 {
-				op.Output.Outcome = Failed
+				op.Output = []Output{{Outcome: Failed}, {Outcome: OK, Revision: revision - 1}}[i%2] // balsa and etcd
 			} else {
 				op.Output.Found = true
 				write(Change{Deleted: true})

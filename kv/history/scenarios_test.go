@@ -140,6 +140,24 @@ var scenarios = []scenario{
 		op(0, 3, 4, del("k"), at(6)),
 	}},
 
+	{"a missing key has the current revision of the store, or none", Linearizable, []Operation{
+		op(0, 1, 2, put("k", "a"), at(2)),
+		op(0, 3, 4, del("k"), removed(3)),
+		op(0, 5, 6, del("k"), at(3)),
+		op(0, 7, 8, cad("k", 0), at(3)),
+		op(0, 9, 10, get("k"), at(3)),
+		op(0, 11, 12, del("k"), at(0)),
+		op(0, 13, 14, put("k", "b"), at(4)),
+	}},
+	{"the deletion of a missing key has an old revision", NotLinearizable, []Operation{
+		op(0, 1, 2, put("k", "a"), at(2)),
+		op(0, 3, 4, del("k"), removed(4)),
+		op(0, 5, 6, del("k"), at(3)),
+	}},
+	{"a write repeats the revision of a missing key", NotLinearizable, []Operation{
+		op(0, 1, 2, del("k"), at(3)),
+		op(0, 3, 4, put("k", "a"), at(3)),
+	}},
 	// Compare-and-set, compare-and-delete.
 	{"one of two comparisons succeeds", Linearizable, []Operation{
 		op(0, 1, 2, put("k", "0"), at(5)),

@@ -112,6 +112,7 @@ func revisionFactsOf(operations []Operation) map[Text]*revisionFacts {
 		switch out := op.Output; {
 		case out.Outcome == Unknown && deletes:
 			m.deleted = min(m.deleted, op.Call)
+		case op.Input.Kind.reads() && !out.Found:
 		case out.Revision != 0: // written, read, or met in a conflict
 			m.known = append(m.known, revisionFact{out.Revision, !deletes || out.Outcome == Conflict, op.Call})
 		}
@@ -128,7 +129,7 @@ func (m *revisionFacts) contradict(read Operation) string {
 	if applied != 0 && applied < least {
 		return fmt.Sprintf("it required revision %d, but the state had applied only %d", least, applied)
 	}
-	if applied != 0 && applied < found {
+	if applied != 0 && applied < found && read.Output.Found {
 		return fmt.Sprintf("its revision is newer than the state that it was read from, which had applied %d", applied)
 	}
 	reached := max(least, applied)
