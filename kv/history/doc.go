@@ -42,6 +42,7 @@
 //	printable.go     text from a history on a terminal
 //	jepsen.go        histories of Jepsen and Maelstrom
 //	jepsen_models.go the operations of their tests
+//	jepsen_clients.go the order of their lines, and clients that crash
 //	jepsen_survey.go recognizing the test
 //	jepsen_file.go   the notations of Jepsen
 //	edn.go           reading EDN

@@ -2,7 +2,6 @@ package history
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -44,6 +43,9 @@ const MaxJepsen = 1 << 30
 //
 // A :read of a bank returns all accounts. One that it lacks has the balance 0, as in Jepsen's sum.
 //
+// Only the holder may release a lock. After an :info, Jepsen continues a client under a new
+// number, which still holds its lock.
+//
 // A :fail says nothing about the store, unless its :error is one of Maelstrom's responses: that
 // the key does not exist, or that a :cas has found another value.
 //
@@ -65,7 +67,7 @@ func readJepsen(r io.Reader, size int64, initial *Text) (History, error) {
 	if err := eachEntry(text.String(), s.add); err != nil {
 		return History{}, err
 	}
-	j := jepsen{workload: s.workload(), hasKeys: s.hasKeys(), clock: s.clock, pending: map[int]pendingCall{}, begun: map[string]int{}, seen: map[int]bool{}}
+	j := jepsen{workload: s.workload(), hasKeys: s.hasKeys(), clock: s.clock, pending: map[int]pendingCall{}, begun: map[string]int{}, processes: map[int]*process{}}
 	j.history = History{Model: j.workload.model, Initial: j.workload.initial, Operations: make([]Operation, 0, s.operations)}
 	if err := eachEntry(text.String(), j.add); err != nil {
 		return History{}, err
@@ -78,6 +80,9 @@ func readJepsen(r io.Reader, size int64, initial *Text) (History, error) {
 	}
 	if j.history.Model == Bank {
 		readAllAccounts(j.history.Operations)
+	}
+	if j.history.Model == Locks {
+		j.passOnLocks()
 	}
 	j.names.number(j.history.Operations)
 	j.history.resolveNothings(j.unclear, initial)
@@ -92,8 +97,10 @@ type jepsen struct {
 	names    clientNames
 	unclear  []int               // see [History.resolveNothings]
 	pending  map[int]pendingCall // of each process
-	seen     map[int]bool        // the processes that have had a call
 	begun    map[string]int      // the current event of each function of the nemesis
+
+	processes map[int]*process // those that have had a call
+	crashed   []int            // those that have crashed, and have no successor yet
 
 	clock  clock
 	now    int64 // it grows with each line
@@ -110,8 +117,7 @@ type jepsen struct {
 type pendingCall struct {
 	index int // of the operation
 	f     Text
-	key   Text  // empty if the call names none
-	after int64 // the highest time of a client before it
+	key   Text // empty if the call names none
 }
 
 // add processes a call or a return.
@@ -139,10 +145,9 @@ func (j *jepsen) add(e jepsenEntry) error {
 	if pair := e.pair(); pair != nil && j.hasKeys && e.key == "" {
 		e.key, e.value = ednText(pair[0]), pair[1]
 	}
-	if err := j.checkOrder(e, op.Client, time); err != nil {
+	if err := j.follow(e, &op, time); err != nil {
 		return err
 	}
-	defer func() { j.latest = max(j.latest, time) }()
 	switch {
 	case e.kind == ":invoke" && waits:
 		return fmt.Errorf("process %s begins an operation before its previous one has ended", shownName(e.name()))
@@ -159,45 +164,6 @@ func (j *jepsen) add(e jepsenEntry) error {
 	return j.answer(call, e)
 }
 
-// second is in the unit of Jepsen's times.
-const second = 1e9
-
-// checkOrder returns an error if the times show that the lines are not in the order of the events.
-// In Jepsen's own files, a thread may write its line a little after it has read the clock. But it
-// does so before it sends the request, so the response is later than all earlier lines.
-func (j *jepsen) checkOrder(e jepsenEntry, process int, time int64) error {
-	isFirst := !j.seen[process]
-	j.seen[process] = true
-	if e.time.notation == noTime {
-		return nil
-	}
-	if e.kind != ":invoke" {
-		j.lastResponse = max(j.lastResponse, time)
-	} else if time < j.lastResponse {
-		j.late, j.delay = j.late+1, max(j.delay, j.lastResponse-time)
-	}
-	imprecision := min(second/1000, j.duration()/1000)
-	if time < j.pending[process].after-imprecision || (isFirst && time < j.latest-second) {
-		return errors.New("the :time goes back, so the lines are not in the order in which they happened; if they are several logs with one clock, sort them by :time")
-	}
-	return nil
-}
-
-func (j *jepsen) duration() int64 {
-	return j.clock.convert(j.clock.last) - j.clock.convert(j.clock.first)
-}
-
-// checkOverlaps returns an error if the times show that requests overlap, but the lines do not. A
-// program has then written both lines of each request after its response, and their order would
-// accuse a correct store. In Jepsen's own files, late calls are rare, and only a little late.
-func (j *jepsen) checkOverlaps() error {
-	const several = 10
-	if j.late > j.overlapping && (j.late >= several || j.delay > min(second/100, j.duration()/10)) {
-		return errors.New("the times show that requests overlap, but the order of the lines does not; write the line of a call before the request is sent, or sort the lines by their times")
-	}
-	return nil
-}
-
 func (j *jepsen) call(op Operation, e jepsenEntry) (err error) {
 	if len(j.pending) > 0 {
 		j.overlapping++
@@ -206,7 +172,7 @@ func (j *jepsen) call(op Operation, e jepsenEntry) (err error) {
 		return err
 	}
 	op.Input.Key = cmp.Or(e.key, j.workload.object)
-	j.pending[op.Client] = pendingCall{index: len(j.history.Operations), f: e.f, key: e.key, after: j.latest}
+	j.pending[op.Client] = pendingCall{index: len(j.history.Operations), f: e.f, key: e.key}
 	j.history.Operations = append(j.history.Operations, op)
 	return j.validate(op)
 }

@@ -24,7 +24,8 @@ type Contradiction struct {
 	// PossibleReads are results of Last that would have been linearizable. There may be
 	// others. It is empty if none was found, or if Last is not a read.
 	PossibleReads []Output `json:"valid_outputs,omitempty"`
-	// Reason explains what is wrong with Last if it is a stale read, or has a wrong element.
+	// Reason explains what is wrong with Last if it is a stale read or the release of a lock, or has a
+	// wrong element.
 	Reason string `json:"reason,omitempty"`
 	// Minimal reports that none of the operations can be left out. It is false if the
 	// time was not sufficient to prove that. The first operations may then stand for all
@@ -182,6 +183,9 @@ func (s *contradictionSearch) contradiction(ctx context.Context) (Contradiction,
 			c.Operations, c.Core = append(c.Operations, op), append(c.Core, forget(op))
 		}
 		c.Reason = s.wrongElement(c)
+		if c.Last.Input.Kind == Release {
+			c.Reason = "this client did not hold the lock, and only the client that has acquired a lock may release it"
+		}
 	}
 	c.Operations, c.Core = byCall(c.Operations), byCall(c.Core)
 	if !s.stale {

@@ -36,6 +36,9 @@ func TestHistoriesAsPeopleWriteThem(t *testing.T) {
 		code int
 		text string
 	}{
+		"call-logged-late.edn":       {0, "^linearizable"},
+		"delete-missing-key.jsonl":   {0, "3 of 3 writes"},
+		"release-after-timeout.edn":  {0, "^linearizable"},
 		"client-names.jsonl":         {1, "The response to client worker-2 at"},
 		"coarse-clock-legal.jsonl":   {0, "1 of 1 read and 2 of 2 writes succeeded, on 1 key"},
 		"coarse-clock.jsonl":         {1, `would have been "y"`},
@@ -46,7 +49,7 @@ func TestHistoriesAsPeopleWriteThem(t *testing.T) {
 		"float-times.jsonl":          {1, "23.506s cannot be explained"},
 		"get-of-nil.edn":             {0, "2 of 2 reads"},
 		"iso-times.jsonl":            {1, " 6.25s cannot be explained"},
-		"logs-concatenated.edn":      {2, "line 5: .*:time goes back"},
+		"logs-concatenated.edn":      {2, "line 6: .*:time goes back"},
 		"maelstrom-lost-key.edn":     {1, "-> absent"},
 		"maelstrom-missing-key.edn":  {0, "2 of 3 reads"},
 		"named-process.json":         {1, "The response to client final at"},
