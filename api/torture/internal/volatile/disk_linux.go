@@ -19,9 +19,10 @@ import (
 // The process that serves it must not use its files. If that process were killed during such a
 // call, it would wait for its own answer forever.
 type Disk struct {
-	dir  string
-	wrap func(fuse.RawFileSystem) fuse.RawFileSystem
-	log  *undoLog // of the current mount; nil if there is none
+	dir   string
+	wrap  func(fuse.RawFileSystem) fuse.RawFileSystem
+	log   *undoLog // of the current mount; nil if there is none
+	names *nameLog
 	// isMounted stays true if the directory cannot be unmounted, so that Close tries again.
 	isMounted bool
 }
@@ -70,7 +71,7 @@ func (d *Disk) mount() error {
 	if err != nil {
 		return err
 	}
-	changes, timeout := newUndoLog(), time.Minute // nothing else changes the files while they are mounted
+	changes, names, timeout := newUndoLog(), newNameLog(), time.Minute // nothing else changes the files while they are mounted
 	quiet := log.New(io.Discard, "", 0)
 	options := &fs.Options{
 		AttrTimeout: &timeout, EntryTimeout: &timeout, NullPermissions: true, Logger: quiet,
@@ -78,14 +79,14 @@ func (d *Disk) mount() error {
 		// attributes, it would ask for one before each write.
 		MountOptions: fuse.MountOptions{Name: "balsa", FsName: "balsa", DisableXAttrs: true, Logger: quiet},
 	}
-	files := syncs{fs.NewNodeFS(&node{root.(*fs.LoopbackNode), changes}, options), changes}
+	files := syncs{fs.NewNodeFS(&node{root.(*fs.LoopbackNode), changes, names}, options)}
 	server, err := fuse.NewServer(d.wrap(files), d.dir, &options.MountOptions)
 	if err != nil {
 		return fmt.Errorf("cannot mount %s with FUSE (a container needs --cap-add SYS_ADMIN): %w", d.dir, err)
 	}
 	// The mount works now. WaitMount would open a file in it, which new processes could inherit.
 	go server.Serve() // ends when the directory is unmounted, and its last file is closed
-	d.log, d.isMounted = changes, true
+	d.log, d.names, d.isMounted = changes, names, true
 	return nil
 }
 
@@ -100,15 +101,25 @@ func (d *Disk) unmount() error {
 }
 
 // Sync makes all files durable.
-func (d *Disk) Sync() { d.log.keepAll() }
+func (d *Disk) Sync() {
+	d.log.keepAll()
+	d.names.forgive()
+}
 
 // PowerOff keeps all syncs from returning, even those that have begun. Kill the processes that use
 // the disk next, and then call PowerOn. One that waits for a sync cannot end before that.
-func (d *Disk) PowerOff() { d.log.powerOff() }
+func (d *Disk) PowerOff() {
+	d.names.powerOff()
+	d.log.powerOff()
+}
+
+// Omissions returns the syncs that no process has requested for the changes before the loss of
+// power. A process that still runs may be about to request one.
+func (d *Disk) Omissions() []Omission { return d.names.omissions() }
 
 // PowerOn discards what was not synced. Files that are still open can no longer be changed.
 func (d *Disk) PowerOn() (Loss, error) {
-	loss, err := d.log.rollBack()
+	loss, err := d.log.rollBack(d.Backing())
 	// A new mount has nothing in the caches of the kernel.
 	if err := errors.Join(err, d.unmount()); err != nil {
 		return loss, err
@@ -119,7 +130,7 @@ func (d *Disk) PowerOn() (Loss, error) {
 // Close unmounts the directory, and removes the data.
 func (d *Disk) Close() error {
 	if d.log != nil {
-		_, _ = d.log.rollBack() // only to close its files
+		_, _ = d.log.rollBack(d.Backing()) // only to close its files
 	}
 	if d.isMounted {
 		if err := d.unmount(); err != nil {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -27,22 +28,29 @@ func TestMain(m *testing.M) {
 		return
 	}
 	defer d.Close()
-	for commands := bufio.NewScanner(os.Stdin); commands.Scan(); fmt.Println(err) {
+	for commands := bufio.NewScanner(os.Stdin); commands.Scan(); {
+		var answer any
 		switch commands.Text() {
+		case "sync":
+			d.Sync()
 		case "off":
 			d.PowerOff()
+		case "omissions":
+			answer = d.Omissions()
 		case "on":
-			_, err = d.PowerOn()
+			answer = must(d.PowerOn()).Files
 		}
+		fmt.Println(answer)
 	}
 }
 
 // mount changes into a new disk, and returns a function that sends it a command.
-func mount(t *testing.T) (tell func(command string)) {
+func mount(t *testing.T) (tell func(command string) (answer string)) {
 	dir := filepath.Join(t.TempDir(), "disk")
 	check(os.Mkdir(dir, 0o700))
 	server := exec.Command(must(os.Executable()), "serve", dir)
 	commands, answers := must(server.StdinPipe()), bufio.NewScanner(must(server.StdoutPipe()))
+	server.Stderr = os.Stderr
 	check(server.Start())
 	t.Cleanup(func() {
 		commands.Close()
@@ -52,12 +60,13 @@ func mount(t *testing.T) (tell func(command string)) {
 		t.Skip("this test needs FUSE: ", answers.Text())
 	}
 	t.Chdir(dir)
-	return func(command string) {
+	return func(command string) string {
 		fmt.Fprintln(commands, command)
-		if answers.Scan(); answers.Text() != "<nil>" {
-			t.Fatalf("%s: %s", command, answers.Text())
+		if !answers.Scan() {
+			t.Fatalf("%s: the server has ended", command)
 		}
 		check(os.Chdir(dir)) // of the new mount
+		return answers.Text()
 	}
 }
 
@@ -84,6 +93,12 @@ func write(name string, flags int, text string, then ...func(fd int) error) {
 	}
 }
 
+func syncPath(name string) {
+	file := must(os.Open(name))
+	defer file.Close()
+	check(file.Sync())
+}
+
 func TestSyncedChangesSurvive(t *testing.T) {
 	tell := mount(t)
 	before, after := strings.Repeat("a", 3*pageSize), strings.Repeat("b", 3*pageSize)
@@ -105,11 +120,6 @@ func TestSyncedChangesSurvive(t *testing.T) {
 			copy(memory, after)
 			return unix.Msync(memory, flags)
 		}
-	}
-	syncDirectory := func() {
-		dir := must(os.Open("."))
-		defer dir.Close()
-		check(dir.Sync())
 	}
 	replace := func(name string, then ...func(int) error) {
 		write(name+".new", unix.O_WRONLY, after, then...)
@@ -136,7 +146,7 @@ func TestSyncedChangesSurvive(t *testing.T) {
 		}, after},
 		{"synced truncation", with(func(fd int) error { return unix.Ftruncate(fd, 1) }, unix.Fsync), "a"},
 		{"append after fsync", func(name string) { overwrite(0, unix.Fsync)(name); overwrite(unix.O_APPEND)(name) }, after},
-		{"rename and sync of the directory", func(name string) { replace(name); syncDirectory() }, after},
+		{"rename and sync of the directory", func(name string) { replace(name); syncPath(".") }, after},
 		{"fsync and rename", func(name string) { replace(name, unix.Fsync) }, after},
 
 		{"write", overwrite(0), before},
@@ -218,7 +228,7 @@ func TestOldAndLargeChangesAreWrittenBack(t *testing.T) {
 	change(3, 1<<40)
 	change(4, 1)
 	l.files[4].since = time.Now().Add(-2 * maxAge)
-	if loss := must(l.rollBack()); loss != (Loss{Written: true, Files: 1}) || l.bytes != 0 {
+	if loss := must(l.rollBack(dir)); !loss.Written || !slices.Equal(loss.Files, []string{"2"}) || l.bytes != 0 {
 		t.Errorf("%+v, and %d bytes remain", loss, l.bytes)
 	}
 	for name, want := range map[string]byte{"100": 1, "1": 1, "2": 0, "3": 1, "4": 1} {

@@ -21,6 +21,9 @@ func (*Disk) Sync() {}
 // PowerOff does nothing.
 func (*Disk) PowerOff() {}
 
+// Omissions returns none.
+func (*Disk) Omissions() []Omission { return nil }
+
 // PowerOn fails.
 func (*Disk) PowerOn() (Loss, error) { return Loss{}, errNeedsLinux }
 

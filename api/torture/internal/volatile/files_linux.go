@@ -3,7 +3,6 @@ package volatile
 import (
 	"context"
 	"math"
-	"path/filepath"
 	"syscall"
 
 	"github.com/hanwen/go-fuse/v2/fs"
@@ -14,11 +13,12 @@ import (
 // node is a file or directory. It passes requests on to the backing directory.
 type node struct {
 	*fs.LoopbackNode
-	log *undoLog
+	log   *undoLog
+	names *nameLog
 }
 
 func (n *node) WrapChild(_ context.Context, child fs.InodeEmbedder) fs.InodeEmbedder {
-	return &node{child.(*fs.LoopbackNode), n.log}
+	return &node{child.(*fs.LoopbackNode), n.log, n.names}
 }
 
 // backingFlags returns the flags for the real file. The undo log must be able to read it, and to
@@ -44,6 +44,7 @@ func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out 
 	if errno != 0 {
 		return nil, nil, 0, errno
 	}
+	n.names.create(pathOf(n.EmbeddedInode(), name))
 	return child, n.newHandle(file, child), 0, 0
 }
 
@@ -74,16 +75,6 @@ func (n *node) Setattr(ctx context.Context, file fs.FileHandle, in *fuse.SetAttr
 	return n.log.change(h.inode, h.fd, int64(size), math.MaxInt64, func() syscall.Errno { return n.LoopbackNode.Setattr(ctx, h, in, out) })
 }
 
-func (n *node) Rename(ctx context.Context, name string, parent fs.InodeEmbedder, newName string, flags uint32) syscall.Errno {
-	rename := func() syscall.Errno { return n.LoopbackNode.Rename(ctx, name, parent, newName, flags) }
-	file, replaced := n.GetChild(name), parent.EmbeddedInode().GetChild(newName)
-	if file == nil || replaced == nil || replaced.Mode() != syscall.S_IFREG {
-		return rename()
-	}
-	path := filepath.Join(n.RootData.Path, parent.EmbeddedInode().Path(n.Root()), newName)
-	return n.log.rename(file.StableAttr().Ino, replaced.StableAttr().Ino, path, rename)
-}
-
 // backingFile lacks the methods with which writes would miss the undo log, such as PassthroughFd.
 type backingFile interface {
 	fs.FileReader
@@ -101,13 +92,15 @@ type backingFile interface {
 type handle struct {
 	backingFile
 	log   *undoLog
+	names *nameLog
 	fd    int
+	file  *fs.Inode
 	inode uint64
 }
 
 func (n *node) newHandle(file fs.FileHandle, of *fs.Inode) *handle {
 	fd, _ := file.(fs.FilePassthroughFder).PassthroughFd()
-	return &handle{file.(backingFile), n.log, fd, of.StableAttr().Ino}
+	return &handle{file.(backingFile), n.log, n.names, fd, of, of.StableAttr().Ino}
 }
 
 func (h *handle) Write(ctx context.Context, data []byte, offset int64) (n uint32, errno syscall.Errno) {
@@ -129,17 +122,19 @@ func (h *handle) Allocate(ctx context.Context, offset, length uint64, mode uint3
 // Fsync also serves fdatasync and msync. It really syncs, so that it takes as long as usual: a store
 // that answers before the sync has returned loses data only in this time.
 func (h *handle) Fsync(ctx context.Context, flags uint32) syscall.Errno {
+	name := pathOf(h.file, "")
+	h.names.beginSync(name, false)
 	if errno := h.backingFile.Fsync(ctx, flags); errno != 0 {
 		return errno
+	}
+	if _, parent := h.file.Parent(); parent != nil { // otherwise it was deleted
+		h.names.endSync(name)
 	}
 	return h.log.syncFile(h.inode)
 }
 
-// syncs handles the syncs that a node or a handle does not see.
-type syncs struct {
-	fuse.RawFileSystem
-	log *undoLog
-}
+// syncs handles the syncs that a handle does not see.
+type syncs struct{ fuse.RawFileSystem }
 
 // Writev lets the server call Write instead, also that of a wrapper.
 func (syncs) Writev(<-chan struct{}, *fuse.WriteIn, [][]byte) (uint32, fuse.Status) {
@@ -154,11 +149,4 @@ func (s syncs) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byte) (uin
 		status = s.Fsync(cancel, &fuse.FsyncIn{InHeader: in.InHeader, Fh: in.Fh})
 	}
 	return n, status
-}
-
-func (s syncs) FsyncDir(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
-	if status := s.RawFileSystem.FsyncDir(cancel, in); !status.Ok() {
-		return status
-	}
-	return fuse.Status(s.log.syncRenames())
 }

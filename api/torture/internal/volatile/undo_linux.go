@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io"
 	"os"
+	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -161,6 +163,13 @@ func (l *undoLog) rename(inode, replaced uint64, path string, do func() syscall.
 	return 0
 }
 
+// wasNeverSynced reports whether a file has contents, none of which were synced.
+func (l *undoLog) wasNeverSynced(inode uint64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.files[inode] != nil && l.files[inode].size == 0
+}
+
 // inherit gives u the durable contents of another file, whose unsynced changes may be nil. It
 // reports whether that was possible.
 func (l *undoLog) inherit(u, changes *undo, file *os.File) bool {
@@ -214,26 +223,41 @@ func (l *undoLog) powerOff() {
 	l.isOff = true
 }
 
-// rollBack restores all files, and lets all later changes fail.
-func (l *undoLog) rollBack() (loss Loss, err error) {
+// rollBack restores all files, which are in dir, and lets all later changes fail.
+func (l *undoLog) rollBack(dir string) (loss Loss, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	loss.Written = l.written
+	restored := map[uint64]bool{}
 	for inode, u := range l.files {
-		if !u.isOld() && !u.isDeleted() {
-			loss.Files++
-			err = errors.Join(err, u.restore())
+		if info, statErr := u.file.Stat(); statErr == nil && statOf(info).Nlink > 0 && !u.isOld() {
+			restored[statOf(info).Ino], err = true, errors.Join(err, u.restore())
+		} else {
+			err = errors.Join(err, statErr)
 		}
 		l.keep(inode)
 	}
+	loss.Written, loss.Files = l.written, findFiles(dir, restored)
 	l.files, l.isOff = nil, true
 	close(l.ended)
 	return loss, err
 }
 
-func (u *undo) isDeleted() bool {
-	info, err := u.file.Stat()
-	return err == nil && info.Sys().(*syscall.Stat_t).Nlink == 0
+func statOf(info os.FileInfo) *syscall.Stat_t { return info.Sys().(*syscall.Stat_t) }
+
+// findFiles returns the paths of some inodes, relative to dir.
+func findFiles(dir string, inodes map[uint64]bool) (paths []string) {
+	// An error can only cost a name in the report.
+	_ = filepath.Walk(dir, func(path string, info os.FileInfo, err error) error {
+		if len(inodes) == 0 {
+			return filepath.SkipAll
+		}
+		if err == nil && inodes[statOf(info).Ino] {
+			delete(inodes, statOf(info).Ino)
+			paths = append(paths, strings.TrimPrefix(path, dir+"/"))
+		}
+		return nil
+	})
+	return paths
 }
 
 func (u *undo) restore() error {
