@@ -53,7 +53,7 @@ func (r *Run) awaitDriver(ctx context.Context) (report DriverReport, err error) 
 func (r *Run) newDriver(client int) *driver {
 	d := &driver{command: r.cfg.Driver, client: client, trace: io.Discard, errs: io.Discard, counts: r.model == history.Counters}
 	if r.cluster != nil {
-		d.watchdog = r.cluster.watchdog
+		d.watchdog, d.set = r.cluster.watchdog, &r.cluster.drivers
 	}
 	return d
 }

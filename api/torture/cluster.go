@@ -24,8 +24,10 @@ type cluster struct {
 	placeholders placeholders
 	network      network
 	watchdog     *watchdog
+	drivers      driverSet
 	logger       *slog.Logger
-	withoutDisks error // why the nodes cannot lose power, although all faults were requested
+	givenUp      []*member // see expected
+	withoutDisks error     // why the nodes cannot lose power, although all faults were requested
 	// running ends when the cluster is closed.
 	running context.Context
 	stop    context.CancelFunc

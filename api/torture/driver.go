@@ -26,6 +26,7 @@ type driver struct {
 	counts bool
 	// watchdog, if it is not nil, ends the process together with the nodes.
 	watchdog *watchdog
+	set      *driverSet // may be nil
 
 	process *process // nil if it is not running
 	answers *bufio.Reader
@@ -54,6 +55,9 @@ const startTimeout = 20 * time.Second
 func (d *driver) do(run context.Context, in history.Input, timeout time.Duration) (history.Output, error) {
 	d.answeredBy = ""
 	late := "the driver did not answer in time"
+	if d.process != nil && d.process.killed.Err() != nil {
+		_ = d.wait() // it has lost power between two requests
+	}
 	if d.process == nil {
 		timeout += startTimeout
 		late += " after its start; does it keep its answers in a buffer?"
@@ -68,6 +72,7 @@ func (d *driver) do(run context.Context, in history.Input, timeout time.Duration
 	if inTime := stop(); err == nil && inTime {
 		return d.parseAnswer(in, answer)
 	}
+	wasKilled := d.process.killed.Err() != nil
 	d.process.kill()
 	ended := d.wait()
 	out := history.Output{Outcome: history.Unknown}
@@ -78,6 +83,8 @@ func (d *driver) do(run context.Context, in history.Input, timeout time.Duration
 		return out, noAnswer{run.Err()}
 	case ctx.Err() != nil:
 		return out, noAnswer{errors.New(late)}
+	case wasKilled:
+		return out, noAnswer{errors.New("the driver lost power together with the nodes")}
 	}
 	return out, noAnswer{fmt.Errorf("the driver ended: %w", cmp.Or(ended, err))}
 }
@@ -92,7 +99,7 @@ func (d *driver) start() error {
 		return err
 	}
 	d.answers = bufio.NewReader(p.out)
-	if err := d.watchdog.start(p.Cmd, p.in); err != nil {
+	if err := d.set.add(p, func() error { return d.watchdog.start(p.Cmd, p.in) }); err != nil {
 		return err
 	}
 	d.process = p
@@ -102,6 +109,7 @@ func (d *driver) start() error {
 // wait waits for the end of the process.
 func (d *driver) wait() error {
 	err := d.process.wait()
+	d.set.remove(d.process)
 	d.watchdog.release(d.process)
 	d.process = nil
 	return err

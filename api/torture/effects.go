@@ -14,8 +14,13 @@ type attempt struct {
 	name     string // for the summary, with the nodes that it hit
 	injected bool
 	writes   *period
-	// failover is the time until another node took over from an isolated leader, or 0.
-	failover time.Duration
+	ended    time.Time // when the nodes were last restarted, resumed or reconnected
+	clients  []*worker // those that got answers before
+	// resumed is the time until the writes went on although the probable leader was isolated, or 0.
+	resumed time.Duration
+	// isFailover is set if the answers prove that another node has taken over. Resumed writes do
+	// not: a primary may only have stopped waiting for a replica.
+	isFailover bool
 }
 
 // effect is a line of the summary: what a fault did, once or several times.
@@ -31,6 +36,8 @@ type effect struct {
 const (
 	writesWentOn  = "writes went on"
 	writesStopped = "writes stopped"
+	writesEnded   = "writes did not resume"
+	writesResumed = "writes resumed" // during a partition
 	tookOver      = "another node took over"
 )
 
@@ -45,7 +52,9 @@ func (e effect) String() string {
 	switch e.Outcome {
 	case writesStopped:
 		return fmt.Sprintf("%s: %s for %s", name, e.Outcome, longest)
-	case tookOver:
+	case writesEnded:
+		return fmt.Sprintf("%s: %s within %s", name, e.Outcome, longest)
+	case tookOver, writesResumed:
 		return fmt.Sprintf("%s: %s after %s", name, e.Outcome, longest)
 	}
 	return name + ": " + e.Outcome
@@ -54,12 +63,17 @@ func (e effect) String() string {
 // recordEffect adds a fault to the summary. Equal outcomes share a line, so it stays short in a
 // run of hours.
 func (r *Run) recordEffect(f *attempt) {
+	awaitsWrite := f.writes.isOpen()
 	outcome, took := writesWentOn, f.writes.end()
 	switch {
 	case !f.injected:
 		return
-	case f.failover > 0:
-		outcome, took = tookOver, f.failover
+	case awaitsWrite && took >= noticeableGap:
+		outcome = writesEnded
+	case f.isFailover:
+		outcome, took = tookOver, f.resumed
+	case f.resumed > 0:
+		outcome, took = writesResumed, f.resumed
 	case took >= noticeableGap:
 		outcome = writesStopped
 	}
@@ -71,25 +85,6 @@ func (r *Run) recordEffect(f *attempt) {
 	}
 	r.effects[i].Times++
 	r.effects[i].LongestMS = max(r.effects[i].LongestMS, took.Milliseconds())
-}
-
-// caveats returns what a pass does not cover, although the faults were injected. The caller holds mu.
-func (r *Run) caveats() (caveats []string) {
-	sawFailover := slices.ContainsFunc(r.effects, func(e effect) bool { return e.Outcome == tookOver })
-	if len(r.cfg.Nodes) > 1 && r.countNodeFaults()[isolation] > 0 && !sawFailover {
-		caveats = append(caveats, "no failover was seen: the store may have no leader, or the partitions may leak")
-	}
-	if r.ignoresSignals {
-		caveats = append(caveats, "writes succeeded while all nodes were paused: signals may not reach the store")
-	}
-	return caveats
-}
-
-// warn adds a line to the summary that does not change the result.
-func (r *Run) warn(text string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.warnings = append(r.warnings, text)
 }
 
 // waitUntil waits for a state, at most until a time after the beginning of a period. It also

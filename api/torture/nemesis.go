@@ -2,6 +2,7 @@ package torture
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -53,33 +54,22 @@ func (r *Run) chooseNemeses() (err error) {
 // injectFaults runs one nemesis after the other until the clients stop working. Half of
 // the time passes without a fault, so that the store can recover.
 func (r *Run) injectFaults() {
-	var last *nemesis
-	for i := 0; ; i = (i + 1) % len(r.nemeses) {
-		load.Pause(r.working, r.cfg.FaultInterval/2)
-		if last != nil {
-			r.awaitRecovery(last)
-			r.recordEffect(r.fault)
-		}
-		if r.working.Err() != nil {
-			return
-		}
-		last = r.nemeses[i]
-		r.fault = &attempt{kind: last.kind, name: last.label, writes: r.writes.begin()}
-		r.runNemesis(last)
+	began := time.Now()
+	if load.Pause(r.working, r.cfg.FaultInterval/2); r.cluster != nil {
+		r.awaitAllNodes(r.working, began.Add(r.cfg.RecoveryTimeout))
+	}
+	for i := 0; r.working.Err() == nil; i = (i + 1) % len(r.nemeses) {
+		n := r.nemeses[i]
+		r.fault = &attempt{kind: n.kind, name: n.label, writes: r.writes.begin()}
+		r.runNemesis(n)
+		r.fault.ended, r.fault.clients = cmp.Or(r.fault.ended, time.Now()), r.expectAnswers()
 		r.fault.writes.endAtNextWrite()
 		r.FaultEnded()
 		r.awaitEndOfFault() // a nemesis that kills a process ends at once
-	}
-}
-
-// awaitRecovery waits until the Nodes work again, because a fault proves nothing while the store is
-// down. A restarted node has also missed the first reads of the old keys.
-func (r *Run) awaitRecovery(after *nemesis) {
-	if r.cluster == nil {
-		return
-	}
-	if r.readOldKeys(); !r.awaitTasks(r.cfg.RecoveryTimeout) {
-		r.abort(fmt.Errorf("the store did not read and write again within %v after this fault: %s; if it needs longer, raise --recovery-timeout", r.cfg.RecoveryTimeout, after.name))
+		if load.Pause(r.working, r.cfg.FaultInterval/2); r.awaitRecovery(n) {
+			r.recordEffect(r.fault)
+			r.fault = nil
+		}
 	}
 }
 
@@ -110,9 +100,13 @@ func (r *Run) runNemesis(n *nemesis) {
 	}
 }
 
-// FaultsLeft returns the number of requested faults that have not had their first turn. The run
-// cannot pass before it is 0.
+// FaultsLeft returns the number of requested faults that still wait for their first turn. The run
+// cannot pass before it is 0. It is also 0 once the run is [Run.Done], for example because a node
+// has died. [Run.Stop] then reports the reason.
 func (r *Run) FaultsLeft() (left int) {
+	if r.working.Err() != nil {
+		return 0
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, n := range r.nemeses {
@@ -130,7 +124,7 @@ func (r *Run) missingFaults() (missing []string) {
 		if !n.tried {
 			late = append(late, n.name)
 		} else if n.injected == 0 {
-			missing = append(missing, n.failure.Error())
+			missing = append(missing, r.explain(n.failure))
 		}
 	}
 	if len(late) > 0 {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 )
 
 // The values of [Config.Faults].
@@ -53,7 +54,7 @@ func (r *Run) chooseKinds() ([]string, error) {
 		}
 	}
 	if all && c.withoutDisks != nil {
-		r.leaveOut(powerLoss, c.withoutDisks)
+		r.leaveOut("--faults all leaves out "+powerLoss, c.withoutDisks)
 	} else if all {
 		kinds = append(kinds, powerLoss)
 	}
@@ -71,18 +72,19 @@ func (r *Run) chooseKinds() ([]string, error) {
 	case obstacle != nil && slices.ContainsFunc(partial, isNamed):
 		return nil, fmt.Errorf("torture: %w", obstacle)
 	case obstacle != nil && all:
-		r.leaveOut(strings.Join(partial, ", "), obstacle)
+		r.leaveOut("--faults all leaves out "+strings.Join(partial, ", "), obstacle)
+	case obstacle != nil && len(named) == 0 && len(c.members) > 1:
+		r.leaveOut("the default faults leave out "+isolation, obstacle)
 	case all:
 		kinds = append(kinds, partial...)
 	}
 	return kinds, nil
 }
 
-// leaveOut tells the user, at once and in the summary, that some of all faults are not possible.
-func (r *Run) leaveOut(kinds string, reason error) {
-	text := fmt.Sprintf("--faults %s leaves out %s", allFaults, kinds)
+// leaveOut tells the user, at once and in the summary, that some faults are not possible.
+func (r *Run) leaveOut(text string, reason error) {
 	r.cfg.Logger.Warn(text, "reason", reason)
-	r.warn(fmt.Sprintf("%s: %v", text, reason))
+	r.leftOut = append(r.leftOut, reservation{text, reason.Error()})
 }
 
 // nodeFaults returns one round of faults for the nodes of the cluster.
@@ -169,32 +171,37 @@ const killsInRow = 4
 // early loses it only within milliseconds. So the client that receives an acknowledgement kills the
 // nodes, and no later write hides the loss.
 func (r *Run) killAfterWrites() {
-	r.restartAfterWrites(func() {
+	r.restartAfterWrites(func(time.Time) {
 		defer r.annotate(r.cluster.members, "killed")()
 		r.cluster.kill(r.cluster.members)
 		r.cluster.start(r.cluster.members)
 	})
 }
 
-func (r *Run) restartAfterWrites(restart func()) {
-	if !r.afterWrite(restart) {
-		restart()
+func (r *Run) restartAfterWrites(restartAll func(since time.Time)) {
+	restart := func(since time.Time) {
+		restartAll(since)
+		r.fault.ended = time.Now()
 	}
-	for kills := 1; kills < killsInRow && r.afterWrite(restart); kills++ {
+	if !r.afterWrite(r.faultTime(), restart) {
+		restart(time.Now())
+	}
+	timeToStart := max(r.faultTime(), r.cfg.RecoveryTimeout)
+	for kills := 1; kills < killsInRow && r.afterWrite(timeToStart, restart); kills++ {
 	}
 }
 
 // afterWrite lets a client write a new key, and call do directly after the response. It returns
-// false if that does not happen within the time of a fault. A deletion comes before, because a store
-// may also lose only those of its recent changes.
-func (r *Run) afterWrite(do func()) (done bool) {
-	ctx, cancel := context.WithTimeout(r.working, r.cfg.FaultInterval/2)
+// false if that does not happen in time. A deletion comes before, because a store may also lose
+// only those of its recent changes. do gets the time when that began.
+func (r *Run) afterWrite(timeout time.Duration, do func(since time.Time)) (done bool) {
+	ctx, cancel := context.WithTimeout(r.working, timeout)
 	defer cancel()
 	var first sync.Once
-	r.deleteNewKey(func() {
+	r.deleteNewKey(func(since time.Time) {
 		r.writeNewKey(func(*worker, *key) {
 			first.Do(func() {
-				do()
+				do(since)
 				done = true
 				cancel()
 			})

@@ -67,9 +67,9 @@ func openNode(cfg Config, addresses []string) (*node, error) {
 
 // leadership is the most recent leadership that any node has reported.
 type leadership struct {
-	term    uint64
-	changes int
-	end     func() // ends its event in the recording
+	id, term uint64
+	changes  int
+	end      func() // ends its event in the recording
 }
 
 // How often the status of each node is read, and the timeout for this.
@@ -113,6 +113,13 @@ func (r *Run) watch(n *node) {
 	}
 	r.leader.end()
 	r.leader.end = r.recorder.Annotate("leader", fmt.Sprintf("node %d leads, term %d", status.NodeID, status.Term))
-	r.leader.term = status.Term
+	r.leader.id, r.leader.term = status.NodeID, status.Term
 	r.leader.changes++
+}
+
+// leaderID returns the node that was last seen to lead. It is 0 for a store behind a driver.
+func (r *Run) leaderID() uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.leader.id
 }

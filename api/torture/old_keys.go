@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"balsa/kv/history"
 )
@@ -87,8 +88,8 @@ func (w *worker) sendToOldKey(old *oldKey, kind history.Kind) *key {
 // FaultEnded makes the clients read a sample of the keys that they wrote or deleted earlier, and
 // write a few new ones. Call it after each fault that you inject; it does not wait.
 func (r *Run) FaultEnded() {
+	r.writeNewKeys() // first, because they show when the writes have resumed
 	r.readOldKeys()
-	r.writeNewKeys()
 }
 
 func (r *Run) readOldKeys() {
@@ -153,13 +154,14 @@ func (r *Run) writeNewKey(written func(*worker, *key)) {
 	})
 }
 
-// deleteNewKey writes a new key, deletes it, and then calls next.
-func (r *Run) deleteNewKey(next func()) {
+// deleteNewKey writes a new key, deletes it, and then calls next with the time before the deletion.
+func (r *Run) deleteNewKey(next func(began time.Time)) {
 	r.writeNewKey(func(w *worker, k *key) {
+		began := time.Now()
 		if !w.unsupported[history.Delete] {
 			w.do(k, w.failoverNode, request{Input: history.Input{Kind: history.Delete}})
 		}
-		next()
+		next(began)
 	})
 }
 

@@ -104,7 +104,9 @@ func TestDeletionComesShortlyBeforeKill(t *testing.T) {
 	hasNoTasks := func() bool { open, _ := r.tasks.counts(); return open == 0 }
 	until(t, r, hasNoTasks)
 	deleted.Store(history.Text("none"))
-	r.afterWrite(func() { s.apply(history.Input{Kind: history.Put, Key: deleted.Load().(history.Text), Value: "back"}) })
+	r.afterWrite(r.faultTime(), func(time.Time) {
+		s.apply(history.Input{Kind: history.Put, Key: deleted.Load().(history.Text), Value: "back"})
+	})
 	until(t, r, hasNoTasks)
 	if err := r.Stop(t.Context()).Err(); !errors.Is(err, ErrViolated) {
 		t.Errorf("%v, want that the key is found again", err)

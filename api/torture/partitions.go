@@ -2,7 +2,6 @@ package torture
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -19,9 +18,6 @@ const (
 	// slowLinkDelay is the delay in each direction of a slow link.
 	slowLinkDelay = 200 * time.Millisecond
 )
-
-// errNothingCut means that a fault of the network had no effect.
-var errNothingCut = errors.New("cut no connection; the nodes must reach each other at their {proxy} addresses")
 
 // survey describes the store directly before a fault of the network.
 type survey struct {
@@ -49,7 +45,9 @@ func (r *Run) takeSurvey(first int) (survey, error) {
 	s := survey{stall: max(minStall, 4*time.Since(p.began))}
 	load.Pause(r.working, min(r.faultTime()/4, 250*time.Millisecond))
 	s.sent, _ = d.end()
-	s.soleWriter = r.writes.soleWriter()
+	if p.writes().otherNode == 0 {
+		s.soleWriter = r.writes.soleWriter()
+	}
 
 	byNode := map[int]int{}
 	for d, size := range s.sent {
@@ -140,18 +138,27 @@ func (r *Run) awaitFailover(s survey, m *member, p *period) {
 	case ok && s.soleWriter != "" && p.writes().firstNode == s.soleWriter:
 		r.awaitSecondPrimary(s, p) // the old primary has stopped waiting for its replicas
 	case ok:
-		r.fault.failover = p.writes().first
+		seen := p.writes()
+		r.fault.resumed, r.fault.isFailover = seen.first, s.soleWriter != "" && seen.firstNode != ""
 	case timedOut:
 		r.reportNoFailover(m, p)
 	}
 }
 
+// reportNoFailover leaves the run without a result.
 func (r *Run) reportNoFailover(m *member, p *period) {
-	r.addProblem(fmt.Sprintf(`isolating node %d stopped all writes, and no other node took over within %v:
+	held := time.Since(p.began).Round(100 * time.Millisecond)
+	problem := networkProblem{fmt.Errorf("isolating node %d stopped all writes, and no other node took over within %v", m.id, held), `:
   if the store needs longer, raise --failover-timeout
   if all clients use this node, let the driver choose a node by BALSA_CLIENT
   if its requests hang, give them a timeout in the driver
-  if the store has no failover, or too few nodes for one, leave partition out of --faults`, m.id, time.Since(p.began).Round(100*time.Millisecond)))
+  if the store has no failover, or too few nodes for one, leave partition out of --faults`}
+	if missing := r.describeMissing(r.workers, r.cluster.members); missing != "" {
+		problem.advice = fmt.Sprintf("; a node may have been down already, because %s; if it needs longer to start, raise --recovery-timeout", missing)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.noFailovers = append(r.noFailovers, problem)
 }
 
 // awaitSecondPrimary is for a store that replicates asynchronously. Its primary acknowledges writes
@@ -173,8 +180,8 @@ func (r *Run) awaitSecondPrimary(s survey, p *period) {
 		}
 		return changed > 0
 	}, p, "second primary")
-	if s.soleWriter != "" || changed >= longStall { // otherwise, several nodes accept writes all the time
-		r.fault.failover = changed
+	if s.soleWriter != "" || p.writes().longestGap >= longStall { // otherwise, several nodes accept writes all the time
+		r.fault.resumed, r.fault.isFailover = changed, changed > 0 && s.soleWriter != ""
 	}
 	if held := time.Since(p.began); timedOut && held-p.writes().last > max(longStall, held/2) {
 		r.reportNoFailover(s.nodes[0], p)
@@ -191,9 +198,10 @@ func (r *Run) isolate(m *member, hold func(*period) bool) (kept bool, err error)
 	}
 	p := r.writes.begin()
 	defer p.end()
-	end := r.annotate(members, "cut off")
+	end, leader := r.annotate(members, "cut off"), r.leaderID()
 	if kept = hold(p); kept {
 		r.fault.name = fmt.Sprintf("%s of node %d", isolation, m.id)
+		r.fault.isFailover = r.fault.isFailover || r.fault.resumed > 0 && leader != 0 && r.leaderID() != leader
 		r.lookForLeak(m)
 	}
 	_, cut := d.end()
@@ -201,25 +209,9 @@ func (r *Run) isolate(m *member, hold func(*period) bool) (kept bool, err error)
 	out := len(slices.DeleteFunc(slices.Clone(cut), func(d direction) bool { return d.to == m.id }))
 	r.annotate(members, fmt.Sprintf("reconnected; connections that were cut: %d to it, %d from it", len(cut)-out, out))
 	if kept && len(cut) == 0 {
-		return true, fmt.Errorf("the partition of node %d %w", m.id, errNothingCut)
+		return true, nothingCut(fmt.Sprint("the partition of node ", m.id))
 	}
 	return kept, nil
-}
-
-// lookForLeak warns, once, if an isolated node has a connection to another that passes no proxy.
-func (r *Run) lookForLeak(m *member) {
-	if r.foundLeak {
-		return
-	}
-	owners := socketOwners(r.cluster.groups())
-	for s, owner := range owners {
-		if other := owners[socket{s.remote, s.local}]; owner == m.id && other != 0 && other != m.id {
-			r.foundLeak = true
-			r.warn(fmt.Sprintf("the partition leaks: node %d still had a direct connection to node %d, at %s; let the nodes reach each other only at {proxy} and {gossip-proxy}",
-				m.id, other, r.cluster.placeholders.describePort(s.local, s.remote)))
-			return
-		}
-	}
 }
 
 // disturbLink cuts or delays the link between the probable leader and a node that it talks to.
@@ -263,7 +255,8 @@ func (r *Run) holdDisturbance(members []*member, event string, delay time.Durati
 	defer r.annotate(members, event)()
 	r.holdUntilWrite()
 	if _, affected := d.end(); len(affected) == 0 {
-		return fmt.Errorf("the fault %s %w", r.fault.name, errNothingCut)
+		r.lookForLeak(members[0])
+		return nothingCut("the fault " + r.fault.name)
 	}
 	return nil
 }

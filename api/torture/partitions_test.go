@@ -5,6 +5,7 @@ package torture
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"regexp"
@@ -96,28 +97,13 @@ func TestPartitionOfAsynchronousPrimaryLastsUntilFailover(t *testing.T) {
 	wantLines(t, r.Stop(t.Context()), "  partition of node 1.*: another node took over")
 }
 
-func TestPrimaryThatOnlyStallsIsNoFailover(t *testing.T) {
-	t.Parallel()
-	for writer, isFailover := range map[string]bool{"old": false, "new": true} {
-		r := &Run{cfg: Config{FaultInterval: faultInterval}, working: t.Context(), waitedInVain: map[string]bool{}, workers: []*worker{{}}}
-		p := r.writes.begin()
-		r.fault = &attempt{writes: p}
-		r.writes.succeeded(p.began.Add(time.Nanosecond), writer)
-		p.seen.first = time.Second
-		r.awaitFailover(survey{soleWriter: "old", nodes: []*member{{}}}, &member{}, p)
-		if r.fault.failover > 0 != isFailover {
-			t.Errorf("a write of the %s primary gives a failover after %v", writer, r.fault.failover)
-		}
-	}
-}
-
 func TestPauseThatDoesNotReachStoreIsNamed(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	r := startSlowly(t, Config{
 		Workload: "registers", Driver: driverFor(t, &valueStore{}), Nodes: []string{"sleep 600"}, Faults: []string{pauseOne}, FaultInterval: time.Second,
 	})
-	until(t, r, func() bool { return len(r.Progress().caveats) > 0 })
+	until(t, r, func() bool { return len(r.Progress().Reservations) > 0 })
 	wantLines(t, r.Stop(t.Context()), "linearizable, no lost writes; .*; writes succeeded while all nodes were paused")
 }
 
@@ -131,6 +117,8 @@ func TestNewFaultsRunOnlyWhenNamed(t *testing.T) {
 		says           string
 	}{
 		{"", 3, 3, usual, ""},
+		{"", 1, 0, []string{killOne, pauseOne}, ""},
+		{"", 3, 0, []string{killOne, killAll, pauseOne, pauseAll}, "leave out partition: a partition needs proxies"},
 		{"one-way", 3, 3, []string{oneWay}, ""},
 		{"all", 3, 3, append([]string{cutLink, oneWay, slowLink, powerLoss}, usual...), ""},
 		{"all", 3, 0, []string{killOne, killAll, pauseOne, pauseAll, powerLoss}, "leaves out partition, cut-link, one-way, slow-link: a partition needs proxies"},
@@ -145,7 +133,7 @@ func TestNewFaultsRunOnlyWhenNamed(t *testing.T) {
 		r.cfg.Faults, r.cluster = strings.Fields(c.faults), &cluster{members: slices.Repeat([]*member{{}}, c.nodes)}
 		r.cluster.network.proxies = c.proxies
 		kinds, err := r.chooseKinds()
-		said := strings.Join(r.warnings, "\n")
+		said := strings.Trim(fmt.Sprint(r.leftOut), "[]")
 		if err != nil {
 			said = err.Error()
 		}

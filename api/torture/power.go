@@ -1,9 +1,12 @@
 package torture
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
+	"time"
 
 	"balsa/api/torture/internal/volatile"
 )
@@ -63,7 +66,7 @@ var errDisksUnused = errors.New("the loss of power had no effect, because no nod
 // restarts them. It does that several times.
 func (r *Run) cutPower(members []*member) error {
 	c, written, hadWrites := r.cluster, false, r.Load().Writes > 0
-	r.restartAfterWrites(func() {
+	r.restartAfterWrites(func(since time.Time) {
 		if c.failure() != nil {
 			return
 		}
@@ -71,15 +74,13 @@ func (r *Run) cutPower(members []*member) error {
 			m.disk.PowerOff() // first, because a sync takes less time than a kill
 		}
 		defer r.annotate(members, "without power")()
-		c.sendKill(members)
-		for _, m := range members {
-			loss, err := m.disk.PowerOn()
-			if err != nil {
-				c.fail(fmt.Errorf("the disk of node %d failed: %w", m.id, err))
+		awaitSyncRequests(members, since)
+		c.drivers.killDuring(func() {
+			c.sendKill(members)
+			for _, m := range members {
+				written = r.powerOn(m, since).Written || written
 			}
-			written = written || loss.Written
-			r.annotate([]*member{m}, fmt.Sprint("files that lost unsynced changes: ", loss.Files))()
-		}
+		})
 		if c.kill(members); c.failure() == nil {
 			c.start(members)
 		}
@@ -88,6 +89,78 @@ func (r *Run) cutPower(members []*member) error {
 		return errDisksUnused
 	}
 	return nil
+}
+
+// syncRequestTime is how long a process may take from a change of a directory to the request to sync it.
+const syncRequestTime = 300 * time.Millisecond
+
+// awaitSyncRequests tells a store that omits a sync from one that was just about to request it. No
+// sync returns any more, so the wait saves no data.
+func awaitSyncRequests(members []*member, since time.Time) {
+	hasOmissions := func(m *member) bool { return len(m.disk.Omissions(since)) > 0 }
+	for began := time.Now(); slices.ContainsFunc(members, hasOmissions) && time.Since(began) < syncRequestTime; {
+		time.Sleep(taskPause)
+	}
+}
+
+// powerOn discards what a node has not synced, and records the names of these files.
+func (r *Run) powerOn(m *member, since time.Time) volatile.Loss {
+	omissions := m.disk.Omissions(since)
+	loss, err := m.disk.PowerOn()
+	if err != nil {
+		r.cluster.fail(fmt.Errorf("the disk of node %d failed: %w", m.id, err))
+	}
+	var own unsynced
+	own.add(loss, omissions)
+	r.annotate([]*member{m}, lostFilesPrefix+cmp.Or(own.lost.String(), "none"))()
+	for _, omitted := range own.reservations() {
+		m.note(omitted.summary)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.unsynced.add(loss, omissions)
+	return loss
+}
+
+const lostFilesPrefix = "files that lost unsynced changes: "
+
+// driverSet contains the running drivers. They lose power together with the nodes, because the
+// driver of a library has the files open itself. A nil set keeps nothing.
+type driverSet struct {
+	mu        sync.Mutex
+	processes []*process
+}
+
+// add calls start, but not while the power is off.
+func (s *driverSet) add(p *process, start func() error) error {
+	if s == nil {
+		return start()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	err := start()
+	if err == nil {
+		s.processes = append(s.processes, p)
+	}
+	return err
+}
+
+func (s *driverSet) remove(p *process) {
+	if s != nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.processes = slices.DeleteFunc(s.processes, func(other *process) bool { return other == p })
+	}
+}
+
+// killDuring kills the drivers, and lets none start before do has returned.
+func (s *driverSet) killDuring(do func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, p := range s.processes {
+		p.kill()
+	}
+	do()
 }
 
 // addPowerWarning says why a store that has failed after a loss of power may be correct nonetheless.

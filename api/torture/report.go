@@ -42,15 +42,18 @@ type Report struct {
 	Violations []string
 	// Inconclusive describes what could not be checked, and why.
 	Inconclusive []string
+	// Reservations says what a pass does not cover, such as a fault that was not possible, or a
+	// directory that the store has not synced. [Report.Err] ignores them.
+	Reservations []string
 	// History contains the operations for a timeline of the verdict, not the complete
 	// history: those on the key with the worst result or, if all keys are correct, on
 	// the keys that were checked last.
 	History history.History
 
-	worst    severity // of all keys so far
-	effects  []effect
-	warnings []string
-	caveats  []string // what a pass does not cover
+	worst     severity // of all keys so far
+	effects   []effect
+	warnings  []string
+	lostFiles fileNames
 }
 
 // Faults are the numbers of faults by result.
@@ -143,6 +146,9 @@ func (r Report) String() string {
 	for _, e := range r.effects {
 		lines = append(lines, "  "+e.String())
 	}
+	if len(r.lostFiles.examples) > 0 {
+		lines = append(lines, lostFilesPrefix+r.lostFiles.String())
+	}
 	for _, text := range r.warnings {
 		lines = append(lines, "warning: "+text)
 	}
@@ -154,7 +160,7 @@ func (r Report) String() string {
 			lines = append(lines, "faults injected: none by this run")
 		}
 		lines = append(lines, fmt.Sprintf("covered: %v; reads of old keys: %d", r.Covered, r.OldKeyReads))
-		verdict := append([]string{fmt.Sprintf("linearizable, no lost writes; operations checked: %d", r.Checked)}, r.caveats...)
+		verdict := append([]string{fmt.Sprintf("linearizable, no lost writes; operations checked: %d", r.Checked)}, r.Reservations...)
 		return strings.Join(append(lines, strings.Join(verdict, "; ")), "\n")
 	}
 	return strings.Join(slices.Concat(lines, r.Violations, r.Inconclusive), "\n")
@@ -182,6 +188,12 @@ func (r Report) MarshalJSON() ([]byte, error) {
 	} else if err != nil {
 		verdict = "undecided"
 	}
+	warnings := slices.Clone(r.warnings)
+	for _, text := range r.Reservations {
+		if !slices.ContainsFunc(r.warnings, func(warning string) bool { return strings.HasPrefix(warning, text) }) {
+			warnings = append(warnings, text)
+		}
+	}
 	return json.Marshal(struct {
 		Workload string `json:"workload"`
 		load.Counts
@@ -192,6 +204,7 @@ func (r Report) MarshalJSON() ([]byte, error) {
 		NodeFaults   map[string]int   `json:"node_faults,omitempty"`
 		Effects      []effect         `json:"effects,omitempty"`
 		Warnings     []string         `json:"warnings,omitempty"`
+		LostFiles    []string         `json:"lost_files,omitempty"`
 		Covered      history.Coverage `json:"covered"`
 		OldKeyReads  int              `json:"old_key_reads"`
 		Verdict      string           `json:"result"`
@@ -200,7 +213,7 @@ func (r Report) MarshalJSON() ([]byte, error) {
 		formerFields
 	}{
 		r.Workload, r.Counts, r.Checked, r.LongestGap.Milliseconds(), r.Leaders, r.Faults, r.NodeFaults,
-		r.effects, slices.Concat(r.warnings, r.caveats), r.Covered, r.OldKeyReads,
+		r.effects, warnings, r.lostFiles.examples, r.Covered, r.OldKeyReads,
 		verdict, r.Violations, r.Inconclusive, formerFieldsOf(verdict, r.Inconclusive),
 	})
 }

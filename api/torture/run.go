@@ -117,10 +117,9 @@ type Run struct {
 	writes        writeMonitor
 	values        atomic.Int64 // the last number that uniqueValue returned
 
-	// Only the goroutine that injects the faults uses these.
-	fault        *attempt        // the current one, or the last
+	// Only the goroutine that injects the faults uses these, and Stop after it.
+	fault        *attempt        // until the store has recovered from it
 	waitedInVain map[string]bool // see holdUntil
-	foundLeak    bool
 
 	// working ends when the clients must start no further turns, and ending when they
 	// must abandon those in progress.
@@ -136,7 +135,11 @@ type Run struct {
 	leader         leadership
 	faults         Faults
 	effects        []effect
-	warnings       []string
+	leftOut        []reservation // faults that are not possible
+	leak           reservation
+	noFailovers    []networkProblem
+	lateNodes      reservation
+	unsynced       unsynced
 	ignoresSignals bool     // a write has succeeded while all nodes were paused
 	problems       []string // why the result is inconclusive, apart from the checks
 }
@@ -315,9 +318,18 @@ func (r *Run) complete(report *Report) {
 	if faults := r.faults; len(r.nemeses) > 0 {
 		report.Faults, report.NodeFaults = &faults, r.countNodeFaults()
 	}
-	report.effects, report.warnings, report.caveats = slices.Clone(r.effects), slices.Clone(r.warnings), r.caveats()
+	report.effects, report.lostFiles = slices.Clone(r.effects), r.unsynced.lost
+	for _, reserved := range r.reservations() {
+		if report.Reservations = append(report.Reservations, reserved.summary); reserved.details != "" {
+			report.warnings = append(report.warnings, reserved.String())
+		}
+	}
 	report.LastError = stats.LastError
-	report.Inconclusive = slices.Concat(r.problems, report.Inconclusive)
+	var problems []string
+	for _, problem := range r.noFailovers {
+		problems = append(problems, r.explain(problem))
+	}
+	report.Inconclusive = slices.Concat(problems, r.problems, report.Inconclusive)
 }
 
 // Stop ends the clients, reads the final values and the old keys, writes once more, finishes
@@ -333,6 +345,7 @@ func (r *Run) Stop(ctx context.Context) Report {
 	if r.aborted.Load() || r.cluster.failure() != nil {
 		timeout = min(timeout, abortTimeout)
 	}
+	stopped := time.Now()
 	ending, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	context.AfterFunc(ending, r.stopEnding)
@@ -340,7 +353,9 @@ func (r *Run) Stop(ctx context.Context) Report {
 	defer cancel()
 	context.AfterFunc(checking, r.checker.skipRest)
 
-	r.load.Wait()
+	if r.load.Wait(); r.fault != nil {
+		r.fault.writes.skip(time.Since(stopped))
+	}
 	for _, k := range r.keys {
 		if k != nil {
 			r.tasks.add(finalRead(k))
@@ -351,6 +366,12 @@ func (r *Run) Stop(ctx context.Context) Report {
 	r.finishTasks()
 	r.removeLeftovers()
 	r.collecting.Wait()
+	if r.fault != nil {
+		r.recordEffect(r.fault)
+		if r.cluster != nil && r.Progress().Err() == nil {
+			r.awaitLastRecovery(ctx, stopped.Add(timeout))
+		}
+	}
 	r.stopEnding()
 	r.watchers.Wait()
 	r.leader.end()

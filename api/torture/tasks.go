@@ -55,10 +55,12 @@ func (q *taskQueue) counts() (open, marked int) {
 }
 
 // markOpen marks the tasks that are open now, instead of those that were marked before.
-func (q *taskQueue) markOpen() {
+// It returns their number.
+func (q *taskQueue) markOpen() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.mark, q.marked = q.added, q.open
+	return q.marked
 }
 
 // tryNext lets a client try the task that has waited longest. It returns false if there is none.
@@ -120,11 +122,11 @@ func (r *Run) finishTasks() {
 }
 
 // awaitTasks waits until the clients have done the tasks that are open now, or stop working. It
-// returns false if they finish none of these for a whole timeout. Later tasks do not count: in a
-// store that only reads, the final reads of further keys would restart the timer forever.
-func (r *Run) awaitTasks(timeout time.Duration) bool {
-	r.tasks.markOpen()
-	for before, since := 0, time.Now(); r.working.Err() == nil; load.Pause(r.working, taskPause) {
+// returns false if they finish none of these for a whole timeout, of which the caller has already
+// waited a part. Later tasks do not count: in a store that only reads, the final reads of further
+// keys would restart the timer forever.
+func (r *Run) awaitTasks(timeout, waited time.Duration) bool {
+	for before, since := r.tasks.markOpen(), time.Now().Add(-waited); r.working.Err() == nil; load.Pause(r.working, taskPause) {
 		switch _, left := r.tasks.counts(); {
 		case left == 0:
 			return true

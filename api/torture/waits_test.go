@@ -33,7 +33,7 @@ func TestLaterTasksDoNotProlongRecovery(t *testing.T) {
 				r.tasks.tryNext(nil)
 			}
 		})
-		if r.awaitTasks(30 * time.Second) {
+		if r.awaitTasks(30*time.Second, 0) {
 			t.Error("it has waited until the end of the run")
 		}
 		stop()

@@ -25,6 +25,8 @@ type worker struct {
 	failing      bool   // its last request has failed, so it leaves the tasks to others
 	// mustReconnect makes it restart its driver, which then looks for the primary again.
 	mustReconnect atomic.Bool
+	// lacksAnswer is set from the end of a fault until its own node answers.
+	lacksAnswer atomic.Bool
 }
 
 // fullPause is how long a client waits if a key already has enough clients.
@@ -35,6 +37,7 @@ func (w *worker) takeTurn() {
 	if d, ok := w.node.store.(*driver); ok && w.mustReconnect.Swap(false) {
 		d.close()
 	}
+	w.probeOwnNode(w.ending)
 	if !w.failing && !w.onlyReads {
 		w.tasks.tryNext(w)
 	} else if open, _ := w.tasks.counts(); open > maxOpenTasks {

@@ -104,6 +104,19 @@ func (p *period) endAtNextWrite() {
 	p.until = time.Now()
 }
 
+func (p *period) isOpen() bool {
+	p.monitor.mu.Lock()
+	defer p.monitor.mu.Unlock()
+	return p.monitor.periods[p]
+}
+
+// skip keeps a time in which the clients did not try to write from counting as a gap.
+func (p *period) skip(idle time.Duration) {
+	p.monitor.mu.Lock()
+	defer p.monitor.mu.Unlock()
+	p.seen.last += idle
+}
+
 // end ends the period, and returns its longest time without a write.
 func (p *period) end() (longestGap time.Duration) {
 	p.monitor.mu.Lock()

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -50,7 +51,7 @@ func TestPowerLossFindsMissingSyncInRedis(t *testing.T) {
 		want    []string
 	}{
 		"always":    {"--dir {dir} --appendfsync always", 0, []string{"no lost writes"}},
-		"no":        {"--dir {dir} --appendfsync no", 1, []string{"not linearizable", "without power", "cannot see sync, syncfs"}},
+		"no":        {"--dir {dir} --appendfsync no", 1, []string{"not linearizable", "without power", "unsynced changes: \"appendonly", "cannot see sync, syncfs"}},
 		"elsewhere": {"--dir . --appendfsync no # {dir}", 2, []string{"no node has written to its {dir}"}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -62,10 +63,8 @@ func TestPowerLossFindsMissingSyncInRedis(t *testing.T) {
 	}
 }
 
-func TestPowerLossSaysWhatItNeeds(t *testing.T) {
-	t.Parallel()
-	wantExit(t, tortureCommand(t, "--faults", "power", "--node", "cat", "--driver", "cat"), 2, "keep its data in {dir}")
-
+func pathWithoutFUSE(t *testing.T) string {
+	t.Helper()
 	path := t.TempDir()
 	for _, name := range []string{"sh", "rm"} {
 		program, _ := exec.LookPath(name)
@@ -73,6 +72,14 @@ func TestPowerLossSaysWhatItNeeds(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	return path
+}
+
+func TestPowerLossSaysWhatItNeeds(t *testing.T) {
+	t.Parallel()
+	wantExit(t, tortureCommand(t, "--faults", "power", "--node", "cat", "--driver", "cat"), 2, "keep its data in {dir}")
+
+	path := pathWithoutFUSE(t)
 	cmd := tortureCommand(t, "--faults", "power", "--node", "echo {dir} > started", "--driver", "cat")
 	cmd.Env = append(os.Environ(), "PATH="+path)
 	wantExit(t, cmd, 2, "apt-get install fuse3")
@@ -123,4 +130,46 @@ func TestNoMountIsLeftBehind(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The drivers open the database themselves. With FULL, SQLite deletes its journal without a sync of
+// the directory, so a real loss of power could roll a committed transaction back.
+func TestPowerLossNamesFilesOfSQLite(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	if err := exec.Command("python3", "-c", "import sqlite3").Run(); err != nil {
+		t.Skip("this test needs python3 with its module sqlite3")
+	}
+	needFUSE(t)
+	driver, err := filepath.Abs("../../docs/drivers/sqlite_driver.py")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for synchronous, c := range map[string]struct {
+		code int
+		want string
+	}{
+		"EXTRA": {0, `\nlinearizable, no lost writes; operations checked: \d+\n$`},
+		"FULL":  {0, `\nlinearizable, .*; no directory sync followed the deletion of "db-journal"\n`},
+		"OFF":   {1, `\nfiles that lost unsynced changes: .*"db"`},
+	} {
+		t.Run(synchronous, func(t *testing.T) {
+			cmd := tortureCommand(t, "--faults", "power", "--fault-interval", "1s", "--duration", "1s", "--clients", "2", "--rate", "200",
+				"--node", "sleep 600", "--driver", "python3 "+driver+" {dir1}/db "+synchronous)
+			if out, _ := cmd.Output(); cmd.ProcessState.ExitCode() != c.code || !regexp.MustCompile(c.want).Match(out) {
+				t.Errorf("%v, want exit code %d and %s:\n%s", cmd.ProcessState, c.code, c.want, out)
+			}
+		})
+	}
+}
+
+// The test store syncs nothing.
+func TestPassWithoutFUSEHasReservation(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	store := buildStore(t)
+	cmd := tortureCommand(t, "--faults", "all", "--fault-interval", "400ms", "--duration", "3s", "--clients", "2", "--rate", "200",
+		"--nodes", "2", "--node", store+" node none {id} {dir} {api} {rpc} {rpc1} {rpc2}", "--driver", store+" driver {api1} {api2}")
+	cmd.Env = append(os.Environ(), "PATH="+pathWithoutFUSE(t), "GITHUB_ACTIONS=true")
+	wantExit(t, cmd, 0, "; --faults all leaves out power; ", "\n::warning title=linearizable with a reservation::--faults all leaves out power\n")
 }

@@ -115,7 +115,10 @@ func (d *Disk) PowerOff() {
 
 // Omissions returns the syncs that no process has requested for the changes before the loss of
 // power. A process that still runs may be about to request one.
-func (d *Disk) Omissions() []Omission { return d.names.omissions() }
+//
+// It leaves out the deletions before since. Most stores delete obsolete files without a sync, and
+// do not mind if they return. A deletion matters if it is part of a request, as that of a journal is.
+func (d *Disk) Omissions(since time.Time) []Omission { return d.names.omissions(since) }
 
 // PowerOn discards what was not synced. Files that are still open can no longer be changed.
 func (d *Disk) PowerOn() (Loss, error) {

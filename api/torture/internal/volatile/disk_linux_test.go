@@ -28,15 +28,18 @@ func TestMain(m *testing.M) {
 		return
 	}
 	defer d.Close()
+	var since time.Time
 	for commands := bufio.NewScanner(os.Stdin); commands.Scan(); {
 		var answer any
 		switch commands.Text() {
 		case "sync":
 			d.Sync()
+		case "request":
+			since = time.Now()
 		case "off":
 			d.PowerOff()
 		case "omissions":
-			answer = d.Omissions()
+			answer = d.Omissions(since)
 		case "on":
 			answer = must(d.PowerOn()).Files
 		}

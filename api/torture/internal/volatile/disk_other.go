@@ -2,7 +2,10 @@
 
 package volatile
 
-import "errors"
+import (
+	"errors"
+	"time"
+)
 
 // Disk exists only on Linux.
 type Disk struct{}
@@ -22,7 +25,7 @@ func (*Disk) Sync() {}
 func (*Disk) PowerOff() {}
 
 // Omissions returns none.
-func (*Disk) Omissions() []Omission { return nil }
+func (*Disk) Omissions(time.Time) []Omission { return nil }
 
 // PowerOn fails.
 func (*Disk) PowerOn() (Loss, error) { return Loss{}, errNeedsLinux }

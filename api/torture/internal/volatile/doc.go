@@ -46,5 +46,4 @@ const (
 	Deleted
 	// NeverSynced means that a file was renamed, but its contents were never synced.
 	NeverSynced
-	omissionKinds
 )

@@ -1,11 +1,13 @@
 package volatile
 
 import (
+	"iter"
 	"maps"
 	"path"
 	"slices"
 	"strings"
 	"sync"
+	"time"
 )
 
 // nameLog finds the changes to directories that a real loss of power could undo. It only observes:
@@ -16,18 +18,23 @@ import (
 type nameLog struct {
 	mu     sync.Mutex
 	synced map[string]bool
-	// changes contains the paths of each kind of omission, also of files that were never synced.
-	changes [omissionKinds]map[string]bool
+	// The changes that no sync has followed. created also has the files that were never synced.
+	created, renamed, neverSynced map[string]bool
+	deleted                       map[string]time.Time
 	// isOff is set from the loss of power on. Later changes do not count.
 	isOff bool
 }
 
 func newNameLog() *nameLog {
-	l := &nameLog{synced: map[string]bool{}}
-	for kind := range l.changes {
-		l.changes[kind] = map[string]bool{}
+	return &nameLog{
+		synced: map[string]bool{}, created: map[string]bool{}, renamed: map[string]bool{}, neverSynced: map[string]bool{},
+		deleted: map[string]time.Time{},
 	}
-	return l
+}
+
+// sets returns what is known of the files that exist.
+func (l *nameLog) sets() []map[string]bool {
+	return []map[string]bool{l.synced, l.created, l.renamed, l.neverSynced}
 }
 
 // whileOn calls note, unless the power is off.
@@ -41,13 +48,13 @@ func (l *nameLog) whileOn(note func()) {
 
 // create notes a new file or directory.
 func (l *nameLog) create(name string) {
-	l.whileOn(func() { l.changes[Created][name] = true })
+	l.whileOn(func() { l.created[name] = true })
 }
 
 // link notes another name for a file.
 func (l *nameLog) link(old, name string) {
 	l.whileOn(func() {
-		if l.changes[Created][name] = true; l.synced[old] {
+		if l.created[name] = true; l.synced[old] {
 			l.synced[name] = true
 		}
 	})
@@ -56,17 +63,21 @@ func (l *nameLog) link(old, name string) {
 // remove notes the deletion of a file or of an empty directory.
 func (l *nameLog) remove(name string, isDirectory bool) {
 	l.whileOn(func() {
-		if l.synced[name] && !l.changes[Created][name] {
-			l.changes[Deleted][name] = true
+		if l.synced[name] && !l.created[name] {
+			l.deleted[name] = time.Now()
 		}
 		if l.forget(name); isDirectory {
-			maps.DeleteFunc(l.changes[Deleted], func(file string, _ bool) bool { return strings.HasPrefix(file, name+"/") })
+			l.forgetDeletionsIn(name)
 		}
 	})
 }
 
+func (l *nameLog) forgetDeletionsIn(dir string) {
+	maps.DeleteFunc(l.deleted, func(file string, _ time.Time) bool { return path.Dir(file) == dir })
+}
+
 func (l *nameLog) forget(name string) {
-	for _, set := range []map[string]bool{l.synced, l.changes[Created], l.changes[Renamed], l.changes[NeverSynced]} {
+	for _, set := range l.sets() {
 		delete(set, name)
 	}
 }
@@ -74,14 +85,14 @@ func (l *nameLog) forget(name string) {
 // rename notes that a file has a new name. lacksData means that its contents were never synced.
 func (l *nameLog) rename(old, name string, lacksData bool) {
 	l.whileOn(func() {
-		wasSynced, lackedData := l.synced[old], l.changes[NeverSynced][old]
+		wasSynced, lackedData := l.synced[old], l.neverSynced[old]
 		l.forget(old)
 		l.forget(name)
-		if l.changes[Renamed][name] = true; wasSynced {
+		if l.renamed[name] = true; wasSynced {
 			l.markSynced(name)
 		}
 		if lacksData || lackedData {
-			l.changes[NeverSynced][name] = true
+			l.neverSynced[name] = true
 		}
 	})
 }
@@ -89,7 +100,7 @@ func (l *nameLog) rename(old, name string, lacksData bool) {
 // moveContents follows the files of a directory that was renamed.
 func (l *nameLog) moveContents(old, name string) {
 	l.whileOn(func() {
-		for _, set := range append(l.changes[:], l.synced) {
+		for _, set := range l.sets() {
 			for _, file := range slices.Collect(maps.Keys(set)) {
 				if rest, isInside := strings.CutPrefix(file, old+"/"); isInside {
 					delete(set, file)
@@ -106,12 +117,13 @@ func (l *nameLog) beginSync(name string, isDirectory bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !isDirectory {
-		delete(l.changes[NeverSynced], name)
+		delete(l.neverSynced, name)
 		return
 	}
-	for _, kind := range []OmissionKind{Created, Renamed, Deleted} {
-		maps.DeleteFunc(l.changes[kind], func(file string, _ bool) bool { return path.Dir(file) == name })
-	}
+	isInside := func(file string, _ bool) bool { return path.Dir(file) == name }
+	maps.DeleteFunc(l.created, isInside)
+	maps.DeleteFunc(l.renamed, isInside)
+	l.forgetDeletionsIn(name)
 }
 
 // endSync notes that a file or directory was synced.
@@ -127,24 +139,28 @@ func (l *nameLog) markSynced(name string) {
 // store that creates its log at the start must sync the directory, too.
 func (l *nameLog) forgive() {
 	l.whileOn(func() {
-		maps.Copy(l.changes[Created], l.changes[Renamed])
-		for _, kind := range []OmissionKind{Renamed, Deleted, NeverSynced} {
-			clear(l.changes[kind])
-		}
+		maps.Copy(l.created, l.renamed)
+		clear(l.renamed)
+		clear(l.neverSynced)
 	})
 }
 
 func (l *nameLog) powerOff() { l.whileOn(func() { l.isOff = true }) }
 
-func (l *nameLog) omissions() (all []Omission) {
+func (l *nameLog) omissions(since time.Time) (all []Omission) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for kind, names := range l.changes {
-		for _, name := range slices.Sorted(maps.Keys(names)) {
-			if OmissionKind(kind) != Created || l.synced[name] {
-				all = append(all, Omission{OmissionKind(kind), name})
+	add := func(kind OmissionKind, names iter.Seq[string], counts func(name string) bool) {
+		for _, name := range slices.Sorted(names) {
+			if counts(name) {
+				all = append(all, Omission{kind, name})
 			}
 		}
 	}
+	always := func(string) bool { return true }
+	add(Created, maps.Keys(l.created), func(name string) bool { return l.synced[name] })
+	add(Renamed, maps.Keys(l.renamed), always)
+	add(Deleted, maps.Keys(l.deleted), func(name string) bool { return l.deleted[name].After(since) })
+	add(NeverSynced, maps.Keys(l.neverSynced), always)
 	return all
 }

@@ -54,6 +54,7 @@ func TestOmittedSyncsAreNamed(t *testing.T) {
 		"write new; rename new vote; write new; sync new; rename new vote; sync .":         nil,
 		"write new; sync new; link new mail; remove new":                                   {{Created, "mail"}},
 		"write journal; sync journal; sync .; remove journal":                              {{Deleted, "journal"}},
+		"write obsolete; sync obsolete; sync .; remove obsolete; request":                  nil,
 		"write journal; sync journal; sync .; remove journal; write journal":               {{Deleted, "journal"}},
 		"write journal; sync journal; sync .; remove journal; sync .; write journal":       nil,
 		"write temporary; sync temporary; remove temporary; write pid; sync .; remove pid": nil,
@@ -98,6 +99,7 @@ func TestSyncThatPowerInterruptsIsNotOmitted(t *testing.T) {
 func TestFilesThatLoseDataAreNamed(t *testing.T) {
 	tell := mount(t)
 	perform("write kept; sync kept; mkdir a; write a/new; rename a/new a/log; rename a b; write gone; remove gone; write c; link c d; remove c", tell)
+	write("lock", unix.O_WRONLY, "", func(fd int) error { return unix.Ftruncate(fd, 0) })
 	if lost := tell("on"); lost != "[b/log d]" {
 		t.Error(lost)
 	}

@@ -230,7 +230,9 @@ func (l *undoLog) rollBack(dir string) (loss Loss, err error) {
 	restored := map[uint64]bool{}
 	for inode, u := range l.files {
 		if info, statErr := u.file.Stat(); statErr == nil && statOf(info).Nlink > 0 && !u.isOld() {
-			restored[statOf(info).Ino], err = true, errors.Join(err, u.restore())
+			if err = errors.Join(err, u.restore()); len(u.pages) > 0 || u.size != info.Size() { // O_TRUNC may change nothing
+				restored[statOf(info).Ino] = true
+			}
 		} else {
 			err = errors.Join(err, statErr)
 		}

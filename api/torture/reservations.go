@@ -1,0 +1,41 @@
+package torture
+
+import (
+	"fmt"
+	"slices"
+)
+
+// reservation is something that a pass does not cover. It does not change the result.
+type reservation struct {
+	summary string // for the line of the verdict
+	details string // for a warning, together with the summary; may be empty
+}
+
+func (r reservation) String() string { return r.summary + ": " + r.details }
+
+// reserveOnce keeps only the first reservation of a kind, so that the verdict stays short in a run
+// of hours.
+func (r *Run) reserveOnce(first *reservation, next reservation) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if first.summary == "" {
+		*first = next
+	}
+}
+
+// reservations returns all reservations so far. The caller holds mu.
+func (r *Run) reservations() []reservation {
+	all := append(slices.Clone(r.leftOut), r.lateNodes, r.leak)
+	isFailover := func(e effect) bool { return e.Outcome == tookOver || e.Outcome == writesResumed }
+	if len(r.cfg.Nodes) > 1 && r.countNodeFaults()[isolation] > 0 && !slices.ContainsFunc(r.effects, isFailover) {
+		all = append(all, reservation{summary: "no failover was seen: the store may have no leader, or the partitions may leak"})
+	}
+	if r.ignoresSignals {
+		all = append(all, reservation{summary: "writes succeeded while all nodes were paused: signals may not reach the store"})
+	}
+	if f := r.faults; f.Skipped > 0 {
+		all = append(all, reservation{summary: fmt.Sprintf("%d of %d faults could not be injected", f.Skipped, f.Skipped+f.Injected)})
+	}
+	all = append(all, r.unsynced.reservations()...)
+	return slices.DeleteFunc(all, func(r reservation) bool { return r.summary == "" })
+}
