@@ -153,6 +153,8 @@ func (s *checkSettings) check(ctx context.Context, h history.History) error {
 	case history.Linearizable:
 		if result = report.cover(h); result != nil {
 			verdict.Result, report.headline = history.Undecided, fmt.Sprintf("%s: %v", history.Undecided, result)
+		} else {
+			report.headline, s.ci.reservations = strings.Join(append([]string{report.headline}, report.reservations...), "; "), report.reservations
 		}
 	case history.NotLinearizable:
 		result, report.Key, report.AtKey = ErrNotLinearizable, &verdict.Key, verdict.AtKey

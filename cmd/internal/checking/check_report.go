@@ -26,10 +26,11 @@ type checkReport struct {
 	// Covered says what a history without a violation proves.
 	Covered *history.Coverage `json:"covered,omitempty"`
 
-	headline    string
-	events      []history.Event
-	hint        string
-	hasTimeline bool
+	headline     string
+	events       []history.Event
+	hint         string
+	reservations []string
+	hasTimeline  bool
 }
 
 // cover adds what a linearizable history covers. It returns an error if that is nothing.
@@ -50,6 +51,7 @@ func (r *checkReport) cover(h history.History) error {
 		return fmt.Errorf("%w: all requests have the same time; use a finer clock", history.ErrNoProof)
 	}
 	if instant > 0 {
+		r.reservations = []string{"the clock is coarse, which can hide errors"}
 		r.hint = fmt.Sprintf("The clock is coarse: %s began and ended at the same time. Equal times of different clients count as concurrent, which can hide errors.",
 			english.Count(instant, "request"))
 	}

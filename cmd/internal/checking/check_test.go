@@ -70,6 +70,20 @@ func TestHistoriesAsPeopleWriteThem(t *testing.T) {
 	}
 }
 
+func TestCoarseClockIsReservation(t *testing.T) {
+	t.Setenv("GITHUB_ACTIONS", "true")
+	reserved := regexp.MustCompile(`(?s)^linearizable: [^\n]*; the clock is coarse.*\n::warning [^\n]*::the clock is coarse`)
+	for returned, want := range map[string]bool{"3": true, "4": false} {
+		file := `{"format":"balsa-history","version":3,"model":"values"}
+{"op":{"client":1,"call":1,"return":2,"input":{"kind":"put","key":"a","value":"x"},"output":{"outcome":"ok"}}}
+{"op":{"client":2,"call":3,"return":` + returned + `,"input":{"kind":"get","key":"a"},"output":{"outcome":"ok","value":"x"}}}`
+		code, shown := runCheck(t.Context(), outputText, strings.NewReader(file), io.Discard, "-")
+		if code != 0 || reserved.MatchString(shown) != want || strings.Contains(shown, "::warning") != want {
+			t.Errorf("%s: exit code %d, want a reservation: %v\n%s", file, code, want, shown)
+		}
+	}
+}
+
 func TestTextOfHistoryIsNoCommand(t *testing.T) {
 	t.Setenv("GITHUB_ACTIONS", "true")
 	const header = `{"format":"balsa-history","version":3,"model":"values"}` + "\n"

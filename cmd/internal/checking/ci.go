@@ -23,6 +23,8 @@ import (
 type ciReport struct {
 	junit  string
 	stdout io.Writer // for a file with the name -
+	// reservations is what a pass does not cover. The test sets it.
+	reservations []string
 }
 
 func (c *ciReport) addFlags(flags *pflag.FlagSet) {
@@ -52,9 +54,8 @@ func (c *ciReport) run(cmd *cobra.Command, name string, test func() error, files
 	if err != nil {
 		err = printableError{err}
 	}
-	if err != nil && os.Getenv("GITHUB_ACTIONS") == "true" {
-		// GitHub reads both streams, and stdout may contain JSON.
-		fmt.Fprintf(cmd.ErrOrStderr(), "::error title=%s::%s\n", escapeProperty(err.Error()), escapeMessage(cmp.Or(printed.String(), err.Error())))
+	if os.Getenv("GITHUB_ACTIONS") == "true" {
+		c.annotate(cmd.ErrOrStderr(), printed.String(), err) // GitHub reads both streams, and stdout may contain JSON
 	}
 	if c.junit == "" {
 		return err
@@ -64,6 +65,18 @@ func (c *ciReport) run(cmd *cobra.Command, name string, test func() error, files
 		return fmt.Errorf("%w: %w", ErrNoResult, failure)
 	}
 	return errors.Join(err, failure)
+}
+
+// annotate shows a failure on the page of the workflow run, or else the reservations: nobody opens
+// the log of a job that has passed.
+func (c *ciReport) annotate(w io.Writer, printed string, result error) {
+	if result != nil {
+		fmt.Fprintf(w, "::error title=%s::%s\n", escapeProperty(result.Error()), escapeMessage(cmp.Or(printed, result.Error())))
+		return
+	}
+	for _, text := range c.reservations {
+		fmt.Fprintf(w, "::warning title=linearizable with a reservation::%s\n", escapeMessage(printable(text)))
+	}
 }
 
 // printable applies [history.Printable] to a text, and keeps its lines and columns.

@@ -200,9 +200,10 @@ func (t *Torture) run() (err error) {
 	// After an interrupt, the operations so far are still checked. A second interrupt ends
 	// the process.
 	report := run.Stop(context.WithoutCancel(t.cmd.Context()))
-	if end.lacksWork && t.Config.Logger != nil {
-		t.Config.Logger.Warn("too few operations succeeded to find rare bugs; use a longer --duration", "succeeded", report.OK+report.Conflicts, "wanted", end.operations)
+	if end.lacksWork {
+		report.Reservations = append(report.Reservations, "too few operations succeeded to find rare bugs: use a longer --duration")
 	}
+	t.ci.reservations = report.Reservations
 	if interrupted {
 		report.Inconclusive = append(report.Inconclusive, fmt.Sprintf("interrupted after %v of %v", ran.Round(time.Second), t.Duration))
 	}
