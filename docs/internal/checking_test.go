@@ -1,16 +1,12 @@
 package docs_test
 
 import (
-	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"balsa/linearizability_test/level"
@@ -26,59 +22,19 @@ func workflowCommands(t *testing.T) string {
 	_, workflow, _ := strings.Cut(string(page), "```yaml\n")
 	workflow, _, _ = strings.Cut(workflow, "```")
 	commands := regexp.MustCompile(`(?m)^      - run: (?:\|\n)?((?:.+\n)(?:          .+\n)*)`).FindAllStringSubmatch(workflow, -1)
-	if len(commands) != 2 {
-		t.Fatalf("the workflow has %d steps with commands, want 2; update this test", len(commands))
+	if len(commands) != 3 {
+		t.Fatalf("the workflow has %d steps with commands, want 3; update this test", len(commands))
 	}
-	return commands[0][1] + commands[1][1]
+	return commands[0][1] + commands[1][1] + commands[2][1]
 }
-
-// cachingStore is a store with a bug: a write does not always update the cache.
-type cachingStore struct {
-	mu            sync.Mutex
-	writes        int
-	values, cache map[string]string
-}
-
-func (s *cachingStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	body, _ := io.ReadAll(r.Body)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if r.Method == http.MethodPut {
-		s.values[r.URL.Path] = string(body)
-		if s.writes++; s.writes%20 != 0 {
-			delete(s.cache, r.URL.Path)
-		}
-		return
-	}
-	value, found := s.values[r.URL.Path]
-	if !found {
-		http.NotFound(w, r)
-		return
-	}
-	if cached, ok := s.cache[r.URL.Path]; ok {
-		value = cached
-	}
-	s.cache[r.URL.Path] = value
-	_, _ = io.WriteString(w, value)
-}
-
-// storePort is the variable that turns TestWorkflowFindsStaleCache into the store that it tests.
-const storePort = "TEST_STORE_PORT"
 
 func TestWorkflowFindsStaleCache(t *testing.T) {
 	level.CI(t)
-	if port := os.Getenv(storePort); port != "" {
-		t.Fatal(http.ListenAndServe("127.0.0.1:"+port, &cachingStore{values: map[string]string{}, cache: map[string]string{}}))
-	}
 	t.Parallel()
 	for _, tool := range []string{"bash", "python3"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skipf("the workflow needs %s", tool)
 		}
-	}
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
 	}
 	dir := t.TempDir()
 	driver, err := os.ReadFile("drivers/http_driver.py")
@@ -91,7 +47,8 @@ func TestWorkflowFindsStaleCache(t *testing.T) {
 	}
 	for _, err := range []error{
 		os.WriteFile(filepath.Join(dir, "driver.py"), driver, 0o644),
-		os.WriteFile(filepath.Join(dir, "store"), fmt.Appendf(nil, "#!/bin/sh\n%s=$2 exec %q -test.run=TestWorkflowFindsStaleCache\n", storePort, self), 0o755),
+		os.CopyFS(dir, os.DirFS("internal/testdata/cachingstore")),
+		os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module store\n"), 0o644),
 		os.Symlink(balsa, filepath.Join(dir, "balsa")),
 	} {
 		if err != nil {
@@ -137,7 +94,7 @@ func TestCommandsTestRealStores(t *testing.T) {
 	}{
 		{"nats", inClone + commands[0][1], []string{"nats-server", "python3"}, 1, `These operations contradict each other`},
 		{"nats without compare-and-set", inClone + "NO_CAS=1 " + commands[0][1], []string{"nats-server", "python3"}, 1, `These operations contradict each other`},
-		{"etcd", inClone + commands[1][1], []string{"etcd", "python3"}, 0, `(?s)kill, \d+ kill-all, \d+ partition, \d+ pause, \d+ pause-all.*another node took over`},
+		{"etcd", inClone + commands[1][1], []string{"etcd", "python3"}, 0, `(?s)kill, \d+ kill-all, \d+ partition, \d+ pause, \d+ pause-all.*writes resumed after`},
 		{"balsa", withBalsa + commands[2][1], nil, 0, `(?s)cut-link, .* one-way, \d+ partition, .* slow-link.*another node took over`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
