@@ -25,5 +25,6 @@
 // (watches). Other stores: driver.go, check_driver.go, await.go, setup.go. Faults: nemesis.go. These
 // run commands with process.go. What a fault did: writes.go, effects.go, reservations.go. Nodes that a
 // run starts: cluster.go, placeholders.go, node_faults.go, recovery.go, partitions.go, leaks.go,
-// proxy.go, sockets.go, power.go, unsynced.go, procfs.go, watchdog.go. Package load counts the operations.
+// proxy.go, sockets.go, power.go, driver_set.go, unsynced.go, procfs.go, watchdog.go. Package load
+// counts the operations.
 package torture

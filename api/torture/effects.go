@@ -21,6 +21,8 @@ type attempt struct {
 	// isFailover is set if the answers prove that another node has taken over. Resumed writes do
 	// not: a primary may only have stopped waiting for a replica.
 	isFailover bool
+	// keptLeader is set if the traffic between the nodes rules a failover out.
+	keptLeader bool
 }
 
 // effect is a line of the summary: what a fault did, once or several times.
@@ -61,13 +63,14 @@ func (e effect) String() string {
 }
 
 // recordEffect adds a fault to the summary. Equal outcomes share a line, so it stays short in a
-// run of hours.
-func (r *Run) recordEffect(f *attempt) {
+// run of hours. It returns the longest time without a write.
+func (r *Run) recordEffect(f *attempt) (gap time.Duration) {
 	awaitsWrite := f.writes.isOpen()
-	outcome, took := writesWentOn, f.writes.end()
+	gap = f.writes.end()
+	outcome, took := writesWentOn, gap
 	switch {
 	case !f.injected:
-		return
+		return gap
 	case awaitsWrite && took >= noticeableGap:
 		outcome = writesEnded
 	case f.isFailover:
@@ -85,6 +88,8 @@ func (r *Run) recordEffect(f *attempt) {
 	}
 	r.effects[i].Times++
 	r.effects[i].LongestMS = max(r.effects[i].LongestMS, took.Milliseconds())
+	r.sawFailover = r.sawFailover || f.isFailover || f.resumed > 0 && !f.keptLeader
+	return gap
 }
 
 // waitUntil waits for a state, at most until a time after the beginning of a period. It also

@@ -45,7 +45,7 @@ func (r *Run) explain(err error) string {
 	case !ok:
 		return err.Error()
 	case r.leak.summary != "":
-		return fmt.Sprintf("%v; the likely cause is that %v", err, r.leak)
+		return fmt.Sprintf("%v; the likely cause is that %s, as the warning describes", err, r.leak.summary)
 	}
 	return err.Error() + problem.advice
 }

@@ -186,7 +186,7 @@ func (r *Run) restartAfterWrites(restartAll func(since time.Time)) {
 	if !r.afterWrite(r.faultTime(), restart) {
 		restart(time.Now())
 	}
-	timeToStart := max(r.faultTime(), r.cfg.RecoveryTimeout)
+	timeToStart := r.cfg.FaultInterval + r.cfg.RecoveryTimeout // as in awaitRecovery
 	for kills := 1; kills < killsInRow && r.afterWrite(timeToStart, restart); kills++ {
 	}
 }

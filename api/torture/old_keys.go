@@ -146,7 +146,7 @@ func (r *Run) writeNewKey(written func(*worker, *key)) {
 			return true
 		},
 		giveUp: func(*worker) {
-			r.addProblem("no write succeeded at the end, after the last fault")
+			r.addProblem("no write succeeded at the end, after the last fault; if the store needs longer, raise --recovery-timeout")
 			if k.hasPendingWrite.Load() {
 				r.addLeftovers(k.name)
 			}

@@ -140,6 +140,7 @@ func (r *Run) awaitFailover(s survey, m *member, p *period) {
 	case ok:
 		seen := p.writes()
 		r.fault.resumed, r.fault.isFailover = seen.first, s.soleWriter != "" && seen.firstNode != ""
+		r.fault.keptLeader = s.hasCenter && m != s.nodes[0]
 	case timedOut:
 		r.reportNoFailover(m, p)
 	}
@@ -204,14 +205,28 @@ func (r *Run) isolate(m *member, hold func(*period) bool) (kept bool, err error)
 		r.fault.isFailover = r.fault.isFailover || r.fault.resumed > 0 && leader != 0 && r.leaderID() != leader
 		r.lookForLeak(m)
 	}
-	_, cut := d.end()
+	sent, cut := d.end()
 	end()
+	if kept && !othersTalked(sent, m) {
+		r.fault.keptLeader = true
+	}
 	out := len(slices.DeleteFunc(slices.Clone(cut), func(d direction) bool { return d.to == m.id }))
 	r.annotate(members, fmt.Sprintf("reconnected; connections that were cut: %d to it, %d from it", len(cut)-out, out))
 	if kept && len(cut) == 0 {
 		return true, nothingCut(fmt.Sprint("the partition of node ", m.id))
 	}
 	return kept, nil
+}
+
+// othersTalked reports whether any data has passed between the nodes other than m. Without that,
+// they cannot have elected a leader.
+func othersTalked(sent map[direction]int, m *member) bool {
+	for d, size := range sent {
+		if size > 0 && d.from != m.id && d.to != m.id && d.from != d.to {
+			return true
+		}
+	}
+	return false
 }
 
 // disturbLink cuts or delays the link between the probable leader and a node that it talks to.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"balsa/api/torture/internal/volatile"
@@ -49,6 +48,10 @@ func (c *cluster) syncDisks() {
 	}
 }
 
+func (c *cluster) hasUsedDisk(group int) bool {
+	return slices.ContainsFunc(c.members, func(m *member) bool { return m.disk.WasUsedBy(group) })
+}
+
 // unmountDisks leaves it to the watchdog to try again after a failure, and to report that.
 func (c *cluster) unmountDisks() {
 	for _, m := range c.members {
@@ -75,7 +78,7 @@ func (r *Run) cutPower(members []*member) error {
 		}
 		defer r.annotate(members, "without power")()
 		awaitSyncRequests(members, since)
-		c.drivers.killDuring(func() {
+		c.drivers.killDuring(c.hasUsedDisk, func() {
 			c.sendKill(members)
 			for _, m := range members {
 				written = r.powerOn(m, since).Written || written
@@ -91,14 +94,11 @@ func (r *Run) cutPower(members []*member) error {
 	return nil
 }
 
-// syncRequestTime is how long a process may take from a change of a directory to the request to sync it.
-const syncRequestTime = 300 * time.Millisecond
-
 // awaitSyncRequests tells a store that omits a sync from one that was just about to request it. No
 // sync returns any more, so the wait saves no data.
 func awaitSyncRequests(members []*member, since time.Time) {
 	hasOmissions := func(m *member) bool { return len(m.disk.Omissions(since)) > 0 }
-	for began := time.Now(); slices.ContainsFunc(members, hasOmissions) && time.Since(began) < syncRequestTime; {
+	for began := time.Now(); slices.ContainsFunc(members, hasOmissions) && time.Since(began) < volatile.SyncRequestTime; {
 		time.Sleep(taskPause)
 	}
 }
@@ -123,45 +123,6 @@ func (r *Run) powerOn(m *member, since time.Time) volatile.Loss {
 }
 
 const lostFilesPrefix = "files that lost unsynced changes: "
-
-// driverSet contains the running drivers. They lose power together with the nodes, because the
-// driver of a library has the files open itself. A nil set keeps nothing.
-type driverSet struct {
-	mu        sync.Mutex
-	processes []*process
-}
-
-// add calls start, but not while the power is off.
-func (s *driverSet) add(p *process, start func() error) error {
-	if s == nil {
-		return start()
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	err := start()
-	if err == nil {
-		s.processes = append(s.processes, p)
-	}
-	return err
-}
-
-func (s *driverSet) remove(p *process) {
-	if s != nil {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.processes = slices.DeleteFunc(s.processes, func(other *process) bool { return other == p })
-	}
-}
-
-// killDuring kills the drivers, and lets none start before do has returned.
-func (s *driverSet) killDuring(do func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, p := range s.processes {
-		p.kill()
-	}
-	do()
-}
 
 // addPowerWarning says why a store that has failed after a loss of power may be correct nonetheless.
 func (r *Run) addPowerWarning(report *Report) {

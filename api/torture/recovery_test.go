@@ -3,6 +3,7 @@
 package torture
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -22,9 +23,9 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// startWithLateClient returns a run after whose first fault client 1 gets no answers, until the
+// withLateClient describes a run after whose first fault client 1 gets no answers, until the
 // test removes the file down.
-func startWithLateClient(t *testing.T, cfg Config) (r *Run, down string) {
+func withLateClient(t *testing.T, cfg Config) (_ Config, down string) {
 	t.Helper()
 	down = filepath.Join(t.TempDir(), "down")
 	s := &valueStore{answer: func(_ http.ResponseWriter, r *http.Request, _ int64, _ history.Input, out *history.Output) bool {
@@ -35,7 +36,7 @@ func startWithLateClient(t *testing.T, cfg Config) (r *Run, down string) {
 	}}
 	cfg.Workload, cfg.Driver = "registers", driverFor(t, s)+"/$BALSA_CLIENT"
 	cfg.Nodes, cfg.Faults, cfg.Nemesis = []string{"sleep 600"}, []string{noFaults}, []string{"! mkdir {dir1}/first || touch " + down}
-	return startSlowly(t, cfg), down
+	return cfg, down
 }
 
 func untilFaults(t *testing.T, r *Run, injected int) {
@@ -64,8 +65,8 @@ func wantWaitAfterFirstFault(t *testing.T, r *Run, recover func() error) {
 func TestNextFaultWaitsForEveryClient(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
-	r, down := startWithLateClient(t, Config{FaultInterval: faultInterval})
-	wantWaitAfterFirstFault(t, r, func() error { return os.Remove(down) })
+	cfg, down := withLateClient(t, Config{FaultInterval: faultInterval})
+	wantWaitAfterFirstFault(t, startSlowly(t, cfg), func() error { return os.Remove(down) })
 }
 
 // All clients get answers, as if their drivers failed over.
@@ -87,7 +88,8 @@ func TestClientThatGetsNoAnswerAgainIsReservation(t *testing.T) {
 	level.Alone(t)
 	for name, faults := range map[string]int{"at the end": 1, "before further faults": 3} {
 		t.Run(name, func(t *testing.T) {
-			r, _ := startWithLateClient(t, Config{FaultInterval: faultInterval, RecoveryTimeout: 2 * time.Second})
+			cfg, _ := withLateClient(t, Config{FaultInterval: faultInterval, RecoveryTimeout: 2 * time.Second})
+			r := startSlowly(t, cfg)
 			untilFaults(t, r, faults)
 			report := r.Stop(t.Context())
 			wantLines(t, report, `linearizable, no lost writes; operations checked: \d+; client 1 got no answer within 2s after nemesis 1$`, "warning: .* raise --recovery-timeout")
@@ -156,11 +158,7 @@ func TestLeakIsNamedAsCauseOfMissingFailover(t *testing.T) {
 	for peer, want := range map[string]string{"gossip": "the likely cause is that the partition leaks", "gossip-proxy": "raise --failover-timeout"} {
 		t.Run(peer, func(t *testing.T) {
 			logs := filepath.Join(t.TempDir(), "run")
-			isCutOff := func(id string) bool {
-				log, _ := os.ReadFile(logs + ".node" + id + ".log")
-				return strings.HasSuffix(string(log), "cut off\n")
-			}
-			s := &valueStore{refuses: func(history.Input) bool { return slices.ContainsFunc([]string{"1", "2", "3"}, isCutOff) }}
+			s := &valueStore{refuses: func(history.Input) bool { return isCutOff(logs, "1") || isCutOff(logs, "2") || isCutOff(logs, "3") }}
 			r := startSlowly(t, Config{
 				Workload: "registers", Driver: driverFor(t, s), Nodes: chatting("1", peer), Setup: awaitChat, LogPrefix: logs,
 				Faults: []string{isolation}, FaultInterval: 400 * time.Millisecond, FailoverTimeout: time.Second,
@@ -170,5 +168,51 @@ func TestLeakIsNamedAsCauseOfMissingFailover(t *testing.T) {
 				t.Errorf("want %q:\n%v", want, report)
 			}
 		})
+	}
+}
+
+// The writes stall for 1.5 s whenever a node is cut off, but node 1 always sends the most.
+func TestFixedPrimaryThatStallsIsNoFailover(t *testing.T) {
+	level.Alone(t)
+	logs := filepath.Join(t.TempDir(), "run")
+	s := &valueStore{refuses: func(history.Input) bool {
+		return slices.ContainsFunc([]string{"1", "2", "3"}, func(id string) bool {
+			log, err := os.Stat(logs + ".node" + id + ".log")
+			return err == nil && isCutOff(logs, id) && time.Since(log.ModTime()) < 1500*time.Millisecond
+		})
+	}}
+	nodes := chatting("100", "gossip-proxy")
+	for i := 1; i < len(nodes); i++ {
+		nodes[i] = os.Args[0] + " node 1 {dir} {rpc} {gossip} {proxy1}"
+	}
+	r := startSlowly(t, Config{
+		Workload: "registers", Driver: driverFor(t, s), Nodes: nodes, Setup: awaitChat, LogPrefix: logs,
+		Faults: []string{isolation}, FaultInterval: 400 * time.Millisecond,
+	})
+	until(t, r, func() bool { return len(r.Progress().effects) > 0 })
+	report := r.Stop(t.Context())
+	if wantLines(t, report, `  partition of node \d.*: writes resumed after`); !strings.Contains(fmt.Sprint(report.Reservations), "no failover was seen") {
+		t.Errorf("reservations: %q", report.Reservations)
+	}
+}
+
+func isCutOff(logs, id string) bool {
+	log, _ := os.ReadFile(logs + ".node" + id + ".log")
+	return strings.HasSuffix(string(log), "cut off\n")
+}
+
+func TestInterruptedRunDoesNotWaitForLateClient(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	ctx, interrupt := context.WithCancel(t.Context())
+	cfg, _ := withLateClient(t, Config{Clients: 2, MaxPerSecond: 500, FaultInterval: faultInterval, RecoveryTimeout: time.Minute})
+	r, err := Start(ctx, cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	untilFaults(t, r, 1)
+	interrupt()
+	if report := r.Stop(t.Context()); len(report.Reservations) > 0 {
+		t.Errorf("it has waited: %q", report.Reservations)
 	}
 }

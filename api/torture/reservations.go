@@ -26,8 +26,7 @@ func (r *Run) reserveOnce(first *reservation, next reservation) {
 // reservations returns all reservations so far. The caller holds mu.
 func (r *Run) reservations() []reservation {
 	all := append(slices.Clone(r.leftOut), r.lateNodes, r.leak)
-	isFailover := func(e effect) bool { return e.Outcome == tookOver || e.Outcome == writesResumed }
-	if len(r.cfg.Nodes) > 1 && r.countNodeFaults()[isolation] > 0 && !slices.ContainsFunc(r.effects, isFailover) {
+	if len(r.cfg.Nodes) > 1 && r.countNodeFaults()[isolation] > 0 && !r.sawFailover {
 		all = append(all, reservation{summary: "no failover was seen: the store may have no leader, or the partitions may leak"})
 	}
 	if r.ignoresSignals {

@@ -125,6 +125,7 @@ type Run struct {
 	// must abandon those in progress.
 	working, ending         context.Context
 	stopWorking, stopEnding context.CancelFunc
+	isInterrupted           func() bool
 	watchers, nemesis       sync.WaitGroup
 	aborted                 atomic.Bool
 
@@ -140,6 +141,7 @@ type Run struct {
 	noFailovers    []networkProblem
 	lateNodes      reservation
 	unsynced       unsynced
+	sawFailover    bool     // or at least writes that have resumed without the probable leader
 	ignoresSignals bool     // a write has succeeded while all nodes were paused
 	problems       []string // why the result is inconclusive, apart from the checks
 }
@@ -163,6 +165,7 @@ func Start(ctx context.Context, cfg Config) (*Run, error) {
 	r.recorder = history.NewRecorder() // its time begins when the clients are ready
 	r.working, r.stopWorking = r.cluster.whileHealthy(ctx)
 	r.ending, r.stopEnding = context.WithCancel(context.WithoutCancel(ctx))
+	r.isInterrupted = func() bool { return errors.Is(ctx.Err(), context.Canceled) }
 	if cfg.Driver == "" {
 		r.watchNodes()
 	}
@@ -344,12 +347,14 @@ func (r *Run) Stop(ctx context.Context) Report {
 	timeout := r.cfg.RecoveryTimeout
 	if r.aborted.Load() || r.cluster.failure() != nil {
 		timeout = min(timeout, abortTimeout)
+	} else if r.fault != nil && r.cluster != nil {
+		timeout += max(0, r.cfg.FaultInterval-time.Since(r.fault.ended)) // as in awaitRecovery
 	}
 	stopped := time.Now()
 	ending, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	context.AfterFunc(ending, r.stopEnding)
-	checking, cancel := context.WithTimeout(ctx, r.cfg.RecoveryTimeout+checkTimeout)
+	checking, cancel := context.WithTimeout(ctx, max(timeout, r.cfg.RecoveryTimeout)+checkTimeout)
 	defer cancel()
 	context.AfterFunc(checking, r.checker.skipRest)
 
@@ -367,9 +372,9 @@ func (r *Run) Stop(ctx context.Context) Report {
 	r.removeLeftovers()
 	r.collecting.Wait()
 	if r.fault != nil {
-		r.recordEffect(r.fault)
-		if r.cluster != nil && r.Progress().Err() == nil {
-			r.awaitLastRecovery(ctx, stopped.Add(timeout))
+		gap = max(gap, r.recordEffect(r.fault))
+		if r.cluster != nil && r.Progress().Err() == nil && !r.isInterrupted() {
+			r.awaitLastRecovery(ctx, stopped.Add(r.cfg.RecoveryTimeout))
 		}
 	}
 	r.stopEnding()

@@ -35,7 +35,7 @@ func (n *node) Link(ctx context.Context, target fs.InodeEmbedder, name string, o
 func (n *node) Unlink(ctx context.Context, name string) syscall.Errno {
 	errno := n.LoopbackNode.Unlink(ctx, name)
 	if errno == 0 {
-		n.names.remove(pathOf(n.EmbeddedInode(), name), false)
+		n.names.remove(pathOf(n.EmbeddedInode(), name))
 	}
 	return errno
 }
@@ -43,7 +43,7 @@ func (n *node) Unlink(ctx context.Context, name string) syscall.Errno {
 func (n *node) Rmdir(ctx context.Context, name string) syscall.Errno {
 	errno := n.LoopbackNode.Rmdir(ctx, name)
 	if errno == 0 {
-		n.names.remove(pathOf(n.EmbeddedInode(), name), true)
+		n.names.remove(pathOf(n.EmbeddedInode(), name))
 	}
 	return errno
 }

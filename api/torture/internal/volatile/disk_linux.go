@@ -8,6 +8,7 @@ import (
 	"log"
 	"os"
 	"os/exec"
+	"sync"
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fs"
@@ -23,6 +24,7 @@ type Disk struct {
 	wrap  func(fuse.RawFileSystem) fuse.RawFileSystem
 	log   *undoLog // of the current mount; nil if there is none
 	names *nameLog
+	users sync.Map // see [node]
 	// isMounted stays true if the directory cannot be unmounted, so that Close tries again.
 	isMounted bool
 }
@@ -79,7 +81,7 @@ func (d *Disk) mount() error {
 		// attributes, it would ask for one before each write.
 		MountOptions: fuse.MountOptions{Name: "balsa", FsName: "balsa", DisableXAttrs: true, Logger: quiet},
 	}
-	files := syncs{fs.NewNodeFS(&node{root.(*fs.LoopbackNode), changes, names}, options)}
+	files := syncs{fs.NewNodeFS(&node{root.(*fs.LoopbackNode), changes, names, &d.users}, options)}
 	server, err := fuse.NewServer(d.wrap(files), d.dir, &options.MountOptions)
 	if err != nil {
 		return fmt.Errorf("cannot mount %s with FUSE (a container needs --cap-add SYS_ADMIN): %w", d.dir, err)
@@ -106,6 +108,12 @@ func (d *Disk) Sync() {
 	d.names.forgive()
 }
 
+// WasUsedBy reports whether a process of this group has opened a file.
+func (d *Disk) WasUsedBy(group int) bool {
+	_, ok := d.users.Load(group)
+	return ok
+}
+
 // PowerOff keeps all syncs from returning, even those that have begun. Kill the processes that use
 // the disk next, and then call PowerOn. One that waits for a sync cannot end before that.
 func (d *Disk) PowerOff() {
@@ -116,7 +124,7 @@ func (d *Disk) PowerOff() {
 // Omissions returns the syncs that no process has requested for the changes before the loss of
 // power. A process that still runs may be about to request one.
 //
-// It leaves out the deletions before since. Most stores delete obsolete files without a sync, and
+// The last requests to the store began at since. Earlier deletions are left out. Most stores delete obsolete files without a sync, and
 // do not mind if they return. A deletion matters if it is part of a request, as that of a journal is.
 func (d *Disk) Omissions(since time.Time) []Omission { return d.names.omissions(since) }
 

@@ -24,6 +24,9 @@ func (*Disk) Sync() {}
 // PowerOff does nothing.
 func (*Disk) PowerOff() {}
 
+// WasUsedBy returns false.
+func (*Disk) WasUsedBy(int) bool { return false }
+
 // Omissions returns none.
 func (*Disk) Omissions(time.Time) []Omission { return nil }
 

@@ -18,8 +18,13 @@
 //	names_linux.go        the changes to directories that were not synced
 package volatile
 
+import "time"
+
 // Unseen lists the ways of syncing that have no effect on a [Disk].
 const Unseen = "sync, syncfs and sync_file_range"
+
+// SyncRequestTime is how long a process may take from a change of a directory to the request to sync it.
+const SyncRequestTime = 300 * time.Millisecond
 
 // Loss describes one loss of power.
 type Loss struct {

@@ -3,6 +3,7 @@ package volatile
 import (
 	"context"
 	"math"
+	"sync"
 	"syscall"
 
 	"github.com/hanwen/go-fuse/v2/fs"
@@ -15,10 +16,11 @@ type node struct {
 	*fs.LoopbackNode
 	log   *undoLog
 	names *nameLog
+	users *sync.Map // the process groups that have opened a file
 }
 
 func (n *node) WrapChild(_ context.Context, child fs.InodeEmbedder) fs.InodeEmbedder {
-	return &node{child.(*fs.LoopbackNode), n.log, n.names}
+	return &node{child.(*fs.LoopbackNode), n.log, n.names, n.users}
 }
 
 // backingFlags returns the flags for the real file. The undo log must be able to read it, and to
@@ -36,7 +38,7 @@ func (n *node) Open(ctx context.Context, flags uint32) (fs.FileHandle, uint32, s
 	if errno != 0 {
 		return nil, 0, errno
 	}
-	return n.newHandle(file, n.EmbeddedInode()), 0, 0
+	return n.newHandle(ctx, file, n.EmbeddedInode()), 0, 0
 }
 
 func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut) (*fs.Inode, fs.FileHandle, uint32, syscall.Errno) {
@@ -45,7 +47,7 @@ func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out 
 		return nil, nil, 0, errno
 	}
 	n.names.create(pathOf(n.EmbeddedInode(), name))
-	return child, n.newHandle(file, child), 0, 0
+	return child, n.newHandle(ctx, file, child), 0, 0
 }
 
 // Tmpfile is not supported, as in many file systems.
@@ -98,7 +100,11 @@ type handle struct {
 	inode uint64
 }
 
-func (n *node) newHandle(file fs.FileHandle, of *fs.Inode) *handle {
+func (n *node) newHandle(ctx context.Context, file fs.FileHandle, of *fs.Inode) *handle {
+	if caller, ok := fuse.FromContext(ctx); ok && caller.Pid != 0 {
+		group, _ := unix.Getpgid(int(caller.Pid)) // fails only if the caller was killed
+		n.users.Store(group, true)
+	}
 	fd, _ := file.(fs.FilePassthroughFder).PassthroughFd()
 	return &handle{file.(backingFile), n.log, n.names, fd, of, of.StableAttr().Ino}
 }

@@ -65,7 +65,8 @@ func TestOmittedSyncsAreNamed(t *testing.T) {
 		"mkdir new; write new/1; sync new/1; rename new wal; sync .":                     {{Created, "wal/1"}},
 		"mkdir old; write old/1; sync old/1; sync old; remove old/1; remove old; sync .": nil,
 
-		"off; write new; rename new vote": nil,
+		"off; write new; rename new vote":                                          nil,
+		"mkdir tmp; sync .; write tmp/new; sync tmp/new; off; rename tmp/new vote": nil,
 	} {
 		perform(steps, tell)
 		if got := tell("omissions"); got != fmt.Sprint(want) {
@@ -93,6 +94,19 @@ func TestSyncThatPowerInterruptsIsNotOmitted(t *testing.T) {
 	}
 	if tell("on"); <-synced == nil {
 		t.Error("the sync succeeded")
+	}
+}
+
+// The store renames two files, and would then sync their directory.
+func TestRecentChangeOfBlockedStoreIsNotOmitted(t *testing.T) {
+	l := newNameLog()
+	l.rename("a.new", "a", false)
+	l.powerOff()
+	l.beginSync("b.new", false)
+	for age, want := range map[time.Duration]int{0: 0, 2 * SyncRequestTime: 1} {
+		if got := l.omissions(l.renamed["a"].Add(age)); len(got) != want {
+			t.Errorf("%v after the rename: %v", age, got)
+		}
 	}
 }
 
