@@ -171,35 +171,37 @@ const killsInRow = 4
 // early loses it only within milliseconds. So the client that receives an acknowledgement kills the
 // nodes, and no later write hides the loss.
 func (r *Run) killAfterWrites() {
-	r.restartAfterWrites(func(time.Time) {
+	r.restartAfterWrites(false, func(time.Time) {
 		defer r.annotate(r.cluster.members, "killed")()
 		r.cluster.kill(r.cluster.members)
 		r.cluster.start(r.cluster.members)
 	})
 }
 
-func (r *Run) restartAfterWrites(restartAll func(since time.Time)) {
+// restartAfterWrites calls restartAll several times. If lastIsAlone is set, no other request is in
+// progress the last time.
+func (r *Run) restartAfterWrites(lastIsAlone bool, restartAll func(since time.Time)) {
 	restart := func(since time.Time) {
 		restartAll(since)
 		r.fault.ended = time.Now()
 	}
-	if !r.afterWrite(r.faultTime(), restart) {
+	if !r.afterWrite(r.faultTime(), false, restart) {
 		restart(time.Now())
 	}
 	timeToStart := r.cfg.FaultInterval + r.cfg.RecoveryTimeout // as in awaitRecovery
-	for kills := 1; kills < killsInRow && r.afterWrite(timeToStart, restart); kills++ {
+	for kills := 1; kills < killsInRow && r.afterWrite(timeToStart, lastIsAlone && kills == killsInRow-1, restart); kills++ {
 	}
 }
 
 // afterWrite lets a client write a new key, and call do directly after the response. It returns
 // false if that does not happen in time. A deletion comes before, because a store may also lose
 // only those of its recent changes. do gets the time when that began.
-func (r *Run) afterWrite(timeout time.Duration, do func(since time.Time)) (done bool) {
+func (r *Run) afterWrite(timeout time.Duration, isAlone bool, do func(since time.Time)) (done bool) {
 	ctx, cancel := context.WithTimeout(r.working, timeout)
 	defer cancel()
 	var first sync.Once
 	r.deleteNewKey(func(since time.Time) {
-		r.writeNewKey(func(*worker, *key) {
+		r.addWrite(isAlone, func(*worker, *key) {
 			first.Do(func() {
 				do(since)
 				done = true

@@ -132,18 +132,29 @@ func (r *Run) writeNewKeys() {
 }
 
 // writeNewKey calls written directly after the response to the write.
-func (r *Run) writeNewKey(written func(*worker, *key)) {
+func (r *Run) writeNewKey(written func(*worker, *key)) { r.addWrite(false, written) }
+
+// addWrite is like writeNewKey. If isAlone is set, the other clients wait until written has returned.
+func (r *Run) addWrite(isAlone bool, written func(*worker, *key)) {
 	r.unwritten.Add(1)
 	k := r.newKey(history.Text(fmt.Sprintf("%s%s-%s", r.prefix, once.name, r.uniqueValue())), once)
 	r.tasks.add(task{
-		try: func(w *worker) bool {
-			if w.do(k, w.failoverNode, request{Input: w.plainWrite()}).Outcome != history.OK {
-				return false
+		try: func(w *worker) (done bool) {
+			write := func() {
+				if done = w.do(k, w.failoverNode, request{Input: w.plainWrite()}).Outcome == history.OK; done {
+					written(w, k)
+				}
 			}
-			written(w, k)
-			r.unwritten.Add(-1)
-			w.finish(k)
-			return true
+			if isAlone {
+				w.alone(write)
+			} else {
+				write()
+			}
+			if done {
+				r.unwritten.Add(-1)
+				w.finish(k)
+			}
+			return done
 		},
 		giveUp: func(*worker) {
 			r.addProblem("no write succeeded at the end, after the last fault; if the store needs longer, raise --recovery-timeout")

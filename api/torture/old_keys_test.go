@@ -104,7 +104,7 @@ func TestDeletionComesShortlyBeforeKill(t *testing.T) {
 	hasNoTasks := func() bool { open, _ := r.tasks.counts(); return open == 0 }
 	until(t, r, hasNoTasks)
 	deleted.Store(history.Text("none"))
-	r.afterWrite(r.faultTime(), func(time.Time) {
+	r.afterWrite(r.faultTime(), false, func(time.Time) {
 		s.apply(history.Input{Kind: history.Put, Key: deleted.Load().(history.Text), Value: "back"})
 	})
 	until(t, r, hasNoTasks)

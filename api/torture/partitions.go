@@ -72,6 +72,20 @@ func (s survey) stallOf(m *member) time.Duration {
 	return max(s.stall, 3*minStall)
 }
 
+// mayLead reports whether no other node has sent and received much more. A leader takes part in
+// nearly all traffic.
+func (s survey) mayLead(m *member) bool {
+	traffic := func(id int) (total int) {
+		for d, size := range s.sent {
+			if d.from == id || d.to == id {
+				total += size
+			}
+		}
+		return total
+	}
+	return !slices.ContainsFunc(s.nodes, func(other *member) bool { return 2*traffic(other.id) > 3*traffic(m.id) })
+}
+
 // isolateLeader isolates the first node without which the writes stall, until another one has taken
 // over. To try a follower takes only as long as a write, which is too short to start an election.
 // It would not do to isolate each node in turn: the leader often changes when a node returns.
@@ -140,7 +154,7 @@ func (r *Run) awaitFailover(s survey, m *member, p *period) {
 	case ok:
 		seen := p.writes()
 		r.fault.resumed, r.fault.isFailover = seen.first, s.soleWriter != "" && seen.firstNode != ""
-		r.fault.keptLeader = s.hasCenter && m != s.nodes[0]
+		r.fault.keptLeader = !s.mayLead(m)
 	case timedOut:
 		r.reportNoFailover(m, p)
 	}

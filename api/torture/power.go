@@ -66,10 +66,11 @@ func (c *cluster) unmountDisks() {
 var errDisksUnused = errors.New("the loss of power had no effect, because no node has written to its {dir}; let the store keep its data there")
 
 // cutPower kills all nodes directly after a write, discards what they have not synced, and
-// restarts them. It does that several times.
+// restarts them. It does that several times. The last write is the only request, because a sync that
+// is missing during other requests may only be late.
 func (r *Run) cutPower(members []*member) error {
 	c, written, hadWrites := r.cluster, false, r.Load().Writes > 0
-	r.restartAfterWrites(func(since time.Time) {
+	r.restartAfterWrites(true, func(since time.Time) {
 		if c.failure() != nil {
 			return
 		}

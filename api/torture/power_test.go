@@ -59,3 +59,22 @@ func TestOnlyOmittedSyncIsReservation(t *testing.T) {
 		}
 	}
 }
+
+// The store syncs its directory after a deletion, but not after a put.
+func TestOmissionOfLastWriteIsFoundAmongConcurrentRequests(t *testing.T) {
+	level.Alone(t)
+	needFUSE(t)
+	const driver = `cd {dir1}; while read -r request; do
+	case $request in
+	*'"put"'*) echo 1 >new$$; sync new$$; mv new$$ value;;
+	*'"delete"'*) sync .;;
+	esac
+	echo "$request"
+done | `
+	r := startSlowly(t, Config{
+		Workload: "registers", Driver: driver + driverFor(t, &valueStore{}), Clients: 8,
+		Nodes: []string{"sleep 600"}, Faults: []string{powerLoss}, FaultInterval: 400 * time.Millisecond,
+	})
+	until(t, r, func() bool { return r.FaultsLeft() == 0 })
+	wantLines(t, r.Stop(t.Context()), `linearizable, .*the rename to "value"`)
+}

@@ -108,6 +108,7 @@ type Run struct {
 	written       sample       // old keys with a value
 	deleted       sample       // old keys without one
 	unwritten     atomic.Int64 // keys of writeNewKey that wait for their write
+	requests      sync.RWMutex // see worker.alone
 	recorder      *history.Recorder
 	checker       *checker
 	streams       []*stream      // one for each node of balsa

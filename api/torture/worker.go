@@ -23,6 +23,7 @@ type worker struct {
 	rng          *rand.Rand
 	maxRevision  uint64 // the highest revision that it has seen, of any key
 	failing      bool   // its last request has failed, so it leaves the tasks to others
+	isAlone      bool   // it holds the requests of all others back
 	// mustReconnect makes it restart its driver, which then looks for the primary again.
 	mustReconnect atomic.Bool
 	// lacksAnswer is set from the end of a fault until its own node answers.
@@ -94,6 +95,7 @@ func (w *worker) do(k *key, n *node, in request) (out history.Output) {
 func (w *worker) send(k *key, n *node, kind load.Kind, in []history.Input, request func() ([]history.Output, error)) {
 	var outputs []history.Output
 	err := w.load.Do(w.ending, kind, func() (err error) {
+		defer w.beginRequest()()
 		pending := make([]history.Pending, len(in))
 		for i := range in {
 			pending[i] = k.recorder.Begin(w.id, n.id.Load(), in[i])
@@ -125,6 +127,24 @@ func (w *worker) send(k *key, n *node, kind load.Kind, in []history.Input, reque
 	}
 }
 
+// beginRequest waits while another client is alone.
+func (w *worker) beginRequest() (end func()) {
+	if w.isAlone {
+		return func() {}
+	}
+	w.requests.RLock()
+	return w.requests.RUnlock
+}
+
+// alone calls do when no request of another client is in progress, and lets none begin.
+func (w *worker) alone(do func()) {
+	w.requests.Lock()
+	defer w.requests.Unlock()
+	w.isAlone = true
+	do()
+	w.isAlone = false
+}
+
 // replace returns a request that writes a value if the key is still as a read has found
 // it.
 func (w *worker) replace(old history.Output, value history.Text) history.Input {
@@ -153,6 +173,7 @@ func (w *worker) remove(name history.Text) {
 	}
 	err := w.ending.Err()
 	if err == nil {
+		defer w.beginRequest()()
 		_, err = w.failoverNode.do(w.ending, history.Input{Kind: history.Delete, Key: name}, w.cfg.Timeout)
 	}
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
