@@ -10,7 +10,7 @@ import (
 type driverSet struct {
 	mu        sync.Mutex
 	processes []*process
-	useDisks  bool // once one has, all count: a new process may not have opened a file yet
+	useDisks  bool // stays set, because a new process may not have opened a file yet
 }
 
 // add calls start, but not while the power is off.

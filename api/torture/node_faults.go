@@ -195,7 +195,7 @@ func (r *Run) restartAfterWrites(lastIsAlone bool, restartAll func(since time.Ti
 
 // afterWrite lets a client write a new key, and call do directly after the response. It returns
 // false if that does not happen in time. A deletion comes before, because a store may also lose
-// only those of its recent changes. do gets the time when that began.
+// only those of its recent changes. do receives the time just before that deletion.
 func (r *Run) afterWrite(timeout time.Duration, isAlone bool, do func(since time.Time)) (done bool) {
 	ctx, cancel := context.WithTimeout(r.working, timeout)
 	defer cancel()

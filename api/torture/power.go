@@ -66,8 +66,8 @@ func (c *cluster) unmountDisks() {
 var errDisksUnused = errors.New("the loss of power had no effect, because no node has written to its {dir}; let the store keep its data there")
 
 // cutPower kills all nodes directly after a write, discards what they have not synced, and
-// restarts them. It does that several times. The last write is the only request, because a sync that
-// is missing during other requests may only be late.
+// restarts them. It does that several times. The last time, no other request is in progress: among
+// concurrent requests, a sync that the store omits looks like one that is still to come.
 func (r *Run) cutPower(members []*member) error {
 	c, written, hadWrites := r.cluster, false, r.Load().Writes > 0
 	r.restartAfterWrites(true, func(since time.Time) {

@@ -49,8 +49,8 @@ func (w *worker) probeOwnNode(ctx context.Context) {
 	}
 }
 
-// awaitAllNodes waits for the nodes without which the store already works. Otherwise the next fault
-// could take the second node of three. After the deadline, the run goes on with a reservation.
+// awaitAllNodes waits until every node is back. A store already works with two of three nodes, but
+// the next fault could then take a second one. After the deadline, the run goes on with a reservation.
 func (r *Run) awaitAllNodes(ctx context.Context, deadline time.Time) {
 	var clients []*worker
 	when := "the start"
@@ -111,7 +111,7 @@ func (r *Run) describeMissing(clients []*worker, nodes []*member) string {
 }
 
 // offline returns the nodes that have an address, but no TCP socket yet. If no node has a socket,
-// the store runs where they cannot be seen, such as in containers.
+// it returns none: the store then runs where its sockets cannot be seen, such as in containers.
 func (c *cluster) offline() (nodes []*member) {
 	online := slices.Collect(maps.Values(socketOwners(c.groups())))
 	for _, m := range c.members {

@@ -24,7 +24,7 @@ type Disk struct {
 	wrap  func(fuse.RawFileSystem) fuse.RawFileSystem
 	log   *undoLog // of the current mount; nil if there is none
 	names *nameLog
-	users sync.Map // see [node]
+	users sync.Map // the process groups that have opened a file, in any mount
 	// isMounted stays true if the directory cannot be unmounted, so that Close tries again.
 	isMounted bool
 }
@@ -124,8 +124,9 @@ func (d *Disk) PowerOff() {
 // Omissions returns the syncs that no process has requested for the changes before the loss of
 // power. A process that still runs may be about to request one.
 //
-// The last requests to the store began at since. Earlier deletions are left out. Most stores delete obsolete files without a sync, and
-// do not mind if they return. A deletion matters if it is part of a request, as that of a journal is.
+// since is the time when the last requests to the store began. Earlier deletions are left out,
+// because most stores delete obsolete files without a sync, and do not mind if they return. A deletion
+// matters if it is part of a request, as when SQLite commits by deleting its journal.
 func (d *Disk) Omissions(since time.Time) []Omission { return d.names.omissions(since) }
 
 // PowerOn discards what was not synced. Files that are still open can no longer be changed.
