@@ -59,7 +59,7 @@ type Config struct {
 	MaxPromotionLag int
 	// CacheBytes limits the size of the entries that stay in memory after they are
 	// durable and applied. They serve followers that are slightly behind. Removed
-	// entries can take as much memory again before it becomes free. Default 16 MiB.
+	// entries can take as much memory again before it becomes free. Default 2 MiB.
 	CacheBytes int
 
 	// Trace, if set, is called for every [Event]. It must not call the core.
@@ -80,7 +80,7 @@ func (cfg Config) withDefaults() (Config, error) {
 		{&cfg.MaxUnappliedBytes, 64 << 20},
 		{&cfg.MaxApplyBytes, 4 << 20},
 		{&cfg.MaxPromotionLag, DefaultMaxPromotionLag},
-		{&cfg.CacheBytes, 16 << 20},
+		{&cfg.CacheBytes, 2 << 20},
 	}
 	for _, d := range defaults {
 		if *d.field == 0 {

@@ -73,13 +73,16 @@ type clusterMachine struct {
 	marshaled []byte
 }
 
-func (m *clusterMachine) MarshalBinary() ([]byte, error) {
+func (m *clusterMachine) MarshalBinary() ([]byte, error) { return m.AppendMarshaled(nil) }
+
+// AppendMarshaled lets [node.InMemory] build a snapshot with one copy of the state.
+func (m *clusterMachine) AppendMarshaled(b []byte) ([]byte, error) {
 	if m.marshaled != nil {
-		return m.marshaled, nil
+		return append(b, m.marshaled...), nil
 	}
 	id := m.log.Identity().ClusterID
 	state, err := m.Machine.MarshalBinary()
-	return append(id[:], state...), err
+	return append(append(b, id[:]...), state...), err
 }
 
 func (m *clusterMachine) UnmarshalBinary(b []byte) error {

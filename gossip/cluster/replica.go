@@ -101,6 +101,9 @@ func (r *Replica) start(ctx context.Context, cfg *Config, m node.Machine) (err e
 		return fmt.Errorf("no cluster was created, because the initial state cannot be saved: %w", err)
 	}
 	cfg.Node.Preloaded, cfg.Node.BusyWith = true, r.state.BusyWith
+	if cfg.Node.SnapshotSize == nil && cfg.Node.MaxLogEntries == 0 && cfg.Node.MaxLogBytes == 0 {
+		cfg.Node.SnapshotSize = r.state.SnapshotSize // the node sees only the wrappers of the state
+	}
 	if r.server, err = open(ctx, *cfg, r.log, initial); err != nil {
 		if e, ok := errors.AsType[*gossip.FieldError](err); ok {
 			return fmt.Errorf("%s: %w", gossipField(e.Field), err)

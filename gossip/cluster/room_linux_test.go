@@ -3,7 +3,9 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"syscall"
 	"testing"
 
@@ -12,10 +14,23 @@ import (
 	"balsa/raft/node"
 )
 
-// forgetful is a machine with hardly any state.
-type forgetful struct{ text }
-
-func (*forgetful) Apply([]byte) []byte { return nil }
+// Pebble allocates more space for its write-ahead logs than their lengths show.
+func TestSmallReplicaNeedsLittleDiskSpace(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		cfg := testConfig(t, 1)
+		proposeMiB(t, cfg, new(forgetful), 6)
+		var used int64
+		check(t, filepath.WalkDir(filepath.Join(cfg.DataDir, "log"), func(path string, _ fs.DirEntry, _ error) error {
+			var file syscall.Stat_t
+			err := syscall.Stat(path, &file)
+			used += file.Blocks * 512
+			return err
+		}))
+		if used > 53<<20 {
+			t.Errorf("the log takes %d MiB", used>>20)
+		}
+	})
+}
 
 func TestLogOfSmallStateDoesNotFillSmallDisk(t *testing.T) {
 	level.CI(t)

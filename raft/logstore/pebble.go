@@ -23,7 +23,7 @@ import (
 // because Pebble reuses their files.
 const (
 	// DefaultMemTableBytes is the default of Options.MemTableBytes.
-	DefaultMemTableBytes = 32 << 20
+	DefaultMemTableBytes = 6 << 20
 	memTables            = 4
 	blockCache           = 1 << 20
 

@@ -10,8 +10,8 @@ import (
 )
 
 // reclaimBytes is the minimum size of removed entries for which it is worth freeing
-// space: one table file. Freeing space delays a Save for about as long as a sync takes.
-const reclaimBytes = tableSize
+// space. Freeing space delays a Save for about as long as a sync takes.
+const reclaimBytes = 8 << 20
 
 // triggerReclaim triggers a check for space that can be freed. It does not block, so
 // Pebble may call it.

@@ -122,7 +122,10 @@ func mustHaveLogState(t *testing.T, s *Store, want raft.LogState) {
 // table files that need no compaction.
 func longLog(t testing.TB, fs vfs.FS, length raft.Index) {
 	t.Helper()
-	s := mustOpen(t, fs)
+	s, err := Open(testDir, Options{NodeID: 1, FS: fs, MemTableBytes: 32 << 20}) // few files, each of which costs reads
+	if err != nil {
+		t.Fatal(err)
+	}
 	mustSave(t, s, write(configurationEntry(1, 1, 1)))
 	for next := raft.Index(2); next <= length; {
 		var entries []raft.Entry

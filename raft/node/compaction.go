@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"balsa/raft"
@@ -34,6 +35,10 @@ import (
 // size of the log, and the time to start after a crash. If the disk is full, no further
 // commands arrive to reach these limits, so the compactor does not wait for them.
 //
+// An [InMemory] never flushes by itself, and each flush writes its whole state. That is
+// cheap for a small state, so it is due as soon as the log is expansionFactor times as
+// large as the previous snapshot (thesis 5.1.2).
+//
 // Only the transfer of a snapshot can make the log grow beyond that. The log keeps the
 // entries after the snapshot while it is being sent, and afterwards for as long again,
 // at least a minute. If they were deleted earlier, the follower would need another
@@ -55,6 +60,8 @@ type compactor struct {
 	// appliedEntries and appliedBytes count what was applied since the last check was
 	// triggered. Only the applier uses them.
 	appliedEntries, appliedBytes int
+	// sinceFlush counts the bytes that were applied since a check last asked for a flush.
+	sinceFlush atomic.Int64
 
 	// failedAt is when a flush last failed. Only the checks use it.
 	failedAt time.Time
@@ -100,6 +107,10 @@ const (
 	maxEntriesBetweenChecks = 1024
 	// tailDivisor is how many times shorter the tail is if no member needs it.
 	tailDivisor = 16
+	// expansionFactor keeps the snapshots of a steady state at an eighth of the bytes of its log.
+	// minLogBytes is the least log that is worth the syncs of a snapshot.
+	expansionFactor = 8
+	minLogBytes     = 8 << 20
 	// marksPerTail is the number of marks in a full tail.
 	marksPerTail = 64
 	// fullDiskInterval is the time between two checks while the disk is full. If the flush fails, the next
@@ -128,10 +139,13 @@ func (c *compactor) wrote(writes []raft.Write) {
 // applied counts applied entries, and triggers a check now and then. The applier calls
 // it.
 func (c *compactor) applied(entries []raft.Entry) {
-	c.appliedEntries += len(entries)
+	bytes := 0
 	for i := range entries {
-		c.appliedBytes += entries[i].Size()
+		bytes += entries[i].Size()
 	}
+	c.appliedEntries += len(entries)
+	c.appliedBytes += bytes
+	c.sinceFlush.Add(int64(bytes))
 	cfg := &c.node.cfg
 	if c.appliedEntries >= min(maxEntriesBetweenChecks, cfg.TailEntries/checksPerTail) ||
 		c.appliedBytes >= cfg.TailBytes/checksPerTail {
@@ -224,7 +238,8 @@ func (c *compactor) check(checks []compactionCheck) error {
 	}
 	flushed, err := cfg.StateMachine.FlushedIndex()
 	needsSpace := diskFull && time.Since(c.failedAt) >= fullDiskPause
-	if err == nil && c.flushOverdue(flushed, needsSpace) {
+	if err == nil && (c.snapshotDue() || c.flushOverdue(flushed, needsSpace)) {
+		c.sinceFlush.Store(0)
 		if err = cfg.StateMachine.Flush(); err == nil {
 			flushed, err = cfg.StateMachine.FlushedIndex()
 		}
@@ -248,6 +263,13 @@ func (c *compactor) check(checks []compactionCheck) error {
 	c.mu.Unlock()
 	c.node.inbox.compactTo(target)
 	return nil
+}
+
+// snapshotDue reports whether a snapshot would cost little, compared with the entries that it
+// replaces. It would not replace those that wait to be applied, so they do not count.
+func (c *compactor) snapshotDue() bool {
+	size := c.node.cfg.SnapshotSize
+	return size != nil && c.sinceFlush.Load() > max(expansionFactor*int64(size()), minLogBytes)
 }
 
 // flushOverdue reports whether the log has too much that the state machine has not

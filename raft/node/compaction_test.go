@@ -154,6 +154,55 @@ func TestCompactionKeepsUnflushedEntries(t *testing.T) {
 	}
 }
 
+// startWithSnapshotSize starts nodes whose machines flush only when they must, and checks after each MiB.
+func startWithSnapshotSize(t *testing.T, nodes, size int) *testCluster {
+	c := newCluster(t, nodes)
+	for _, m := range c.kvs {
+		m.lazy = true
+	}
+	return c.start(func(_ raft.NodeID, cfg *Config) {
+		cfg.SnapshotSize, cfg.TailEntries = func() int { return size }, 4*checksPerTail
+	})
+}
+
+var quarterMiB = string(make([]byte, 256<<10))
+
+func TestSnapshotIsDueWhenLogOutgrowsState(t *testing.T) {
+	for size, want := range map[int]int{0: 4, 1 << 20: 4, 2 << 20: 2, 200 << 20: 0} {
+		inBubble(t, func(t *testing.T) {
+			c := startWithSnapshotSize(t, 1, size)
+			c.propose(c.leader(), 36*4, quarterMiB)
+			if m := c.kvs[1]; m.count(&m.flushes) != want {
+				t.Errorf("a state of %d bytes had %d snapshots in 36 MiB of log, want %d", size, m.flushes, want)
+			}
+		})
+	}
+}
+
+// The follower has missed less than the tail. Then its log is far ahead of its machine.
+func TestEarlySnapshotsSpareFollowerThatCatchesUp(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startWithSnapshotSize(t, 3, 0)
+		leader := c.leader()
+		behind := c.followerOf(leader).cfg.ID
+		c.isolate(behind, true)
+		c.propose(leader, 20, strings.Repeat(quarterMiB, 4))
+		m, gate := c.kvs[behind], make(chan struct{})
+		m.set(func() { m.gate = gate })
+		c.isolate(behind, false)
+		eventually(t, "the follower has stored the log", func() bool {
+			return c.status(c.nodes[behind]).LastIndex == c.status(leader).LastIndex
+		})
+		for m.appliedID() != c.kvs[leader.cfg.ID].appliedID() {
+			gate <- struct{}{}
+			synctest.Wait()
+		}
+		if flushes := m.count(&m.flushes); m.count(&m.installs) != 0 || flushes > 2 {
+			t.Errorf("the follower has received %d snapshots and taken %d, want none and up to two", m.installs, flushes)
+		}
+	})
+}
+
 func TestFailedFlushOnlyDelaysCompaction(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 1).start(shortTail)

@@ -67,6 +67,10 @@ type Config struct {
 	// Defaults 250,000 entries and [DefaultMaxLogBytes].
 	MaxLogEntries int
 	MaxLogBytes   int
+	// SnapshotSize, if set, returns the number of bytes that the last flush has written. A small
+	// state is then flushed before these limits are reached: see compaction.go. It must not block.
+	// Default: [InMemory.SnapshotSize], if the state machine has that method and neither limit is set.
+	SnapshotSize func() int
 	// MaxSnapshots limits how many snapshots are sent at the same time; other followers
 	// wait for their turn. Default 2.
 	MaxSnapshots int
@@ -99,6 +103,9 @@ func (cfg Config) Validate() error {
 }
 
 func (cfg Config) withDefaults() (Config, error) {
+	if m, ok := cfg.StateMachine.(interface{ SnapshotSize() int }); ok && cfg.SnapshotSize == nil && cfg.MaxLogEntries == 0 && cfg.MaxLogBytes == 0 {
+		cfg.SnapshotSize = m.SnapshotSize
+	}
 	cfg.Tick = orDefault(cfg.Tick, defaultTick)
 	cfg.Heartbeat = orDefault(cfg.Heartbeat, DefaultHeartbeat)
 	cfg.Election = orDefault(cfg.Election, DefaultElection)

@@ -35,7 +35,8 @@ type Machine interface {
 // snapshot in one file, which it replaces atomically: see in_memory_file.go.
 type InMemory struct {
 	file    snapshotFile
-	flushed atomic.Uint64
+	flushed atomic.Uint64 // the last index in the file
+	size    atomic.Int64  // of the file
 
 	// disk is held while files are written, and guards receiving. It is locked before mu.
 	disk      sync.Mutex
@@ -80,9 +81,18 @@ func openInMemory(file snapshotFile, m Machine) (*InMemory, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot open the snapshot %q: %w", file.name, err)
 	}
-	s.flushed.Store(uint64(s.applied.Last.Index))
+	s.saved(s.applied, data)
 	return s, nil
 }
+
+// saved records the content of the file.
+func (s *InMemory) saved(applied raft.Snapshot, data []byte) {
+	s.size.Store(int64(len(data)))
+	s.flushed.Store(uint64(applied.Last.Index))
+}
+
+// SnapshotSize returns the size of the file in bytes, or 0 if there is none yet. See [Config].SnapshotSize.
+func (s *InMemory) SnapshotSize() int { return int(s.size.Load()) }
 
 // View calls f while no command is applied, so that f can read the machine. Several calls may run at
 // the same time. If the machine has failed, View returns that error instead.
@@ -207,7 +217,7 @@ func (s *InMemory) Flush() error {
 		err = s.file.replaceWith(flushSuffix)
 	}
 	if err == nil {
-		s.flushed.Store(uint64(applied.Last.Index))
+		s.saved(applied, data)
 	}
 	return err
 }
@@ -255,7 +265,7 @@ func (s *InMemory) Install(sink SnapshotSink) error {
 		s.broken = s.file.replaceWith(receiveSuffix)
 	}
 	if s.broken == nil {
-		s.flushed.Store(uint64(s.applied.Last.Index))
+		s.saved(s.applied, received.data)
 	}
 	return s.broken
 }
@@ -269,12 +279,22 @@ func (s *InMemory) encode(installed bool, interrupt <-chan struct{}) (raft.Snaps
 	if s.broken != nil {
 		return raft.Snapshot{}, nil, s.broken
 	}
-	content := snapshotContent{snapshot: s.applied, installed: installed}
+	data := snapshotContent{snapshot: s.applied, installed: installed}.header()
 	err := callMachine("MarshalBinary", func() (err error) {
-		content.state, err = s.machine.MarshalBinary()
+		data, err = appendMarshaled(data, s.machine)
 		return err
 	})
-	return s.applied, content.encode(), err
+	return s.applied, appendChecksum(data), err
+}
+
+// appendMarshaled appends the result of MarshalBinary to b. The wrapper of package cluster does that
+// itself, because commands would wait for a second copy of the state.
+func appendMarshaled(b []byte, m Machine) ([]byte, error) {
+	if wrapper, ok := m.(interface{ AppendMarshaled([]byte) ([]byte, error) }); ok {
+		return wrapper.AppendMarshaled(b)
+	}
+	state, err := m.MarshalBinary()
+	return append(b, state...), err
 }
 
 // restore is the inverse of encode. The caller must hold mu, or own s.

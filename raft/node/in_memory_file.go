@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"balsa/raft"
 	"balsa/raft/platform"
@@ -38,14 +39,15 @@ type snapshotContent struct {
 	state     []byte
 }
 
-func (c snapshotContent) encode() []byte {
+// header returns the fields before the state.
+func (c snapshotContent) header() []byte {
 	b := binary.LittleEndian.AppendUint32([]byte(snapshotMagic), snapshotVersion)
 	if b = append(b, 0); c.installed {
 		b[len(b)-1] = 1
 	}
 	description := c.snapshot.AppendTo(nil)
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(description)))
-	return appendChecksum(append(append(b, description...), c.state...))
+	return append(b, description...)
 }
 
 func decodeSnapshotContent(data []byte) (c snapshotContent, err error) {
@@ -99,9 +101,24 @@ func (f snapshotFile) write(suffix string, data []byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = file.Write(data)
-	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
+	if err = errors.Join(writeInParts(file, data), file.Close()); err != nil {
 		return errors.Join(err, f.remove(suffix)) // the disk may be full
+	}
+	return nil
+}
+
+// bytesPerSync is how much of a snapshot is passed to the disk at a time. A sync of the log waits
+// for the writes that the disk already has.
+const bytesPerSync = 1 << 20
+
+func writeInParts(file syncedFile, data []byte) error {
+	for part := range slices.Chunk(data, bytesPerSync) {
+		if _, err := file.Write(part); err != nil {
+			return err
+		}
+		if err := file.Sync(); err != nil {
+			return err
+		}
 	}
 	return nil
 }

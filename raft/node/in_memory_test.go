@@ -224,6 +224,33 @@ func TestInMemorySurvivesCrashAtEveryOperation(t *testing.T) {
 	}
 }
 
+func TestSnapshotSizeIsThatOfFile(t *testing.T) {
+	want := func(s *InMemory) {
+		t.Helper()
+		data, _ := s.file.ReadFile(s.file.name)
+		cfg, err := Config{StateMachine: s}.withDefaults()
+		if check(t, err); cfg.SnapshotSize() != len(data) {
+			t.Errorf("the size is %d, and the file has %d bytes", cfg.SnapshotSize(), len(data))
+		}
+	}
+	s := newText(t, strings.Repeat("a", 5*bytesPerSync/2))
+	want(s)
+	check(t, s.Flush())
+	want(s)
+	reopened, err := openInMemory(s.file, new(text))
+	check(t, err)
+	want(reopened)
+	sink, err := sendText(snapshotOf(t, "x", "y"), s)
+	check(t, err)
+	check(t, s.Install(sink))
+	want(s)
+	for _, limited := range []Config{{StateMachine: s, MaxLogBytes: 1 << 30}, {StateMachine: s, MaxLogEntries: 1 << 30}} {
+		if cfg, _ := limited.withDefaults(); cfg.SnapshotSize != nil {
+			t.Errorf("snapshots come before the limits of %d entries and %d bytes", cfg.MaxLogEntries, cfg.MaxLogBytes)
+		}
+	}
+}
+
 func TestInMemoryResumesTransfer(t *testing.T) {
 	large := strings.Repeat("x", 2*ChunkSize+10)
 	for chunks := range 4 { // up to all of them
@@ -348,7 +375,7 @@ func FuzzSnapshotFile(f *testing.F) {
 	f.Add(data[:len(data)-4])
 	f.Fuzz(func(t *testing.T, data []byte) {
 		data = appendChecksum(slices.Clone(data))
-		if c, err := decodeSnapshotContent(data); err == nil && !bytes.Equal(c.encode(), data) {
+		if c, err := decodeSnapshotContent(data); err == nil && !bytes.Equal(appendChecksum(append(c.header(), c.state...)), data) {
 			t.Errorf("%x is read as %+v", data, c)
 		}
 	})

@@ -48,7 +48,7 @@ type budget struct {
 
 	stateCache                 int // includes the memtables of the state
 	stateMemTable, logMemTable int
-	history, entryCache        int // both refer to the latest entries, so they share their memory
+	history                    int // includes the entries that the Raft core caches, which share their memory
 
 	bodies, pendingWrites int
 	// messages limits each queue of entries and messages.
@@ -67,9 +67,8 @@ func (c Config) budget() budget {
 		overshoot:     max(total/8, 4*c.MaxValue),
 		stateCache:    max(spare/6, 2*mib),
 		stateMemTable: min(forCaches/128, 8*mib),
-		logMemTable:   min(max(spare/52, mib), 32*mib),
+		logMemTable:   min(max(spare/69, mib), 32*mib),
 		history:       cmp.Or(c.WatchHistory, max(forCaches/32, max(c.MaxValue, kv.MaxTxnBytes)+mib)),
-		entryCache:    min(forCaches/64, 16*mib),
 		bodies:        max(total/16, wire.MaxTxnBody+mib, c.MaxValue*3/2),
 		pendingWrites: max(min(total/32, 64*mib), max(c.MaxValue, kv.MaxTxnBytes)+mib/4), // the largest one, and small ones
 		messages:      max(min(total/8, 64*mib), 2*c.MaxValue),
