@@ -61,8 +61,8 @@
 // # Reading order
 //
 // client.go, txn.go, list.go, exact.go, watch.go, expiring.go, lock.go, members.go and backup.go
-// (the operations), page.go, lock_queue.go, credentials.go,
-// close.go, session.go, do.go (attempts and retries), batch.go (requests with several operations), stream.go,
+// (the operations), page.go, lock_queue.go, lock_waiters.go, credentials.go, close.go, session.go,
+// do.go (attempts and retries), batch.go (requests with several operations), stream.go,
 // leader.go, silent.go and connection.go (the choice of the node), timeouts.go, cluster.go, errors.go, proxy.go.
 package client
 

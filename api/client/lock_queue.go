@@ -2,17 +2,9 @@ package client
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"crypto/rand"
-	"crypto/sha256"
 	"errors"
-	"fmt"
-	"math"
-	"slices"
 	"time"
-
-	"balsa/api/wire"
 )
 
 // Each waiter for a lock has a key, and the revisions of these keys are the order of the queue. A
@@ -22,44 +14,6 @@ import (
 // The queue only decides whose turn it is. The holder is the client that created the lock's key, so
 // clients that do not know the queue are excluded, too.
 
-// queuePrefix returns what the keys of the waiters for a lock begin with. They are not next to the
-// lock's key, where programs list and watch their own keys. They contain its beginning, so
-// that the rights for the lock apply to them. The hash tells long keys apart.
-func queuePrefix(lock []byte) []byte {
-	return fmt.Appendf(nil, "%s/%x/", wire.WaitersPrefix(string(lock)), sha256.Sum256(lock))
-}
-
-// lastWaiter returns the key of the last waiter that arrived before a revision, if there is one.
-func (c *Client) lastWaiter(ctx context.Context, lock []byte, before uint64) (last Item, found bool, err error) {
-	var waiters []Item
-	for item, err := range c.All(ctx, queuePrefix(lock), ListOptions{KeysOnly: true}) {
-		if err != nil {
-			return Item{}, false, err
-		}
-		if item.Revision < before {
-			waiters = append(waiters, item)
-		}
-	}
-	slices.SortFunc(waiters, func(a, b Item) int { return cmp.Compare(b.Revision, a.Revision) })
-	for _, listed := range waiters {
-		item, err := c.Get(ctx, listed.Key)
-		if err != nil && !errors.Is(err, ErrNotFound) {
-			return Item{}, false, err
-		}
-		// A key without a session is a copy, for example from an import. It would never go away.
-		if item.Revision == listed.Revision && item.Session != 0 {
-			return item, true, nil
-		}
-	}
-	return Item{}, false, nil
-}
-
-// hasWaiters reports whether any process waits for a lock.
-func (c *Client) hasWaiters(ctx context.Context, lock []byte) (bool, error) {
-	_, found, err := c.lastWaiter(ctx, lock, math.MaxUint64)
-	return found, err
-}
-
 // waiter is a call of [Session.Lock].
 type waiter struct {
 	session *Session
@@ -68,13 +22,15 @@ type waiter struct {
 	take, enter Op
 	// queued reports whether the waiter's key may exist.
 	queued bool
+	// ahead is the key of the waiter before this one, or zero if that must be looked up.
+	ahead Item
 }
 
 func (s *Session) newWaiter(key, value []byte) *waiter {
 	return &waiter{
 		session: s,
 		take:    Op{Key: key, Value: value, Session: s.id},
-		enter:   Op{Key: append(queuePrefix(key), rand.Text()...), Value: value, Session: s.id},
+		enter:   Op{Value: value, Session: s.id},
 	}
 }
 
@@ -85,6 +41,7 @@ func (w *waiter) acquire(ctx context.Context) (token uint64, err error) {
 	if err != nil {
 		return 0, err
 	}
+	w.enter.Key = waiterKey(w.take.Key, others.Revision)
 	arrive := Txn{Then: []Op{w.enter}}
 	if len(others.Items) == 0 {
 		arrive = Txn{If: free, Then: []Op{w.take}, Else: []Op{w.enter}}
@@ -98,6 +55,9 @@ func (w *waiter) acquire(ctx context.Context) (token uint64, err error) {
 		return arrived.Revision, nil
 	}
 	w.queued = true
+	if others.More { // otherwise the queue is short
+		w.ahead = s.client.recentWaiter(ctx, w.take.Key, others.Items[0].Revision, arrived.Revision)
+	}
 	for {
 		var taken TxnResult
 		if err = w.awaitTurn(ctx, arrived.Revision); err == nil {
@@ -120,7 +80,7 @@ func (w *waiter) acquire(ctx context.Context) (token uint64, err error) {
 func (w *waiter) awaitTurn(ctx context.Context, arrived uint64) error {
 	c := w.session.client
 	for {
-		ahead, found, err := c.lastWaiter(ctx, w.take.Key, arrived)
+		ahead, found, err := w.findAhead(ctx, arrived)
 		if err != nil {
 			return err
 		}
@@ -145,6 +105,14 @@ func (w *waiter) awaitTurn(ctx context.Context, arrived uint64) error {
 		// It may have given up while others are still ahead of it.
 	}
 	return c.waitWhile(ctx, w.take.Key, func(revision uint64) bool { return revision != 0 })
+}
+
+// findAhead returns the key of the waiter before this one, if there is one.
+func (w *waiter) findAhead(ctx context.Context, arrived uint64) (ahead Item, found bool, err error) {
+	if ahead, w.ahead = w.ahead, (Item{}); ahead.Key != nil {
+		return ahead, true, nil
+	}
+	return w.session.client.lastWaiter(ctx, w.take.Key, arrived)
 }
 
 // briefHold is how long followHandover waits for a release. It is less than the time after which a
