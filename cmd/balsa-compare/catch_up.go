@@ -81,7 +81,7 @@ func (cl *cluster) catchUp(ctx context.Context, db database, state contents, n n
 }
 
 // awaitLastKey returns a client of a new node when that has caught up.
-func awaitLastKey(ctx context.Context, system, address string) (database, error) {
+func awaitLastKey(ctx context.Context, s system, address string) (database, error) {
 	// Both clients pause between their attempts, so each attempt here is short. etcd's would also
 	// pause for a second if the port were closed.
 	const interval, attemptTime = 10 * time.Millisecond, 50 * time.Millisecond
@@ -91,7 +91,7 @@ func awaitLastKey(ctx context.Context, system, address string) (database, error)
 			break
 		}
 	}
-	db, err := connect(system, []string{address})
+	db, err := connect(s, []string{address})
 	if err != nil {
 		return nil, err
 	}

@@ -8,30 +8,45 @@ import (
 	"time"
 )
 
-// example has a row in which strict is half as good as the other system in all figures and lazy twice
-// as good, and a row that has failed.
+// example has a row in which balsa is half as good as etcd in all figures, one in which it is twice as
+// good, and one that has failed.
 func example() (options, []comparison) {
-	scaled := func(n int) []result {
-		return []result{{perSecond: 4000 / float64(n), p99: time.Duration(n) * time.Millisecond, memory: n << 20}}
+	scaled := func(scales ...int) (rounds []result) {
+		for _, n := range scales {
+			rounds = append(rounds, result{perSecond: 8000 / float64(n), p99: time.Duration(n) * time.Millisecond, memory: n << 20})
+		}
+		return rounds
 	}
-	o := options{rounds: 1, variants: variants([]string{"balsa"}, []string{"strict", "lazy"}, nil)}
-	return o, []comparison{
-		{row: row{w1, "<other>", throughput}, number: 1, ours: [][]result{scaled(4), scaled(1)}, theirs: scaled(2)},
-		{row: row{w2, "etcd", throughput}, number: 2, ours: [][]result{nil, nil}},
+	speed := []*figure{throughput}
+	return options{rounds: 3}, []comparison{
+		{row: row{1, againstEtcd, smallWrites, speed}, ours: scaled(4, 8, 2), theirs: scaled(2, 2, 2)},
+		{row: row{2, againstEtcd, reads, speed}, us: subject{variant: " (<old>)"}, ours: scaled(1), theirs: scaled(2)},
+		{row: row{3, againstDragonboat, largeWrites, speed}},
 	}
 }
 
-func TestTableShowsBothModes(t *testing.T) {
-	o, all := example()
+func TestEachRivalHasTableThatShowsAllLosses(t *testing.T) {
+	_, all := example()
 	var got strings.Builder
-	writeTable(&got, o.variants, all)
-	for _, want := range []string{
-		"| 1000, 4000, 2000/s | **0.50** 0.5–0.5, **2.00** 2.0–2.0 | 4.00, 1.00, 2.00 (2.00, 0.50) | 4.00, 1.00, 2.00 (2.00, 0.50) |",
-		"| etcd | failed |",
-	} {
-		if !strings.Contains(got.String(), want) {
-			t.Errorf("the table lacks %q:\n%s", want, &got)
-		}
+	writeTables(&got, all)
+	const want = `
+### The store and etcd
+
+| workload | balsa's store | etcd | times better (range) |
+|---|---|---|---|
+| 64 clients write 128 bytes | 2,000/s | 4,000/s | **0.50** (0.25 to 1.00) |
+| 64 clients write 128 bytes: p99 | 4.00 ms | 2.00 ms | **0.50** (0.25 to 1.00) |
+| 64 clients write 128 bytes: memory | 4.00 MiB | 2.00 MiB | **0.50** (0.25 to 1.00) |
+| 64 clients read (<old>) | 8,000/s | 4,000/s | **2.00** |
+
+### The library and dragonboat
+
+| workload | balsa's library | dragonboat | times better (range) |
+|---|---|---|---|
+| 64 clients write 4 KiB | | | failed |
+`
+	if got.String() != want {
+		t.Errorf("the tables are\n%s", &got)
 	}
 }
 
@@ -48,7 +63,7 @@ func TestChartShowsLossesLikeWins(t *testing.T) {
 	if err := xml.Unmarshal(drawChart(example()), &chart); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"against <other>", "In speed: strict 0.50, lazy 2.00", "In peak memory: strict 0.50, lazy 2.00", "failed"} {
+	for _, want := range []string{"The store and etcd.", "speed 0.50, p99 latency 0.50, peak memory 0.50", "(<old>): speed 2.00", "failed"} {
 		if !strings.Contains(chart.Description, want) {
 			t.Errorf("the description lacks %q: %s", want, chart.Description)
 		}
@@ -58,9 +73,9 @@ func TestChartShowsLossesLikeWins(t *testing.T) {
 		if box.Y < chartTop || box.Class != "ahead" && box.Class != "behind" {
 			continue
 		}
-		x, class := centre(bars/2)-offset(2), "behind"
-		if bars%2 == 1 {
-			x, class = centre(bars/2), "ahead"
+		x, class := centre(bars%3)-offset(2), "behind"
+		if bars >= 3 {
+			x, class = centre(bars%3), "ahead"
 		}
 		if box.Class != class || math.Abs(box.X-x) > 0.1 || math.Abs(box.Width-offset(2)) > 0.1 {
 			t.Errorf("bar %d is %+v, want %s at %.1f", bars, box, class, x)

@@ -15,23 +15,15 @@ import (
 	"syscall"
 	"time"
 
+	"balsa/cmd/balsa-compare/internal/server"
 	"balsa/rpc/ports"
 )
 
-const nodes = 3
-
-// addresses are those of all nodes of a cluster. The ones of node i are at position i-1.
-type addresses struct {
-	API    [nodes]string // for clients
-	Peer   [nodes]string // for the other nodes
-	Gossip [nodes]string // for balsa's node discovery
-}
+const nodes = server.Nodes
 
 // node is one server of a cluster.
 type node struct {
-	ID        int // 1, 2 or 3, unless it joins later
-	Directory string
-	addresses
+	server.Node
 	// Joins contains the addresses of a node that joins the running cluster, or is nil.
 	Joins *endpoints
 }
@@ -46,19 +38,11 @@ func (n node) own() endpoints {
 	return endpoints{n.API[n.ID-1], n.Peer[n.ID-1], n.Gossip[n.ID-1]}
 }
 
-// servers contains the function that runs a node of each system in this process. balsa is a
-// program of its own.
-var servers = map[string]func(node) error{
-	"etcd":           runEtcd,
-	"hashicorp/raft": runHashicorp,
-	"dragonboat":     runDragonboat,
-	"ceiling":        runCeiling,
-}
-
 // cluster is a system with three running processes.
 type cluster struct {
-	addresses
+	server.Addresses
 	subject
+	flags     []string // further arguments of each node
 	directory string
 	ports     ports.Set
 	processes []*exec.Cmd
@@ -66,12 +50,12 @@ type cluster struct {
 }
 
 // startCluster starts a system with empty disks, and waits until it has a leader.
-func startCluster(ctx context.Context, o options, s subject) (*cluster, error) {
+func startCluster(ctx context.Context, o options, s subject, flags []string) (*cluster, error) {
 	directory, err := os.MkdirTemp(o.data, "cluster-")
 	if err != nil {
 		return nil, err
 	}
-	cl := &cluster{subject: s, directory: directory}
+	cl := &cluster{subject: s, flags: flags, directory: directory}
 	for i := range nodes {
 		e, err := cl.reserveEndpoints(i)
 		if err != nil {
@@ -87,7 +71,7 @@ func startCluster(ctx context.Context, o options, s subject) (*cluster, error) {
 		}
 	}
 	if err := cl.findLeader(ctx); err != nil {
-		err = fmt.Errorf("%s: %w\n%s", s.name, err, cl.logs())
+		err = fmt.Errorf("%s: %w\n%s", s, err, cl.logs())
 		cl.stop()
 		return nil, err
 	}
@@ -95,7 +79,7 @@ func startCluster(ctx context.Context, o options, s subject) (*cluster, error) {
 }
 
 func (cl *cluster) node(id int) node {
-	return node{ID: id, Directory: filepath.Join(cl.directory, strconv.Itoa(id)), addresses: cl.addresses}
+	return node{Node: server.Node{ID: id, Directory: filepath.Join(cl.directory, strconv.Itoa(id)), Addresses: cl.Addresses, Lazy: cl.mode == "lazy"}}
 }
 
 // reserveEndpoints reserves the ports of a node, on an IP address of its own.
@@ -112,20 +96,11 @@ func (cl *cluster) startNode(ctx context.Context, n node) error {
 	if err := os.Mkdir(n.Directory, 0o755); err != nil {
 		return err
 	}
-	encoded, err := json.Marshal(n)
+	arguments, err := cl.arguments(n)
 	if err != nil {
 		return err
 	}
-	command := exec.CommandContext(ctx, "/proc/self/exe", "node", cl.system, string(encoded))
-	if cl.system == "balsa" {
-		command = exec.CommandContext(ctx, cl.program, "serve", "--id", strconv.Itoa(n.ID), "--data-dir", n.Directory,
-			"--api-addr", n.own().API, "--rpc-addr", n.own().Peer, "--gossip-addr", n.own().Gossip,
-			"--seed-gossip-addrs", strings.Join(n.Gossip[:], ","), "--log-level", "warn")
-		if n.Joins == nil {
-			command.Args = append(command.Args, "--bootstrap-expect", strconv.Itoa(nodes))
-		}
-		command.Args = append(command.Args, cl.flags...)
-	}
+	command := exec.CommandContext(ctx, cl.program, append(arguments, cl.flags...)...)
 	log, err := os.Create(n.Directory + ".log")
 	if err != nil {
 		return err
@@ -161,7 +136,7 @@ func (cl *cluster) findLeader(ctx context.Context) error {
 // isLeader asks a node whether it leads.
 func (cl *cluster) isLeader(ctx context.Context, address string) bool {
 	method, path := http.MethodGet, "/api/cluster"
-	if cl.system == "etcd" {
+	if cl.system == etcd {
 		method, path = http.MethodPost, "/v3/maintenance/status"
 	}
 	request, err := http.NewRequestWithContext(ctx, method, "http://"+address+path, strings.NewReader("{}"))
@@ -174,7 +149,7 @@ func (cl *cluster) isLeader(ctx context.Context, address string) bool {
 	}
 	defer response.Body.Close()
 	var s struct {
-		status
+		server.Status
 		// etcd returns its own ID and that of the leader.
 		Header struct {
 			ID string `json:"member_id"`

@@ -3,49 +3,65 @@ package main
 import (
 	"context"
 	"debug/buildinfo"
-	"os"
-	"path/filepath"
+	"fmt"
 	"runtime/debug"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 )
 
-func TestMain(m *testing.M) {
-	runNode()
-	os.Exit(m.Run())
-}
-
 func TestEachSystemAndOperationIsMeasured(t *testing.T) {
-	o := options{rounds: 1, duration: 300 * time.Millisecond, keys: 100, shrink: 200, etcdClients: 1, data: t.TempDir()}
-	program := filepath.Join(o.data, "balsa")
-	if err := buildBalsa(t.Context(), program); err != nil {
-		t.Fatal(err)
-	}
-	if info, err := buildinfo.ReadFile(program); err != nil || !slices.Contains(info.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "0"}) {
-		t.Errorf("balsa was not built like a release: %v, %v", info, err)
-	}
-	modes := variants([]string{program}, []string{"strict", "lazy"}, nil)
-	rows, err := selectRows("1,3-4,6,11-12,14-15,17-18,20") // the others differ only in their numbers
+	o := options{rounds: 1, duration: 450 * time.Millisecond, keys: 100, shrink: 200, etcdClients: 1, data: t.TempDir(), programs: []string{""}}
+	rows, err := selectRows("1,3-4,6,11-12,14-15,17-18,20,24") // the others differ only in their numbers
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, i := range rows {
-		r := table[i]
-		t.Run(r.load.name+" against "+r.other, func(t *testing.T) {
-			o.variants = modes[i%2:][:1]
-			all, err := compare(t.Context(), o, []int{i})
+	for _, r := range rows {
+		t.Run(r.pair.title+", "+r.load.name, func(t *testing.T) {
+			o.modes = []string{"strict", "lazy"}[r.number%2:][:1]
+			all, err := compare(t.Context(), o, []row{r})
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, got := range []result{all[0].ours[0][0], all[0].theirs[0]} {
+			for _, got := range []result{all[0].ours[0], all[0].theirs[0]} {
 				if got.memory < 1<<20 || got.allCPU < got.leaderCPU || got.median <= 0 || got.perSecond > 0 && got.p99 < got.median ||
-					r.load == fill && (got.slowest < got.p99 || got.written < r.load.size) {
+					r.load == fill && got.slowest < got.p99 || (r.load == fill || r.load == smallWrites) && got.written < r.load.size {
 					t.Errorf("result %#v", got)
 				}
 			}
 		})
+	}
+	if info, err := buildinfo.ReadFile(o.programOf(balsaStore)); err != nil || !slices.Contains(info.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "0"}) {
+		t.Errorf("balsa was not built like a release: %v, %v", info, err)
+	}
+}
+
+func TestEachNumberSelectsOneRow(t *testing.T) {
+	for number := 1; number <= len(table); number++ {
+		if rows, err := selectRows(strconv.Itoa(number)); err != nil || len(rows) != 1 || rows[0].number != number {
+			t.Errorf("-rows %d selects %v; error %v", number, rows, err)
+		}
+	}
+}
+
+// A program is a variant of the store only, and a mode one of the library, too.
+func TestVariantsAreComparedWithTheirLike(t *testing.T) {
+	rows, err := selectRows("1,24")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, c := range (options{programs: []string{"old", "new"}, modes: []string{"strict", "lazy"}}).comparisons(rows) {
+		got = append(got, fmt.Sprint(c.us, " / ", c.them))
+	}
+	if want := []string{
+		"balsa's library (strict) / dragonboat", "balsa's library (lazy) / dragonboat",
+		"balsa's store (old, strict) / balsa's library (strict)", "balsa's store (old, lazy) / balsa's library (lazy)",
+		"balsa's store (new, strict) / balsa's library (strict)", "balsa's store (new, lazy) / balsa's library (lazy)",
+	}; !slices.Equal(got, want) {
+		t.Errorf("the comparisons are\n%s", strings.Join(got, "\n"))
 	}
 }
 

@@ -61,8 +61,8 @@ func (c *contestant) openDatabase() (database, error) {
 }
 
 // connect returns a client that uses the first address. balsa's follows the leader to the others.
-func connect(system string, addresses []string) (database, error) {
-	if system == "balsa" {
+func connect(s system, addresses []string) (database, error) {
+	if s == balsaStore {
 		c, err := client.New(client.Config{Addresses: addresses})
 		return balsaClient{c}, err
 	}

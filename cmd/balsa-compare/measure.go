@@ -19,21 +19,14 @@ type load struct {
 	goClient bool // otherwise HTTP
 	clients  int  // 0: the nodes are at rest
 	size     int  // of values, in bytes
-	// brief halves the time of a measurement. Most loads cause no long work in the background.
+	// brief shortens a measurement and its warm-up to a third. It is for loads that write too little
+	// to cause flushes, snapshots or compactions.
 	brief bool
 	// long means that a measurement takes minutes, and cannot be repeated on the same cluster. The
 	// load has only one round.
 	long bool
-	// flags are for balsa's nodes.
-	flags []string
-}
-
-// subject is a system, or a variant of balsa.
-type subject struct {
-	name, system string
-	// program and flags start a node of balsa.
-	program string
-	flags   []string
+	// flags are further arguments for the nodes of a system.
+	flags map[system][]string
 }
 
 // result is one measurement.
@@ -41,7 +34,7 @@ type result struct {
 	perSecond   float64       // successful operations
 	median, p99 time.Duration // latency
 	slowest     time.Duration // only of the fill
-	written     int           // bytes that a node writes to its disk per key; only of the fill
+	written     int           // bytes that a node writes to its disk per operation, or per key of the fill
 	memory      int           // the most bytes that a node has had in memory since its start
 	// leaderCPU and allCPU are the CPU times per operation of the leader and of all nodes.
 	leaderCPU, allCPU time.Duration
@@ -54,8 +47,8 @@ func (r result) String() string {
 	if r.perSecond == 0 && r.median > 0 {
 		return fmt.Sprintf("%s ms, %.0f MiB", number(latency.value(r)), memory.value(r)) // a single operation
 	}
-	return fmt.Sprintf("%s/s, median %s ms, p99 %s ms, %.0f MiB; %.1f cores used by other processes",
-		number(r.perSecond), number(latency.value(r)), number(p99.value(r)), memory.value(r), r.others)
+	return fmt.Sprintf("%s/s, median %s ms, p99 %s ms, %.0f MiB, %s µs of CPU; %.1f cores used by other processes",
+		number(r.perSecond), number(latency.value(r)), number(p99.value(r)), memory.value(r), number(r.allCPU.Seconds()*1e6), r.others)
 }
 
 // step is the next operation of one client. It returns the latency, or 0 if the operation does not
@@ -85,8 +78,11 @@ type contestant struct {
 
 // start starts a cluster, and prepares it for a load.
 func start(ctx context.Context, o options, s subject, l *load) (*contestant, error) {
-	s.flags = slices.Concat(l.flags, s.flags)
-	cl, err := startCluster(ctx, o, s)
+	flags := l.flags[s.system]
+	if s.system == balsaStore {
+		flags = slices.Concat(flags, o.storeFlags)
+	}
+	cl, err := startCluster(ctx, o, s, flags)
 	if err != nil {
 		return nil, err
 	}
@@ -155,7 +151,7 @@ func (c *contestant) run(ctx context.Context, o options) (result, error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	if c.load.brief {
-		o.duration /= 2
+		o.duration, o.warmUp = o.duration/3, o.warmUp/3
 	}
 	var measuring, counted, stopped atomic.Bool
 	latencies := make([][]time.Duration, len(c.steps))
@@ -175,6 +171,7 @@ func (c *contestant) run(ctx context.Context, o options) (result, error) {
 	}()
 	sleep(ctx, o.warmUp)
 	before, errBefore := c.cpu()
+	writtenBefore, errWrittenBefore := c.bytesWritten()
 	began := time.Now()
 	measuring.Store(true)
 	sleep(ctx, o.duration)
@@ -184,12 +181,15 @@ func (c *contestant) run(ctx context.Context, o options) (result, error) {
 	measuring.Store(false)
 	duration := time.Since(began)
 	after, errAfter := c.cpu()
+	written, errWritten := c.bytesWritten()
 	stopped.Store(true)
-	if err := cmp.Or(<-ended, errBefore, errAfter); err != nil {
+	if err := cmp.Or(<-ended, errBefore, errWrittenBefore, errAfter, errWritten); err != nil {
 		return result{}, err
 	}
 	all := slices.Concat(latencies...)
-	return newResult(len(all), all, duration, before, after, c.leader), nil
+	r := newResult(len(all), all, duration, before, after, c.leader)
+	r.written = (written - writtenBefore) / nodes / max(len(all), 1)
+	return r, nil
 }
 
 func newResult(operations int, latencies []time.Duration, duration time.Duration, before, after cpuTimes, leader int) result {

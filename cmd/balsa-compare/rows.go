@@ -1,88 +1,100 @@
 package main
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
 )
 
-// row is a row of the table: a comparison of balsa with another system.
+// pair is a part of balsa, and a system that does the same job. Each has a table.
+type pair struct {
+	title        string
+	ours, theirs system
+	// rival means that users could choose either. The table then also shows where balsa has the higher
+	// p99 or needs more memory.
+	rival bool
+}
+
+var (
+	againstEtcd       = pair{"The store and etcd", balsaStore, etcd, true}
+	againstDragonboat = pair{"The library and dragonboat", balsaLibrary, dragonboat, true}
+	againstHashicorp  = pair{"The library and hashicorp/raft", balsaLibrary, hashicorp, true}
+	againstCeiling    = pair{"The library and the ceiling", balsaLibrary, ceiling, false}
+	againstLibrary    = pair{"The store and the library", balsaStore, balsaLibrary, false}
+)
+
+// steadyEtcd makes etcd delete old values, as balsa does. Otherwise its file and its memory would grow with the
+// length of the run.
+var steadyEtcd = map[system][]string{etcd: {"--auto-compaction-retention=5s"}}
+
+// The loads over HTTP.
+var (
+	smallWrites  = &load{name: "64 clients write 128 bytes", prepare: prepareWrites, clients: 64, size: 128}
+	largeWrites  = &load{name: "64 clients write 4 KiB", prepare: prepareWrites, clients: 64, size: 4 << 10}
+	singleWrites = &load{name: "one client writes", prepare: prepareWrites, clients: 1, size: 128, brief: true}
+	reads        = &load{name: "64 clients read", prepare: prepareReads, clients: 64, size: 128, brief: true}
+	rest         = &load{name: "no clients", prepare: prepareWrites, brief: true}
+)
+
+// The loads through the Go clients.
+var (
+	goSmallWrites = &load{name: smallWrites.name, prepare: prepareWrites, clients: 64, size: 128, goClient: true, flags: steadyEtcd}
+	goLargeWrites = &load{name: largeWrites.name, prepare: prepareWrites, clients: 64, size: 4 << 10, goClient: true, flags: steadyEtcd}
+	goReads       = &load{name: reads.name, prepare: prepareReads, clients: 64, size: 128, goClient: true, brief: true}
+	transactions  = &load{name: "64 clients run transactions", prepare: prepareTransactions, clients: 64, size: 128, goClient: true, flags: steadyEtcd}
+	oneWatcher    = &load{name: "a write reaches one watcher", prepare: prepareWatchers, clients: 1, size: 128, brief: true}
+	manyWatchers  = &load{name: "a write reaches 1,000 watchers", prepare: prepareWatchers, clients: 1000, size: 128, brief: true}
+	list          = &load{name: "one client lists 100,000 keys", prepare: prepareList, size: 128, brief: true}
+	shortQueue    = &load{name: "2 clients pass a lock on", prepare: prepareLock, clients: 2, brief: true}
+	longQueue     = &load{name: "200 clients pass a lock on", prepare: prepareLock, clients: 200, brief: true}
+	newNode       = &load{name: "a new node gets a million keys", prepare: prepareCatchUp, size: 128}
+	fill          = &load{name: "4 clients add 2.5 million keys", prepare: prepareFill, size: 128, long: true, flags: map[system][]string{balsaStore: {"--memory", "128MiB"}}}
+)
+
+// row is a load, and the figures that its pair is compared in.
 type row struct {
-	load  *load
-	other string
-	speed figure
+	number  int // for -rows, so it never changes
+	pair    pair
+	load    *load
+	figures []*figure
 }
 
-// figure is something that a result says.
-type figure struct {
-	value func(result) float64
-	unit  string
-	rate  bool   // more is better
-	name  string // in the chart, unless the figure is the speed of the load
-}
-
-var (
-	throughput = figure{value: func(r result) float64 { return r.perSecond }, unit: "/s", rate: true}
-	latency    = figure{value: func(r result) float64 { return r.median.Seconds() * 1e3 }, unit: " ms"}
-	leaderCPU  = figure{value: func(r result) float64 { return r.leaderCPU.Seconds() * 1e6 }, unit: " µs, leader", name: "CPU"}
-	atRest     = figure{value: func(r result) float64 { return r.atRest * 100 }, unit: " % of a core", name: "CPU"}
-	slowest    = figure{value: func(r result) float64 { return r.slowest.Seconds() * 1e3 }, unit: " ms, slowest write", name: "slowest write"}
-	written    = figure{value: func(r result) float64 { return float64(r.written) }, unit: " bytes written per key", name: "bytes written"}
-	p99        = figure{value: func(r result) float64 { return r.p99.Seconds() * 1e3 }, unit: " ms"}
-	memory     = figure{value: func(r result) float64 { return float64(r.memory) / (1 << 20) }, unit: " MiB"}
-	allCPU     = figure{value: func(r result) float64 { return r.allCPU.Seconds() * 1e6 }, unit: " µs", name: "CPU"}
-)
-
-// W1 writes 128 bytes, W2 writes 4 KiB, R1 reads, and the number of clients follows.
-var (
-	w1       = &load{name: "W1/64, HTTP", prepare: prepareWrites, clients: 64, size: 128}
-	w1Go     = &load{name: "W1/64", prepare: prepareWrites, clients: 64, size: 128, goClient: true}
-	w1Single = &load{name: "W1/1, HTTP", prepare: prepareWrites, clients: 1, size: 128}
-	w2       = &load{name: "W2/64, HTTP", prepare: prepareWrites, clients: 64, size: 4 << 10}
-	w2Go     = &load{name: "W2/64", prepare: prepareWrites, clients: 64, size: 4 << 10, goClient: true}
-	r1       = &load{name: "R1/64, HTTP", prepare: prepareReads, clients: 64, size: 128, brief: true}
-	r1Go     = &load{name: "R1/64", prepare: prepareReads, clients: 64, size: 128, brief: true, goClient: true}
-	fill     = &load{name: "fill", prepare: prepareFill, size: 128, long: true, flags: []string{"--memory", "128MiB"}}
-)
-
-// againstEtcd returns the row for something that only finished stores do.
-func againstEtcd(name string, prepare func(context.Context, options, *contestant) error, clients int, speed figure) row {
-	return row{&load{name: name, prepare: prepare, clients: clients, size: 128, goClient: true, brief: true}, "etcd", speed}
-}
-
-// table contains the rows. Add new ones at the end, because -rows selects them by position.
 var table = []row{
-	{w1, "dragonboat", throughput},
-	{w1Go, "etcd", throughput},
-	{r1, "hashicorp/raft", throughput},
-	{r1Go, "etcd", throughput},
-	{w2, "hashicorp/raft", throughput},
-	{w1Single, "ceiling", latency},
-	{w1, "ceiling", leaderCPU},
-	{&load{name: "at rest", prepare: prepareWrites}, "dragonboat", atRest},
-	{w2, "dragonboat", throughput},
-	{w1Single, "hashicorp/raft", latency},
-	{w2Go, "etcd", throughput},
-	againstEtcd("transactions", prepareTransactions, 64, throughput),
-	againstEtcd("1 watcher", prepareWatchers, 1, latency),
-	againstEtcd("1,000 watchers", prepareWatchers, 1000, latency),
-	againstEtcd("list 100,000 keys", prepareList, 1, latency),
-	againstEtcd("lock, 2 waiters", prepareLock, 2, throughput),
-	againstEtcd("lock, 200 waiters", prepareLock, 200, throughput),
-	againstEtcd("new node, 1,000,000 keys", prepareCatchUp, 1, latency),
-	{w1, "dragonboat", leaderCPU},
-	{fill, "etcd", throughput},
-	{fill, "etcd", slowest},
-	{fill, "etcd", written},
+	{2, againstEtcd, goSmallWrites, []*figure{throughput}},
+	{11, againstEtcd, goLargeWrites, []*figure{throughput}},
+	{4, againstEtcd, goReads, []*figure{throughput}},
+	{12, againstEtcd, transactions, []*figure{throughput}},
+	{13, againstEtcd, oneWatcher, []*figure{latency}},
+	{14, againstEtcd, manyWatchers, []*figure{latency}},
+	{15, againstEtcd, list, []*figure{latency}},
+	{16, againstEtcd, shortQueue, []*figure{throughput}},
+	{17, againstEtcd, longQueue, []*figure{throughput}},
+	{18, againstEtcd, newNode, []*figure{latency}},
+	{20, againstEtcd, fill, []*figure{throughput, memory}},
+	{21, againstEtcd, fill, []*figure{slowest}},
+	{22, againstEtcd, fill, []*figure{written}},
+
+	{1, againstDragonboat, smallWrites, []*figure{throughput, memory}},
+	{19, againstDragonboat, smallWrites, []*figure{leaderCPU}},
+	{9, againstDragonboat, largeWrites, []*figure{throughput, p99}},
+	{8, againstDragonboat, rest, []*figure{atRest}},
+
+	{23, againstHashicorp, smallWrites, []*figure{throughput, p99}},
+	{5, againstHashicorp, largeWrites, []*figure{throughput, p99, written}},
+	{3, againstHashicorp, reads, []*figure{throughput}},
+	{10, againstHashicorp, singleWrites, []*figure{latency}},
+
+	{7, againstCeiling, smallWrites, []*figure{leaderCPU}},
+	{6, againstCeiling, singleWrites, []*figure{latency}},
+
+	{24, againstLibrary, smallWrites, []*figure{throughput}},
 }
 
-// selectRows parses a list such as 1,3-5, and returns positions in table.
-func selectRows(list string) (rows []int, err error) {
-	for _, part := range strings.Split(list, ",") {
+// selectRows parses a list of numbers such as 1,3-5, and returns these rows in the order of the table.
+func selectRows(numbers string) ([]row, error) {
+	selected := make(map[int]bool)
+	for part := range strings.SplitSeq(numbers, ",") {
 		first, last, isRange := strings.Cut(part, "-")
 		if !isRange {
 			last = first
@@ -90,90 +102,11 @@ func selectRows(list string) (rows []int, err error) {
 		from, errFrom := strconv.Atoi(first)
 		to, errTo := strconv.Atoi(last)
 		if errFrom != nil || errTo != nil || from < 1 || to < from || to > len(table) {
-			return nil, fmt.Errorf("invalid -rows %q: want numbers from 1 to %d, such as 1,3-5", list, len(table))
+			return nil, fmt.Errorf("invalid -rows %q: want numbers from 1 to %d, such as 1,3-5", numbers, len(table))
 		}
-		for i := from; i <= to; i++ {
-			rows = append(rows, i-1)
-		}
-	}
-	return rows, nil
-}
-
-// comparison is a row with its results, one for each complete round.
-type comparison struct {
-	row
-	number int
-	ours   [][]result // for each of options.variants
-	theirs []result
-}
-
-// compare measures the rows. Those with the same load share their measurements. If a load
-// fails, it goes on with the next.
-func compare(ctx context.Context, o options, rows []int) ([]comparison, error) {
-	all := make([]comparison, len(rows))
-	var loads []*load
-	for i, position := range rows {
-		all[i] = comparison{row: table[position], number: position + 1}
-		if !slices.Contains(loads, all[i].load) {
-			loads = append(loads, all[i].load)
+		for number := from; number <= to; number++ {
+			selected[number] = true
 		}
 	}
-	var failures []error
-	for _, l := range loads {
-		subjects := slices.Clone(o.variants)
-		var same []*comparison
-		for i := range all {
-			if c := &all[i]; c.load == l {
-				same = append(same, c)
-				if indexOf(subjects, c.other) < 0 {
-					subjects = append(subjects, subject{name: c.other, system: c.other})
-				}
-			}
-		}
-		results, err := takeTurns(ctx, o, l, subjects)
-		if ctx.Err() != nil {
-			return nil, context.Cause(ctx)
-		}
-		if err != nil {
-			failures = append(failures, fmt.Errorf("%s: %w", l.name, err))
-		}
-		for _, c := range same {
-			c.ours, c.theirs = results[:len(o.variants)], results[indexOf(subjects, c.other)]
-		}
-	}
-	return all, errors.Join(failures...)
-}
-
-func indexOf(subjects []subject, system string) int {
-	return slices.IndexFunc(subjects, func(s subject) bool { return s.system == system })
-}
-
-// takeTurns starts all subjects, and measures one after the other in each round. It returns the
-// results of each subject in the complete rounds, even if a later round fails.
-func takeTurns(ctx context.Context, o options, l *load, subjects []subject) (results [][]result, err error) {
-	results = make([][]result, len(subjects))
-	contestants := make([]*contestant, len(subjects))
-	for i, s := range subjects {
-		if contestants[i], err = start(ctx, o, s, l); err != nil {
-			return results, fmt.Errorf("%s: %w", s.name, err)
-		}
-		defer contestants[i].stop()
-	}
-	if l.long {
-		o.rounds = 1
-	}
-	for round := range o.rounds {
-		latest := make([]result, len(subjects))
-		for turn := range subjects {
-			i := (round + turn) % len(subjects) // another one is the first in each round
-			if latest[i], err = contestants[i].measure(ctx, o); err != nil {
-				return results, fmt.Errorf("round %d, %s: %w", round+1, subjects[i].name, err)
-			}
-			fmt.Fprintf(os.Stderr, "%s, round %d, %s: %s\n", l.name, round+1, subjects[i].name, latest[i])
-		}
-		for i, r := range latest {
-			results[i] = append(results[i], r)
-		}
-	}
-	return results, nil
+	return slices.DeleteFunc(slices.Clone(table), func(r row) bool { return !selected[r.number] }), nil
 }

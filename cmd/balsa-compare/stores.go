@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"slices"
 	"time"
+
+	"balsa/cmd/balsa-compare/internal/server"
 )
 
 // store is a connection to a cluster. Reads are linearizable.
@@ -23,7 +25,7 @@ func (c *contestant) openStores(o options, n int) (stores []store, err error) {
 	if c.load.goClient {
 		// As both documentations recommend, the whole program shares one Go client.
 		shared := 1
-		if c.system == "etcd" {
+		if c.system == etcd {
 			shared = o.etcdClients
 		}
 		for range shared {
@@ -54,7 +56,7 @@ type httpStore struct {
 }
 
 func (s *httpStore) put(_ context.Context, key, value string) error {
-	body, err := json.Marshal(keyValue{key, value})
+	body, err := json.Marshal(server.KeyValue{Key: key, Value: value})
 	if err != nil {
 		return err
 	}
@@ -68,7 +70,7 @@ func (s *httpStore) get(_ context.Context, key string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	var item keyValue
+	var item server.KeyValue
 	err = json.Unmarshal(body, &item)
 	return item.Value, err
 }

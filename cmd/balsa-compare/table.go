@@ -4,101 +4,44 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
-	"strings"
-	"time"
 )
 
-// writeTable writes the medians of all rounds in Markdown.
-func writeTable(w io.Writer, variants []subject, all []comparison) {
-	var names []string
-	for _, v := range variants {
-		names = append(names, v.name)
-	}
-	fmt.Fprintf(w, "The figures in a cell are for balsa (%s), then for the other system. In brackets: balsa's divided by the other's.\n\n", strings.Join(names, ", "))
-	fmt.Fprintln(w, "| | load | other | speed | times as fast, with range | p99, ms | peak memory, MiB | CPU per operation, µs |\n|---|---|---|---|---|---|---|---|")
-	for _, c := range all {
-		cells := []string{"failed", "", "", "", ""}
-		if len(c.theirs) > 0 {
-			cells = []string{c.medians(c.speed) + c.speed.unit, c.speedups(), c.withRatios(p99), c.withRatios(memory), c.medians(allCPU)}
+// writeTables writes a table in Markdown for each pair, with the medians of all rounds.
+func writeTables(w io.Writer, all []comparison) {
+	var labels []string // in the current table; rows can share a load
+	for i, c := range all {
+		if i == 0 || c.pair != all[i-1].pair {
+			fmt.Fprintf(w, "\n### %s\n\n| workload | %s | %s | times better (range) |\n|---|---|---|---|\n", c.pair.title, c.pair.ours.name, c.pair.theirs.name)
+			labels = nil
 		}
-		fmt.Fprintf(w, "| %d | %s | %s | %s |\n", c.number, c.load.name, c.other, strings.Join(cells, " | "))
+		for _, f := range c.shownFigures() {
+			if label := c.label(f); !slices.Contains(labels, label) {
+				labels = append(labels, label)
+				fmt.Fprintf(w, "| %s | %s |\n", label, c.cells(f))
+			}
+		}
 	}
 }
 
-// values returns the figure in each round.
-func (f figure) values(rounds []result) (values []float64) {
-	for _, r := range rounds {
-		values = append(values, f.value(r))
+// shownFigures returns those of the row, and the others in which balsa is behind a rival.
+func (c comparison) shownFigures() []*figure {
+	figures := slices.Clone(c.figures)
+	for _, f := range []*figure{p99, memory} {
+		if c.pair.rival && c.has(f) && median(c.advantages(f)) < 1 {
+			figures = appendNew(figures, f)
+		}
 	}
-	return values
+	return figures
 }
 
-// ratios returns a's figure divided by b's in each round.
-func (f figure) ratios(a, b []result) (ratios []float64) {
-	for round := range a {
-		ratios = append(ratios, f.value(a[round])/f.value(b[round]))
+func (c comparison) cells(f *figure) string {
+	if len(c.theirs) == 0 {
+		return "| | failed"
 	}
-	return ratios
-}
-
-// advantages returns how many times better a variant of balsa was in each round.
-func (c comparison) advantages(f figure, variant int) []float64 {
-	if f.rate {
-		return f.ratios(c.ours[variant], c.theirs)
+	ratios := c.advantages(f)
+	text := fmt.Sprintf("%s%s | %s%s | **%.2f**", number(f.of(c.ours)), f.unit, number(f.of(c.theirs)), f.unit, median(ratios))
+	if len(ratios) > 1 {
+		text += fmt.Sprintf(" (%.2f to %.2f)", slices.Min(ratios), slices.Max(ratios))
 	}
-	return f.ratios(c.theirs, c.ours[variant])
-}
-
-// has reports whether the load has a figure. Nodes at rest have no latency, for example.
-func (c comparison) has(f figure) bool {
-	return len(c.theirs) > 0 && median(f.values(c.theirs)) > 0
-}
-
-func (c comparison) medians(f figure) string {
-	if !c.has(f) {
-		return ""
-	}
-	var texts []string
-	for _, rounds := range append(slices.Clone(c.ours), c.theirs) {
-		texts = append(texts, number(median(f.values(rounds))))
-	}
-	return strings.Join(texts, ", ")
-}
-
-func (c comparison) withRatios(f figure) string {
-	if !c.has(f) {
-		return ""
-	}
-	var texts []string
-	for _, rounds := range c.ours {
-		texts = append(texts, fmt.Sprintf("%.2f", median(f.ratios(rounds, c.theirs))))
-	}
-	return fmt.Sprintf("%s (%s)", c.medians(f), strings.Join(texts, ", "))
-}
-
-func (c comparison) speedups() string {
-	var texts []string
-	for variant := range c.ours {
-		all := c.advantages(c.speed, variant)
-		texts = append(texts, fmt.Sprintf("**%.2f** %.1f–%.1f", median(all), slices.Min(all), slices.Max(all)))
-	}
-	return strings.Join(texts, ", ")
-}
-
-// number formats a figure with about three digits, or all before the point.
-func number(value float64) string {
-	decimals := 0
-	if value < 10 {
-		decimals = 2
-	} else if value < 100 {
-		decimals = 1
-	}
-	return strconv.FormatFloat(value, 'f', decimals, 64)
-}
-
-// median sorts the values and returns the one in the middle, or the mean of the two.
-func median[T float64 | time.Duration](values []T) T {
-	slices.Sort(values)
-	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
+	return text
 }

@@ -1,3 +1,4 @@
+// Command ceiling does only the work that no replicated store can avoid.
 package main
 
 import (
@@ -11,13 +12,17 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"balsa/cmd/balsa-compare/internal/server"
 )
+
+func main() { server.Main(run) }
 
 // ceilingNode is not a database: it does only what every replicated store has to do for a write.
 // It parses a request, stores the write on the disks of a majority, and sends a response. Node
 // 1 always leads. There are no elections, no recovery, and reads are local.
 type ceilingNode struct {
-	state state
+	state server.State
 	mu    sync.Mutex
 	next  *batch        // collects writes while the previous batch is written
 	ready chan struct{} // next is not empty
@@ -33,33 +38,33 @@ type batch struct {
 func newBatch() *batch { return &batch{durable: make(chan struct{})} }
 
 func (b *batch) stored() {
-	if b.copies.Add(1) == nodes/2+1 {
+	if b.copies.Add(1) == server.Nodes/2+1 {
 		close(b.durable)
 	}
 }
 
-func runCeiling(n node) error {
+func run(n server.Node) error {
 	log, err := openDiskLog(n.Directory)
 	if err != nil {
 		return err
 	}
 	if n.ID != 1 {
-		go func() { exit(followCeiling(n.Peer[n.ID-1], log)) }()
-		return serveHTTP(n.API[n.ID-1], follower{})
+		go func() { server.Exit(followCeiling(n.Peer[n.ID-1], log)) }()
+		return server.Serve(n.API[n.ID-1], follower{})
 	}
 	c := &ceilingNode{next: newBatch(), ready: make(chan struct{}, 1)}
 	var followers []chan *batch
 	for _, address := range n.Peer[1:] {
 		queue := make(chan *batch, 1000)
 		followers = append(followers, queue)
-		go func() { exit(replicate(address, queue)) }()
+		go func() { server.Exit(replicate(address, queue)) }()
 	}
-	go func() { exit(c.writeBatches(log, followers)) }()
-	return serveHTTP(n.API[0], c)
+	go func() { server.Exit(c.writeBatches(log, followers)) }()
+	return server.Serve(n.API[0], c)
 }
 
-func (c *ceilingNode) write(key, value string) error {
-	entry := command(key, value)
+func (c *ceilingNode) Write(key, value string) error {
+	entry := server.Command(key, value)
 	c.mu.Lock()
 	b := c.next
 	b.data = append(b.data, entry...)
@@ -69,12 +74,12 @@ func (c *ceilingNode) write(key, value string) error {
 	default: // it is already known
 	}
 	<-b.durable
-	c.state.apply(entry)
+	c.state.Apply(entry)
 	return nil
 }
 
-func (c *ceilingNode) read(key string) (string, error) { return c.state.get(key), nil }
-func (c *ceilingNode) isLeader() bool                  { return true }
+func (c *ceilingNode) Read(key string) (string, error) { return c.state.Get(key), nil }
+func (c *ceilingNode) IsLeader() bool                  { return true }
 
 // writeBatches sends each batch to the followers, and writes it to the leader's disk meanwhile.
 func (c *ceilingNode) writeBatches(log *diskLog, followers []chan *batch) error {
@@ -156,9 +161,9 @@ type follower struct{}
 
 var errFollower = errors.New("this node does not lead: send the request to node 1")
 
-func (follower) write(string, string) error  { return errFollower }
-func (follower) read(string) (string, error) { return "", errFollower }
-func (follower) isLeader() bool              { return false }
+func (follower) Write(string, string) error  { return errFollower }
+func (follower) Read(string) (string, error) { return "", errFollower }
+func (follower) IsLeader() bool              { return false }
 
 // diskLog is a file that already has its full size, so that a sync writes only the data. At
 // the end, it starts again from the beginning.

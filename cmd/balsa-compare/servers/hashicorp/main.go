@@ -1,23 +1,26 @@
+// Command hashicorp is the minimal server on hashicorp/raft and raft-wal, with their defaults.
 package main
 
 import (
 	"io"
 	"os"
 	"strconv"
-	"time"
+
+	"balsa/cmd/balsa-compare/internal/server"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
 )
 
-// hashicorpNode is a node that uses hashicorp/raft with its defaults.
+func main() { server.Main(run) }
+
 type hashicorpNode struct {
 	raft  *raft.Raft
-	state *state
+	state *server.State
 }
 
-func runHashicorp(n node) error {
+func run(n server.Node) error {
 	logger := hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: os.Stderr})
 	log, err := wal.Open(n.Directory)
 	if err != nil {
@@ -32,13 +35,13 @@ func runHashicorp(n node) error {
 	if err != nil {
 		return err
 	}
-	transport, err := raft.NewTCPTransportWithLogger(n.Peer[n.ID-1], nil, 3, 10*time.Second, logger)
+	transport, err := raft.NewTCPTransportWithLogger(n.Peer[n.ID-1], nil, 3, server.Timeout, logger)
 	if err != nil {
 		return err
 	}
 	config := raft.DefaultConfig()
 	config.LocalID, config.Logger = raft.ServerID(strconv.Itoa(n.ID)), logger
-	h := &hashicorpNode{state: new(state)}
+	h := &hashicorpNode{state: new(server.State)}
 	h.raft, err = raft.NewRaft(config, stateMachine{h.state}, cache, log, snapshots, transport)
 	if err != nil {
 		return err
@@ -50,37 +53,36 @@ func runHashicorp(n node) error {
 	if err := h.raft.BootstrapCluster(members).Error(); err != nil {
 		return err
 	}
-	return serveHTTP(n.API[n.ID-1], h)
+	return server.Serve(n.API[n.ID-1], h)
 }
 
-func (h *hashicorpNode) write(key, value string) error {
-	return h.raft.Apply(command(key, value), 10*time.Second).Error()
+func (h *hashicorpNode) Write(key, value string) error {
+	return h.raft.Apply(server.Command(key, value), server.Timeout).Error()
 }
 
-// read is linearizable because each write is applied before its client gets a response. (After
+// Read is linearizable because each write is applied before its client gets a response. (After
 // an election, a leader must also apply the entries of its predecessors first. Here, there are
 // none.)
-func (h *hashicorpNode) read(key string) (string, error) {
+func (h *hashicorpNode) Read(key string) (string, error) {
 	if err := h.raft.VerifyLeader().Error(); err != nil {
 		return "", err
 	}
-	return h.state.get(key), nil
+	return h.state.Get(key), nil
 }
 
-func (h *hashicorpNode) isLeader() bool { return h.raft.State() == raft.Leader }
+func (h *hashicorpNode) IsLeader() bool { return h.raft.State() == raft.Leader }
 
-// stateMachine adapts state to hashicorp/raft.
-type stateMachine struct{ *state }
+// stateMachine adapts the state to hashicorp/raft.
+type stateMachine struct{ *server.State }
 
 func (s stateMachine) Apply(entry *raft.Log) any {
-	s.apply(entry.Data)
-	return nil
+	return s.State.Apply(entry.Data)
 }
 
-func (s stateMachine) Snapshot() (raft.FSMSnapshot, error) { return s, nil }
+func (s stateMachine) Snapshot() (raft.FSMSnapshot, error) { return stateMachine{s.Clone()}, nil }
 
 func (s stateMachine) Persist(sink raft.SnapshotSink) error {
-	if err := s.save(sink); err != nil {
+	if err := s.Save(sink); err != nil {
 		sink.Cancel()
 		return err
 	}
@@ -91,5 +93,5 @@ func (s stateMachine) Release() {}
 
 func (s stateMachine) Restore(snapshot io.ReadCloser) error {
 	defer snapshot.Close()
-	return s.load(snapshot)
+	return s.Load(snapshot)
 }

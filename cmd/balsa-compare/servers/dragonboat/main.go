@@ -1,9 +1,11 @@
+// Command dragonboat is the minimal server on dragonboat, with its default log store.
 package main
 
 import (
 	"context"
 	"io"
-	"time"
+
+	"balsa/cmd/balsa-compare/internal/server"
 
 	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/client"
@@ -11,17 +13,18 @@ import (
 	"github.com/lni/dragonboat/v4/statemachine"
 )
 
+func main() { server.Main(run) }
+
 // shard is the number of the only Raft group.
 const shard = 1
 
-// dragonboatNode is a node that uses dragonboat with its default log store.
 type dragonboatNode struct {
 	host    *dragonboat.NodeHost
 	session *client.Session
 	id      uint64
 }
 
-func runDragonboat(n node) error {
+func run(n server.Node) error {
 	host, err := dragonboat.NewNodeHost(config.NodeHostConfig{
 		NodeHostDir:    n.Directory,
 		RaftAddress:    n.Peer[n.ID-1],
@@ -34,25 +37,26 @@ func runDragonboat(n node) error {
 	for i, address := range n.Peer {
 		members[uint64(i+1)] = address
 	}
-	newState := func(_, _ uint64) statemachine.IStateMachine { return dragonboatState{new(state)} }
+	newState := func(_, _ uint64) statemachine.IStateMachine { return dragonboatState{new(server.State)} }
 	err = host.StartReplica(members, false, newState, config.Config{
 		ReplicaID: uint64(n.ID), ShardID: shard, ElectionRTT: 10, HeartbeatRTT: 1, CheckQuorum: true, PreVote: true,
+		SnapshotEntries: 100_000, CompactionOverhead: 10_000, // by default, the log grows for ever
 	})
 	if err != nil {
 		return err
 	}
-	return serveHTTP(n.API[n.ID-1], &dragonboatNode{host, host.GetNoOPSession(shard), uint64(n.ID)})
+	return server.Serve(n.API[n.ID-1], &dragonboatNode{host, host.GetNoOPSession(shard), uint64(n.ID)})
 }
 
-func (d *dragonboatNode) write(key, value string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+func (d *dragonboatNode) Write(key, value string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), server.Timeout)
 	defer cancel()
-	_, err := d.host.SyncPropose(ctx, d.session, command(key, value))
+	_, err := d.host.SyncPropose(ctx, d.session, server.Command(key, value))
 	return err
 }
 
-func (d *dragonboatNode) read(key string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+func (d *dragonboatNode) Read(key string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), server.Timeout)
 	defer cancel()
 	value, err := d.host.SyncRead(ctx, shard, key)
 	if err != nil {
@@ -61,27 +65,27 @@ func (d *dragonboatNode) read(key string) (string, error) {
 	return value.(string), nil
 }
 
-func (d *dragonboatNode) isLeader() bool {
+func (d *dragonboatNode) IsLeader() bool {
 	leader, _, known, err := d.host.GetLeaderID(shard)
 	return err == nil && known && leader == d.id
 }
 
-// dragonboatState adapts state to dragonboat.
-type dragonboatState struct{ *state }
+// dragonboatState adapts the state to dragonboat.
+type dragonboatState struct{ *server.State }
 
 func (s dragonboatState) Update(entry statemachine.Entry) (statemachine.Result, error) {
-	s.apply(entry.Cmd)
+	s.Apply(entry.Cmd)
 	return statemachine.Result{}, nil
 }
 
-func (s dragonboatState) Lookup(key any) (any, error) { return s.get(key.(string)), nil }
+func (s dragonboatState) Lookup(key any) (any, error) { return s.Get(key.(string)), nil }
 
 func (s dragonboatState) SaveSnapshot(w io.Writer, _ statemachine.ISnapshotFileCollection, _ <-chan struct{}) error {
-	return s.save(w)
+	return s.Save(w)
 }
 
 func (s dragonboatState) RecoverFromSnapshot(r io.Reader, _ []statemachine.SnapshotFile, _ <-chan struct{}) error {
-	return s.load(r)
+	return s.Load(r)
 }
 
 func (s dragonboatState) Close() error { return nil }
