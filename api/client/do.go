@@ -51,6 +51,8 @@ type request struct {
 	// it never does.
 	followed    uint64
 	staysAtNode bool
+	// once is set if the caller has a better way than another attempt.
+	once bool
 	// skip is the number of nodes after the preferred one that the first attempt skips.
 	skip int
 	// answerSize is the likely length of a long response. To grow the buffer would take as long as to
@@ -152,6 +154,9 @@ func (c *Client) send(ctx context.Context, r request) (*answer, error) {
 		}
 		if ctx.Err() == nil && c.isReplaced(r.cluster, &others, at, err) {
 			err.retryable = false
+		}
+		if r.once {
+			return nil, err
 		}
 		if err.Problem != nil {
 			reason = err

@@ -17,6 +17,7 @@ import (
 	"balsa/api"
 	"balsa/api/client"
 	"balsa/api/internal/apitest"
+	"balsa/api/wire"
 )
 
 // A new waiter must watch the one that arrived last, whatever has happened since.
@@ -24,7 +25,7 @@ func TestWaiterFindsItsPredecessorWithoutListingQueue(t *testing.T) {
 	store := apitest.NewStore(t)
 	store.RaiseVersion(t)
 	node := follower(t, store)
-	var listings atomic.Int32
+	var listings, rejections atomic.Int32
 	var beforeArrival atomic.Pointer[func()]
 	watched := make(chan string, 100)
 	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -33,6 +34,11 @@ func TestWaiterFindsItsPredecessorWithoutListingQueue(t *testing.T) {
 			listings.Add(1)
 		case r.URL.Path == "/api/watch" && !query.Has("wait"):
 			watched <- query.Get("prefix")
+		case r.URL.Path == "/api/watch" && rejections.Swap(0) > 0:
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.WriteHeader(http.StatusTooManyRequests)
+			fmt.Fprintf(w, `{"type":%q,"status":429}`, wire.Busy)
+			return
 		case r.URL.Path == "/api/txn":
 			if f := beforeArrival.Swap(nil); f != nil {
 				(*f)()
@@ -83,6 +89,7 @@ func TestWaiterFindsItsPredecessorWithoutListingQueue(t *testing.T) {
 		{name: "a faster waiter", event: func() { arriveOld() }, added: 1, during: true},
 		{name: "a waiter that gives up", event: func() { check(c.Delete(t.Context(), arriveOld())) }, during: true},
 		{name: "more writes than the history has", event: func() { write(3, apitest.HistoryBytes/2) }, listed: true},
+		{name: "a rejection by a busy node", event: func() { rejections.Store(1) }, listed: true},
 		{name: "an imported key", added: 1, listed: true, event: func() {
 			copies = append(copies, fmt.Append(slices.Clone(prefix), "COPY"))
 			check(c.Put(t.Context(), copies[0], nil))

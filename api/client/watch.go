@@ -107,6 +107,9 @@ type watch struct {
 	yield func(Update, error) bool
 	// outage begins with the watch, and again whenever a node has served it.
 	outage outage
+	// shortcut makes poll give up after one attempt. The waiters for a lock then list its queue,
+	// for which a busy node has a reserve.
+	shortcut bool
 }
 
 // outage is the time in which no node has served a watch.
@@ -228,7 +231,7 @@ func (w *watch) stream(ctx context.Context, at int) (served bool, failed *Error)
 func (w *watch) poll(ctx context.Context, wait time.Duration) (Update, error) {
 	query := w.query()
 	query.Set("wait", wait.String())
-	r := request{method: http.MethodGet, path: "/api/watch?" + query.Encode(), cluster: w.cluster}
+	r := request{method: http.MethodGet, path: "/api/watch?" + query.Encode(), cluster: w.cluster, once: w.shortcut}
 	changes, err := requestJSON(ctx, w.client, r, func(c wire.Changes) bool { return c.Revision >= w.after })
 	w.after = max(w.after, changes.Revision)
 	return updateOf(changes), err
