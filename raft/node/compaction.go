@@ -35,14 +35,14 @@ import (
 // size of the log, and the time to start after a crash. If the disk is full, no further
 // commands arrive to reach these limits, so the compactor does not wait for them.
 //
-// An [InMemory] never flushes by itself, and each flush writes its whole state. That is
-// cheap for a small state, so it is due as soon as the log is expansionFactor times as
-// large as the previous snapshot (thesis 5.1.2).
-//
 // Only the transfer of a snapshot can make the log grow beyond that. The log keeps the
 // entries after the snapshot while it is being sent, and afterwards for as long again,
 // at least a minute. If they were deleted earlier, the follower would need another
 // snapshot right after this one.
+//
+// An [InMemory] never flushes by itself, and each flush writes its whole state. That is
+// cheap for a small state, so it is due as soon as the log is expansionFactor times as
+// large as the previous snapshot (thesis 5.1.2).
 //
 // The log writer reports what was saved, the applier what was applied. Now and then the
 // applier triggers a check, which runs on a goroutine of its own, because it may wait
