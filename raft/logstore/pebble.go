@@ -32,7 +32,7 @@ const (
 	MaxOpenFiles = 80
 	// blockSize is large because nearly all reads are of ranges of entries.
 	blockSize = 32 << 10
-	// tableSize is the size of the files that a flush creates.
+	// tableSize limits the size of the files that a flush creates.
 	tableSize = 16 << 20
 	// flushesToMerge is the number of flushes after which Pebble merges their files. It
 	// is high because entries never need merging: they are written in order, so their
