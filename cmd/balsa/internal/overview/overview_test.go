@@ -107,7 +107,7 @@ func situations() []situation {
 	newNode := threeVoters()
 	newNode.nodes = append(newNode.nodes, &fakeNode{id: 4, note: "is being added as a learner"})
 	growing := voters(1)
-	growing.nodes = append(growing.nodes, &fakeNode{id: 2, note: "is being added as a learner"}, &fakeNode{id: 3})
+	growing.nodes = append(growing.nodes, &fakeNode{id: 2, note: "is being added as a learner"}, &fakeNode{id: 3, note: "waiting to be added"})
 	refusing := voters(1)
 	refusing.nodes = append(refusing.nodes, &fakeNode{id: 2}, &fakeNode{id: 3, note: "rejected: it belongs to another cluster"})
 	waiting := func(change func(*Report)) *fakeCluster {

@@ -407,8 +407,10 @@ func (c *cluster) describeNonMember(n *node) (text string, rejected bool) {
 		return fmt.Sprintf("%s cannot join: %s", who, reason), true
 	case reason == "":
 		return who + " is not a member yet", false
+	case strings.HasPrefix(reason, "is "):
+		return fmt.Sprintf("%s is not a member yet: it %s", who, reason), false
 	}
-	return fmt.Sprintf("%s is not a member yet: it %s", who, reason), false
+	return fmt.Sprintf("%s is not a member yet (%s)", who, reason), false // the note has no verb
 }
 
 // percent returns the progress of a node that is catching up, or nil.
