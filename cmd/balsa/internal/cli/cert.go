@@ -3,6 +3,8 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -24,8 +26,8 @@ Run these commands on a machine of your own, not on a node: an attacker who stea
 ca.key can create certificates, and so become a member of the cluster.
 
 Certificates of nodes and clients are valid for two years. To renew one, delete the file that
-ends with .crt and repeat the command. Copy the new one to its machine: the node reads it
-within a few seconds.`,
+ends with .crt and repeat the command. Copy the new one to its machine. Nodes and running
+commands reload it within a few seconds.`,
 		Example: `  balsa cert ca
   balsa cert node 1 10.0.0.1 db1.example.com
   balsa cert client alice
@@ -134,9 +136,18 @@ the place of a token, if the token file of the nodes contains a line such as
 			if limited {
 				create, proof = certs.CreateLimitedClient, fmt.Sprintf("limited-certificate %q", args[0]+"/")
 			}
+			_, noKey := os.Stat(filepath.Join(dir, args[0], "client.key"))
 			created, err := create(dir, args[0])
 			if err != nil {
 				return certError(cmd, err)
+			}
+			// After a renewal without --limited, the line below would give a limited client all keys.
+			if noKey == nil {
+				fmt.Fprintf(cmd.OutOrStdout(), "Renewed %s. Copy it to the client's machine.\n", filepath.Join(created, "client.crt"))
+				if !limited {
+					fmt.Fprintln(cmd.OutOrStdout(), "If the client is limited to prefixes, delete the file again, and repeat the command with --limited.")
+				}
+				return nil
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), `Created %s.
 

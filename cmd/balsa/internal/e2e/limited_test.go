@@ -71,6 +71,11 @@ func TestTwoApplicationsShareCluster(t *testing.T) {
 
 	// Older nodes may still take this certificate for that of an unlimited client.
 	noErrors(t, os.Remove(filepath.Join(limitedCertificate, "client.crt")))
-	c.balsa("cert", "client", "blog", "--certs-dir", c.dir)
+	if out := c.balsa("cert", "client", "blog", "--certs-dir", c.dir); strings.Contains(out, "write certificate") || !strings.Contains(out, "--limited") {
+		t.Errorf("a renewal must mention --limited, and suggest no line that lifts the limit:\n%s", out)
+	}
+	if out := c.balsa("cert", "client", "news", "--certs-dir", c.dir); !strings.Contains(out, "news write certificate") {
+		t.Errorf("a new client needs its line for the token file:\n%s", out)
+	}
 	refused(as(blog, "get blog/a"), "balsa cert client blog --limited")
 }
