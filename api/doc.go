@@ -93,6 +93,29 @@
 // key. Some clients, such as browsers and curl, remove the path segments "." and ".."
 // before they send the request (curl --path-as-is does not).
 //
+// # Conditions and caching
+//
+// /api/kv/{key} follows RFC 9110, and supports HEAD and Expect: 100-continue. If-Match and
+// If-None-Match take * or a list of tags, with or without quotes. Weak tags match only in
+// If-None-Match. A read ignores Range and conditions with dates. Responses have Cache-Control:
+// no-cache and Vary: Accept. On every route, a request with a Content-Encoding gets 415.
+//
+// It differs from the RFC in these ways:
+//
+//   - A write gets 400, not 412, for a tag that is not a revision, or a weak tag in If-Match. DELETE
+//     does not take If-None-Match.
+//   - With Idempotency-Key, a write takes only one tag in If-Match, or If-None-Match: *. For the other
+//     forms, the node reads the key first, so a retry would be a different write.
+//   - A write with Content-Range or If-Unmodified-Since gets 422.
+//   - A PUT that creates a key gets 200, not 201.
+//   - A DELETE with If-Match gets 412, not 404, if the key does not exist.
+//
+// # Connections
+//
+// A TCP load balancer chooses a node for each connection. So that the client can reach another node,
+// a node closes the connection after 421, 500, 503 and 504, also within a batch, and when a stream of
+// events ends. After all other responses, including 429, the connection stays open.
+//
 // # Unknown parameters
 //
 // Under /api/, a request with an undeclared query parameter is rejected, and so is a
@@ -102,7 +125,13 @@
 // # Access
 //
 // If the node has a token file, each route needs one of the rights read, write and admin, except
-// for pages, the OpenAPI document and health checks. Package access defines who has them.
+// for pages, the OpenAPI document and health checks. Package access defines who has them. If a client
+// sends both a token and a certificate, the token counts.
+//
+// A client that is limited to prefixes gets 403 for any other key, whether or not it exists. In a
+// batch, only that operation fails. A transaction needs the right to read the keys that it compares,
+// and to write those in both branches. A watch ends with 403 if the client loses its prefix. Sessions
+// belong to the client's name, and another client's session gets 410, or 403 on an attempt to close it.
 //
 // # Errors
 //

@@ -37,6 +37,14 @@
 // An address may be that of a load balancer. If a node behind it cannot serve or does not respond, the
 // client continues on new connections.
 //
+// # Proxies
+//
+// The client honours HTTP_PROXY, HTTPS_PROXY and NO_PROXY.
+//
+// A response without the header Balsa-Node comes from a proxy. The client reports its 413 and 414 as
+// [ErrTooLarge], retries 408 and 429, and reports any other 4xx as [ErrRejected], even a 404. After a
+// 5xx, it retries reads, and writes in a session. Other writes end with [ErrOutcomeUnknown].
+//
 // # Clusters
 //
 // A client belongs to the cluster that responds first, or to Config.ClusterID. It skips the

@@ -193,7 +193,8 @@ func (s *Session) writeLock(ctx context.Context, txn Txn) (TxnResult, error) {
 
 // Context returns a context that ends when the lock may be lost: with the context of the session,
 // or because another client has deleted or overwritten the key. It also ends with Unlock, and
-// with [Client.Close].
+// with [Client.Close]. If the node that it watches is unreachable, it can notice a deleted key up to
+// six seconds late.
 func (l *Lock) Context() context.Context {
 	l.watch.Do(func() {
 		l.watching.Add(1)

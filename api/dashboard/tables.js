@@ -1,4 +1,4 @@
-// What the tables of keys, locks and services contain. docs/use/locks.md describes their keys.
+// What the tables of keys, locks and services contain. docs/reference/formats.md describes their keys.
 
 import {fromText, toText} from './bytes.js'
 import {maxValue} from './reader.js'

@@ -95,7 +95,7 @@ func (c *cluster) expand(cfg *Config) (err error) {
 		for _, m := range c.members {
 			address := c.placeholders.values[placeholder{"api", m.id}]
 			if address == "" {
-				return cmp.Or(err, fmt.Errorf("torture: the address of node %d is unknown: give it --api-addr {api}, or use --driver for another store than balsa", m.id))
+				return cmp.Or(err, fmt.Errorf("torture: the address of node %d is unknown: give it --api-addr {api}, or use --driver for a store other than balsa", m.id))
 			}
 			cfg.Addresses = append(cfg.Addresses, address)
 		}

@@ -19,6 +19,17 @@
 // A store may also lose a key that no client uses any more. So a random sample of such old keys
 // remains, and is read again after each fault and at the end.
 //
+// # Runs without a result
+//
+// [Report.Err] returns [ErrInconclusive] if a run found no violation, but:
+//
+//   - none of its reads or none of its writes succeeded;
+//   - the setup or the store did not work within [Config.RecoveryTimeout];
+//   - isolating one node stopped all writes for [Config.FailoverTimeout];
+//   - a requested fault was never injected, such as a partition that cut no connection;
+//   - a node exited on its own, the driver broke the protocol, or the run was interrupted;
+//   - the check of one key took more than 20 seconds.
+//
 // Reading order: run.go (start and end of a run), workloads.go (what the clients do),
 // transfers.go, locks.go, expiry.go, worker.go (one client), key.go, old_keys.go, tasks.go,
 // checks.go (checks of the final values), checker.go, report.go, nodes.go, balsa.go, streams.go

@@ -190,7 +190,7 @@ var ProblemTypes = []ProblemType{
 		Explanation: "A request over the loopback interface named a host that this node does not know. DNS rebinding attacks look like this.",
 		Remedy:      "Use localhost or an IP address, or add the name to --allowed-hosts."},
 	{URI: OtherCluster, Title: "Other cluster", Status: http.StatusMisdirectedRequest,
-		Explanation: "The request is meant for another cluster than that of this node. The address is wrong, or the cluster was created anew, restored from a backup or recovered. Nothing was written.",
+		Explanation: "The request is meant for a different cluster from this node's. The address is wrong, or the cluster was created anew, restored from a backup or recovered. Nothing was written.",
 		Remedy:      "Check the addresses. If the cluster was replaced, discard all revisions, sessions and locks of the old one, and read the keys again."},
 	{URI: InvalidRequest, Title: "Invalid request", Status: http.StatusUnprocessableEntity,
 		Explanation: "The request is well formed but not valid: a field or a parameter is missing, unknown, given twice or has an invalid value, or the key is empty. Nothing was written.",

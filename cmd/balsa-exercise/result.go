@@ -10,7 +10,7 @@ import (
 	"balsa/kv/history"
 )
 
-// result is the result of a check. docs/course/exercises.md describes its JSON form.
+// result is the result of a check. docs/reference/formats.md describes its JSON form.
 type result struct {
 	Exercise string `json:"exercise"`
 	Solved   bool   `json:"solved"`

@@ -27,7 +27,9 @@ var units = map[string]int64{
 func TestLimitsAreThoseOfTheSource(t *testing.T) {
 	packages := constants{}
 	rows := 0
-	for line := range strings.SplitSeq(readText(t, "reference/limits.md"), "\n") {
+	// The limits in the table of memory are computed, so they have no constants.
+	page := regexp.MustCompile(`(?s)\n### Memory\n.*?\n## `).ReplaceAllString(readText(t, "reference/limits.md"), "\n## ")
+	for line := range strings.SplitSeq(page, "\n") {
 		if !strings.HasPrefix(line, "| ") || strings.HasPrefix(line, "| Limit |") {
 			continue
 		}

@@ -24,7 +24,7 @@ import (
 //
 // source is a file that [Replica.Backup] has written, or the data directory of a stopped node whose
 // cluster has lost its majority. Restore applies all commands in the log of that node, even those that
-// may not have been committed. The source remains usable.
+// may not have been committed. The source remains usable. A source directory must be writable.
 //
 // The new cluster has a new ID, so the nodes of the old one cannot join it with their data. Its terms
 // continue from the current time in microseconds, so that they exceed those that the old cluster has

@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	effort  = flag.String("effort", "", "explore scopes up to this effort, whatever the level is: quick, thorough or nightly")
+	effort  = flag.String("effort", "", "explore scopes up to this effort, whatever the level is: quick, thorough or nightly; the last needs about 6 GB of memory, and over 20 minutes for four-servers")
 	minutes = flag.Float64("minutes", 0, "time limit for each scope, in minutes; 0: none")
 )
 

@@ -66,7 +66,10 @@ their logs, and ends them. The commands of --node, --setup, --driver and --nemes
   {rpc}      another one, for the other nodes; {gossip} is a third
   {proxy}    a proxy in front of {rpc}; partitions need nodes that reach each other there
   {api2}     the same for node 2; {api.port} and {api2.port} are only the port
-For a second TCP port between the nodes, {gossip-proxy} is a proxy in front of {gossip}.`
+For a second TCP port between the nodes, {gossip-proxy} is a proxy in front of {gossip}.
+Outside --node, use the forms with a number. If a node has no {rpc}, its {proxy} leads to {api}.
+${name} and { name } stay as they are. The nodes' logs are named after --visualize or --record.
+kill-all and power wait for each restart; if that takes too long, lower --clients.`
 
 // AddFlags adds the flags that do not depend on the kind of store.
 func (t *Torture) AddFlags(flags *pflag.FlagSet) {
@@ -78,13 +81,13 @@ func (t *Torture) AddFlags(flags *pflag.FlagSet) {
 	flags.Uint64Var(&t.Config.Seed, "seed", 0, "`number` that determines the random choices of the clients (default random)")
 	flags.StringVar(&t.record, "record", "", "`file` to write the history to; - means stdout")
 	flags.StringVar(&t.visualize, "visualize", "", "`file` to write an HTML timeline to, or - for stdout; written in any case unless the run passes")
-	flags.StringVar(&t.Config.Driver, "driver", "", "shell `command` that translates the requests, to test another store than balsa")
+	flags.StringVar(&t.Config.Driver, "driver", "", "shell `command` that translates the requests, to test a store other than balsa")
 	flags.BoolVar(&t.checkDriver, "check-driver", false, "only send a few requests to the --driver, and show its answers")
 	flags.StringArrayVar(&t.Config.Nodes, "node", nil, "shell `command` that runs a node in the foreground, to start it and inject faults; can be repeated")
 	flags.IntVar(&t.copies, "nodes", 0, "`number` of nodes that run the same --node command")
 	flags.StringVar(&t.Config.Setup, "setup", "", "shell `command` that prepares the store before the first request; repeated until it has succeeded once")
 	flags.StringSliceVar(&t.Config.Faults, "faults", nil, "`kinds` of faults for --node: kill, kill-all, pause, pause-all, partition (the default, as far as possible); cut-link, one-way, slow-link, power; all, or none")
-	flags.StringArrayVar(&t.Config.Nemesis, "nemesis", nil, "shell `command` that injects a fault until its standard input ends; can be repeated")
+	flags.StringArrayVar(&t.Config.Nemesis, "nemesis", nil, "shell `command` that injects a fault until its standard input ends; can be repeated; the summary numbers these first, then --pause and --kill")
 	flags.StringArrayVar(&t.pause, "pause", nil, "`ID` of a process to pause and resume, or a shell expression such as '$(cat server.pid)'")
 	flags.StringArrayVar(&t.kill, "kill", nil, "`ID` of a process to kill, or a shell expression; something else must restart it")
 	flags.DurationVar(&t.Config.FaultInterval, "fault-interval", defaultFaultInterval, fmt.Sprintf("time from one fault to the next, %v with --node; each lasts half of it", torture.NodeFaultInterval))

@@ -19,6 +19,8 @@ import (
 // names to fold, each perhaps with the chapter that explains it:
 //
 //	<!-- code: raft/core.go Core.Step part=To..replyToOldTerm fold=To,sticksToLeader:8 -->
+//
+// The part runs from the first statement that mentions To to the next that mentions replyToOldTerm.
 var quotation = regexp.MustCompile("(?ms)^(<!-- code: (\\S+) (\\S+)(?: part=(\\S+))?(?: fold=(\\S+))? -->\n)(?:\\[[^\n]*\n```go\n(.*?)^```\n)?")
 
 // indentation matches the first tab of a line, and the others.

@@ -11,6 +11,19 @@ import (
 	"balsa/raft"
 )
 
+// A directive begins with "<!-- figure: NAME RUN", and ends with "-->". It draws figures/NAME.svg from
+// the lesson or script RUN. With "broken" after RUN, the lesson runs without its rule. An empty line and
+// a *caption* follow the directive. Each line in between is one of these, with the lab's step numbers:
+//
+//	say TEXT                begins a frame with this sentence
+//	fail TEXT               the same, for what goes wrong in a broken run
+//	servers client n1 n3    the servers to draw from here on, in this order
+//	state 5 term commands   the roles and logs after step 5, with these columns
+//	events 5-9 vote role    a sequence diagram with these kinds of messages and events
+//	votes 9 n1              who has voted for n1, and whether that is a majority
+//	copies 8 n1 4           the same for the copies of n1's entry 4 on disk
+//	bad REGEXP              marks the matching items of the line above; so do good, late and hide
+
 // client takes the place of a server in a list of servers.
 const client = raft.None
 

@@ -1,6 +1,6 @@
 // Command figures draws the figures of the book. It performs the run that each directive in
 // docs/book names, and prints the SVG files and the pages that show them as a JSON object, by
-// their paths. CONTRIBUTING.md describes the directives.
+// their paths. directive.go describes the directives.
 //
 // TestFigures in cmd/balsa-lab builds it with the instrumented core, which contains the mutants.
 // The working directory must be the root of the module.

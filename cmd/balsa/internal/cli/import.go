@@ -37,8 +37,11 @@ these commands, and may be compressed with gzip:
   etcdctl get --prefix "" -w json
 
 The command checks the whole file first, and writes nothing if it is invalid or incomplete.
-Keys that exist get the values in the file; other keys stay as they are. Keys with a lease of
-etcd and locks of Consul are omitted, because imported keys do not expire.
+A pipe with more than 32 MiB needs space in $TMPDIR for that.
+
+Existing keys are overwritten with the file's values, and other keys stay as they are. If a key
+occurs twice, the last value wins. etcd's leased keys and Consul's locks are skipped, because
+imported keys do not expire.
 
 If the cluster fails meanwhile, some keys have been written. Run the command again.`,
 		Example: `  balsa import all.jsonl --dry-run

@@ -26,9 +26,28 @@ const lockVariable = envPrefix + "LOCK"
 // same tokens again.
 const lockClusterVariable = lockVariable + "_CLUSTER"
 
-const lockHelp = `If the cluster does not answer, the command gets SIGTERM after 60 % of --ttl, and is killed after
-90 %, before another process can get the lock. The exit code is then never 0. Signals that balsa
-gets are passed on.`
+const lockHelp = `If the cluster does not answer, the command gets SIGTERM after 60% of --ttl, and is killed after
+90%, before another process can get the lock. Suspending balsa for more than half of --ttl can
+kill it too. It is killed if balsa is killed, or if the lock's key is deleted or overwritten, which
+balsa may notice up to 6 seconds late.
+
+balsa cannot stop another user's processes (sudo), work handed to a service, or a job on a machine
+that is asleep. The job also survives if balsa and its helper process, job-guard, are killed
+together. So fence your writes.
+
+` + jobHelp + `
+
+When the command exits, balsa stops its remaining processes, and then releases the lock. If you
+asked the command to stop, they get 90 seconds first. If it exits on its own, any daemons that it
+has started keep running, without the lock.
+
+Exit codes: the command's own; 128+N if signal N killed it; 1 if it cannot start; 4 if --wait
+expires, or if the lock was lost although the command succeeded.`
+
+// jobHelp is for all commands that run a job.
+const jobHelp = `The command keeps your terminal and open files, and its environment names the cluster.
+SIGINT, SIGTERM and SIGQUIT go to its process group; reload signals go only to the command itself.
+For macOS and Windows, see "Operating systems" in docs/run/installing.md.`
 
 // holdsSession is the annotation of the commands that keep a session while they run.
 const holdsSession = "balsa-session"
@@ -81,12 +100,12 @@ func newLock() *cobra.Command {
 		Use:   "lock KEY [flags] -- COMMAND...",
 		Short: "Run a command while holding a lock",
 		Long: `Wait for a lock, run a command, and release the lock when the command ends. At most one process
-has the lock KEY at a time. The exit code is that of the command.
+has the lock KEY at a time.
 
-A lock alone only saves duplicate work: a process can be suspended, lose its lock, and continue
-without noticing. So let the command write its results with balsa put --if-held, which fails
-once another process could have the lock. For other systems, pass on the token: $` + lockVariable + `
-contains KEY@TOKEN, and each holder has a higher token than the one before. Let the system refuse
+A lock alone does not prevent concurrent writes: a process can be suspended, lose its lock, and
+continue without noticing. So have the command write its results with balsa put --if-held, which
+fails once another process could have the lock. For other systems, pass on the token: $` + lockVariable + `
+contains KEY@TOKEN, and each holder has a higher token than the one before. The system must reject
 tokens that are lower than the highest one it has seen.
 
 ` + lockHelp + `
@@ -111,7 +130,8 @@ func newElect() *cobra.Command {
 		SuggestFor: []string{"election", "campaign"},
 		Short:      "Elect a leader among several processes, and run a command while leading",
 		Long: `Wait until no other process leads, become the leader, and run a command. When the command ends,
-another process that waits can become the leader. Without a command, lead until Ctrl-C.
+another process that waits can become the leader. Without a command, lead until Ctrl-C, and
+exit with 0.
 
 If this process loses the lead, balsa elect ends the command and exits, like consul lock and
 etcdctl elect. To take part in the next election, let a service manager such as systemd restart it.

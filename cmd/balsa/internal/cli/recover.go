@@ -88,8 +88,8 @@ single-node cluster. Stop the node first.
 
 Writes that this node never received are lost, even if they were acknowledged. If several
 nodes remain, first run this command on each without --` + recoverFlag + `:
-it then changes nothing and prints the last log entry. Recover from the node whose last
-entry has the highest term and, among equal terms, the highest index.
+it then changes nothing, prints the last log entry, and exits with 1. Recover from the node
+whose last entry has the highest term and, among equal terms, the highest index.
 
 Keep all other nodes stopped, even those that seem lost: if a majority of them starts again
 with its old data, the old cluster accepts writes beside the new one. When the recovered node

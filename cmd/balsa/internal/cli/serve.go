@@ -70,7 +70,11 @@ receives the log but does not vote. Once learners have caught up, the autopilot 
 them to voters. It prefers an odd number of voters.
 
 An ID must be unique in the cluster. To reuse the ID of a node whose disk is lost, run
-balsa remove first, then start the new node with a new data directory.`,
+balsa remove first, then start the new node with a new data directory.
+
+SIGTERM or Ctrl-C stops the node cleanly, and a second one stops it immediately. SIGHUP reloads its
+certificates, gossip keys and tokens, unless its terminal was closed: then it stops. SIGQUIT prints
+all goroutines for a bug report, and exits.`,
 		Example: `  Bootstrap a single-node cluster:
     balsa serve --id 1 --rpc-addr 127.0.0.1:21001 --api-addr 127.0.0.1:3001
 

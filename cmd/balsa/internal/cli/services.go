@@ -23,7 +23,7 @@ import (
 )
 
 // The keys of registered services are services/NAME/INSTANCE. Other programs may read and write
-// them, too: docs/use/locks.md describes them. The directory in a name precedes servicesPrefix, so that
+// them, too: see serviceKeysHelp. The directory in a name precedes servicesPrefix, so that
 // the service shop/web is within the prefix shop/.
 const servicesPrefix = "services/"
 
@@ -33,7 +33,8 @@ type serviceRecord struct {
 }
 
 const serviceKeysHelp = `Each instance is a key, services/NAME/INSTANCE, with a value such as {"address":"10.0.0.5:8080"}.
-To follow the instances of a service, run: balsa watch services/NAME/
+The key belongs to a session that its owner renews, and the value may have more fields.
+To follow a service's instances, run: balsa watch services/NAME/
 
 The keys of a name such as shop/web are shop/services/web/INSTANCE, so a client that is limited to
 the prefix shop/ can use them. balsa services shop/ lists all of these services.`
@@ -45,8 +46,13 @@ func newRegister() *cobra.Command {
 		SuggestFor: []string{"services register", "announce"},
 		Short:      "Register an instance of a service while a command runs",
 		Long: `Register an instance of the service NAME, and run a command, usually the service itself. The
-registration ends with the command or, without one, with Ctrl-C. The exit code is that of the
-command. After SIGINT or SIGTERM, balsa removes the instance before the command gets the signal.
+registration ends with the command or, without one, with Ctrl-C. balsa exits with the command's
+exit code, or with 0 if there is no command.
+
+After SIGINT or SIGTERM, balsa removes the instance before the command gets the signal. If balsa
+is killed, so is the command.
+
+` + jobHelp + `
 
 If the machine fails, the registration disappears after --ttl and a few seconds. If the cluster is
 unavailable, the command continues to run, and balsa registers it again later.

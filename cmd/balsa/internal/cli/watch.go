@@ -32,11 +32,14 @@ func newWatch() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "watch PREFIX [flags] [-- COMMAND...]",
 		Short: "Follow the changes of keys",
-		Long: `Print every change of the keys that begin with PREFIX, in order. If a node fails, the
+		Long: `Print every change to the keys that begin with PREFIX, in order. If a node fails, the
 watch continues on another one, and no change is lost or repeated. PREFIX "" means all keys.
 
 With a COMMAND, balsa runs it for each revision, one at a time, and passes the changes to its
-stdin as a line of JSON. If it fails, the watch ends and prints how to repeat that revision.`,
+stdin as a line of JSON. If it fails, balsa prints how to repeat that revision, and exits with 1.
+If balsa is killed, so is the command. After Ctrl-C, balsa exits with 0.
+
+` + jobHelp,
 		Example: `  balsa watch app/
   balsa watch config/ -- sh -c 'cat > changes.json && systemctl reload app'
   balsa watch app/ --after 120`,

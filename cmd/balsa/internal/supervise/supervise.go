@@ -1,6 +1,13 @@
 // Package supervise runs a command of the user, which it calls a job, as a shell does. The job
 // behaves as it does alone, but can be tied to a lease, and does not outlive this process.
-// "How balsa runs a job" in docs/use/locks.md describes the behaviour.
+// balsa lock --help describes the behaviour.
+//
+// A job can still notice small differences from running alone. A closed standard stream becomes
+// /dev/null, and only SIGHUP and SIGINT stay ignored if they were. In a script or pipeline, or with
+// [Config.BeforeStop], a job that ignores SIGTTIN cannot read from the terminal.
+//
+// The job survives if this process and its guard are killed together. So can a daemon that starts just
+// before this process is killed. Without /proc, only the job's process group can be reached.
 //
 // Files: supervise.go, lease.go (stops a job in time), job_unix.go (signals, and the end of a job),
 // terminal_unix.go (prompts and Ctrl-Z), processes_unix.go (finds all processes of a job),

@@ -2,7 +2,7 @@ package judge
 
 import "slices"
 
-// Case is the result of a fixed case. docs/course/exercises.md describes its JSON form.
+// Case is the result of a fixed case. docs/reference/formats.md describes its JSON form.
 type Case struct {
 	Stage  int    `json:"stage"`
 	Name   string `json:"name"`

@@ -25,7 +25,7 @@ type Report struct {
 	Script string
 }
 
-// Failure explains why a check has failed. docs/course/exercises.md describes its JSON form.
+// Failure explains why a check has failed. docs/reference/formats.md describes its JSON form.
 type Failure struct {
 	// Summary is a sentence about the consequence, and Detail one about what has happened.
 	Summary   string `json:"summary"`
