@@ -86,7 +86,7 @@ func documentedProxy(t *testing.T, n *secureNode) string {
 	dir := filepath.ToSlash(n.dir)
 	return strings.NewReplacer("listen 443", "listen LISTEN",
 		"/etc/nginx/balsa/proxy", dir+"/node1/node", "/etc/nginx/balsa", dir,
-	).Replace(regexp.MustCompile(`10\.0\.0\.\d+:3001`).ReplaceAllString(config, n.address))
+	).Replace(regexp.MustCompile(`10\.0\.0\.\d+:8080`).ReplaceAllString(config, n.address))
 }
 
 // fragileKeys change if a proxy normalizes the path, and plainKeys do not.

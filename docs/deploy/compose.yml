@@ -1,7 +1,7 @@
 # Three nodes on one machine, each in a container:
 #   docker compose -f docs/deploy/compose.yml up --build
 # Then use localhost:3001 to 3003, as after "balsa demo". The nodes trust their private network, and only
-# this machine reaches their API. For several machines, see docs/run/production.md. Tested with Podman.
+# this machine reaches their API. For several machines, see docs/run/production.md.
 name: balsa
 
 x-node: &node

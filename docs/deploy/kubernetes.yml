@@ -126,7 +126,7 @@ spec:
             - --gossip-addr=[$(POD_IP)]:9000
             - --api-addr=:8080
             - --advertise-api-addr=$(POD_NAME).balsa.$(POD_NAMESPACE).svc:8080
-            - --health-addr=:8081
+            - --health-addr=:8081 # clients cannot use up this port's connections
             - --gossip-key-file=/etc/balsa/secret/gossip.key
             - --token-file=/etc/balsa/secret/tokens
             - --log-format=json
@@ -166,7 +166,7 @@ spec:
             failureThreshold: 3
           resources:
             requests: {cpu: 500m, memory: 640Mi}
-            limits: {memory: 640Mi}
+            limits: {memory: 640Mi} # a quarter above --memory
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -181,7 +181,7 @@ spec:
           emptyDir: {}
         - name: secret
           secret: {secretName: balsa}
-        - name: tls # each pod gets a key and a certificate of its own
+        - name: tls # one certificate per pod: with a shared one, a single pod could vote for all
           csi:
             driver: csi.cert-manager.io
             readOnly: true

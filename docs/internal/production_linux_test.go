@@ -77,6 +77,9 @@ func productionCommands(t *testing.T) string {
 		"balsa remove 3\n": "machine 3 db3\n", // which replaces the machine with an empty one
 		"empty_node() {":   "until balsa put late write --endpoints 10.0.0.3:8080; do sleep 0.2; done\nmachine 1 db1\ninstall_node 1\n",
 		"install_node 5\n": "machine 5 db5\n",
+		// Around the renewal of the clients' certificates.
+		"for name in alice ops; do\n":     "cp /run/ops/etc/balsa/certs/client.crt expiring.crt\n",
+		"balsa cert ca --certs-dir new\n": "if cmp expiring.crt /run/ops/etc/balsa/certs/client.crt; then exit 1; fi\nbalsa get hello\n",
 	} {
 		if !strings.Contains(commands, command) {
 			t.Errorf("production.md does not run %s", command)

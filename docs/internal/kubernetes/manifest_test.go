@@ -1,5 +1,10 @@
 // These tests check docs/deploy/kubernetes.yml. They are a module of their own, so that balsa does not
 // depend on Kubernetes.
+//
+// They use the real API server, controllers and kubectl, and each pod is a real node in a network
+// namespace. They imitate the kubelet, the scheduler, volumes, DNS, services and cert-manager. So they do
+// not cover the images, scheduling and zones, real volumes, the network policy, the memory limit,
+// kubectl port-forward and drain, the backup schedule, or certificates without the csi-driver.
 package kubernetes_test
 
 import (

@@ -170,16 +170,10 @@ func (o *operator) useNames() {
 	for _, host := range hosts {
 		check(o.t, o.send(o.running["balsa-1"].ip, http.MethodGet, "https://"+host+":8080/api/kv/hello"))
 	}
-	var prometheus struct {
-		Jobs []struct {
-			Scheme string
-			Static []struct{ Targets []string } `json:"static_configs"`
-		} `json:"scrape_configs"`
-	}
+	var prometheus []struct{ Targets []string }
 	check(o.t, yaml.Unmarshal([]byte(o.block("Monitoring")), &prometheus))
-	job := prometheus.Jobs[0]
 	for i := range 3 {
-		check(o.t, o.send(o.running[fmt.Sprint("balsa-", i)].ip, http.MethodGet, job.Scheme+"://"+job.Static[0].Targets[i]+"/metrics"))
+		check(o.t, o.send(o.running[fmt.Sprint("balsa-", i)].ip, http.MethodGet, "https://"+prometheus[0].Targets[i]+"/metrics"))
 	}
 }
 
@@ -203,7 +197,7 @@ func (o *operator) leaveRollingUpdate() {
 func (o *operator) update() {
 	o.run("sed -i s/balsa:1/balsa:2/ balsa.yml")
 	o.switchOff("balsa-0")
-	out, err := o.try("export WAIT=15s\n" + o.block("Updates and new addresses"))
+	out, err := o.try("export WAIT=15s\n" + o.block("Updates"))
 	if err == nil || strings.Contains(out, "replacing") || o.terminating("balsa-1") || o.terminating("balsa-2") {
 		o.t.Fatalf("an update while a pod is down: %v\n%s", err, out)
 	}
@@ -228,7 +222,7 @@ func (o *operator) update() {
 		}
 		failures <- errs
 	}()
-	o.run(o.block("Updates and new addresses"))
+	o.run(o.block("Updates"))
 	stop()
 	errs := <-failures
 	o.t.Logf("%d of %d writes have failed", len(errs), sent)
@@ -313,12 +307,12 @@ func (o *operator) recover() {
 	o.run(o.block("Stop the old cluster"))
 	o.run("kubectl taint node machine-0 machine-1 node.kubernetes.io/out-of-service-")
 	clear(o.down)
-	o.run(o.block("Either recover from a survivor") + o.block("Start the new cluster"))
+	o.run(o.block("Option 1: recover from a survivor") + o.block("Start the new cluster"))
 	o.wantOneCluster("later")
 }
 
 func (o *operator) restore() {
-	o.run(o.block("Stop the old cluster") + o.block("Or restore a backup") + o.block("Start the new cluster"))
+	o.run(o.block("Stop the old cluster") + o.block("Option 2: restore a backup") + o.block("Start the new cluster"))
 	o.wantOneCluster("world")
 }
 
