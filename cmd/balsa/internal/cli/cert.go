@@ -136,13 +136,14 @@ the place of a token, if the token file of the nodes contains a line such as
 			if limited {
 				create, proof = certs.CreateLimitedClient, fmt.Sprintf("limited-certificate %q", args[0]+"/")
 			}
-			_, noKey := os.Stat(filepath.Join(dir, args[0], "client.key"))
+			_, err := os.Stat(filepath.Join(dir, args[0], "client.key"))
+			isRenewal := err == nil
 			created, err := create(dir, args[0])
 			if err != nil {
 				return certError(cmd, err)
 			}
 			// After a renewal without --limited, the line below would give a limited client all keys.
-			if noKey == nil {
+			if isRenewal {
 				fmt.Fprintf(cmd.OutOrStdout(), "Renewed %s. Copy it to the client's machine.\n", filepath.Join(created, "client.crt"))
 				if !limited {
 					fmt.Fprintln(cmd.OutOrStdout(), "If the client is limited to prefixes, delete the file again, and repeat the command with --limited.")

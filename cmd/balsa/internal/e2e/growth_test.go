@@ -64,7 +64,7 @@ func TestNodesJoinAndBecomeVoters(t *testing.T) {
 	put(t, clientOf(t, nodes[1], nodes[2]), "key", "without node 1")
 	for _, n := range nodes {
 		if strings.Contains(n.out.String(), "a node that is not a member has connected") {
-			t.Errorf("node %d reports a member as an unknown node:\n%s", n.id, n.out) // docs/run/security.md calls that suspicious
+			t.Errorf("node %d reports a member as an unknown node:\n%s", n.id, n.out)
 		}
 	}
 }

@@ -410,7 +410,7 @@ func (c *cluster) describeNonMember(n *node) (text string, rejected bool) {
 	case strings.HasPrefix(reason, "is "):
 		return fmt.Sprintf("%s is not a member yet: it %s", who, reason), false
 	}
-	return fmt.Sprintf("%s is not a member yet (%s)", who, reason), false // the note has no verb
+	return fmt.Sprintf("%s is not a member yet (%s)", who, reason), false // the note does not begin with a verb
 }
 
 // percent returns the progress of a node that is catching up, or nil.
