@@ -14,8 +14,21 @@ static void limit_malloc(void) {
 	mallopt(M_ARENA_MAX, 1);
 #endif
 }
+
+static void trim_malloc(void) {
+#ifdef __GLIBC__
+	malloc_trim(0);
+#endif
+}
 */
 import "C"
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"time"
+)
 
 // pebbleUsesMalloc means that Go does not count Pebble's caches and memtables.
 const pebbleUsesMalloc = true
@@ -23,3 +36,36 @@ const pebbleUsesMalloc = true
 // limitMalloc makes glibc return large blocks to the system, and reuse small ones in all threads.
 // Otherwise each thread that has read a large value keeps that memory.
 func limitMalloc() { C.limit_malloc() }
+
+// watchMalloc calls trimMalloc every second, on systems that report the resident memory.
+func (b budget) watchMalloc(ctx context.Context) {
+	for b.trimMalloc() == nil {
+		select {
+		case <-afterAbout(time.Second):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// trimMalloc returns the free pages between small blocks to the system. glibc would keep them, and
+// after a few compactions they exceed the cache of a small node. Pebble cannot allocate meanwhile,
+// so a node that uses less than half of its budget keeps them.
+func (b budget) trimMalloc() error {
+	resident, err := residentMemory()
+	if resident > b.total/2 {
+		C.trim_malloc()
+	}
+	return err
+}
+
+// residentMemory returns the resident memory of the process in bytes. It fails except on Linux.
+func residentMemory() (int, error) {
+	statm, err := os.ReadFile("/proc/self/statm")
+	if err != nil {
+		return 0, err
+	}
+	var pages, residentPages int
+	_, err = fmt.Sscan(string(statm), &pages, &residentPages)
+	return residentPages * os.Getpagesize(), err
+}

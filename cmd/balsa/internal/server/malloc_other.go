@@ -2,6 +2,10 @@
 
 package server
 
+import "context"
+
 const pebbleUsesMalloc = false
 
 func limitMalloc() {}
+
+func (budget) watchMalloc(context.Context) {}
