@@ -366,6 +366,15 @@ func TestOldReportDoesNotDateOutage(t *testing.T) {
 	}
 }
 
+// Node 3 has led until 45 s ago. It may have restarted since then, or been replaced.
+func TestEarlierLeadershipDoesNotDateOutage(t *testing.T) {
+	f := threeVoters().fail(3, 45*second, Refused).fail(3, 8*second, Refused).fail(1, 8*second, Refused)
+	f.node(3).unknown = true
+	if got := Build(f.input(2)).Members[2].Condition; got != "unreachable for 3 s" {
+		t.Errorf("gossip has noticed the failure of node 3 three seconds ago, and it is %s", got)
+	}
+}
+
 // The diagram finds a lane by its ID, so it would show the dead member as running.
 func TestSuccessorOfMemberHasNoPast(t *testing.T) {
 	for _, s := range Build(threeVoters().wipe(2).input(1)).View.Servers {

@@ -251,7 +251,6 @@ func (c *cluster) lastSeen(n *node) int64 {
 		}
 	}
 	for _, r := range c.currentReports() {
-		seen = max(seen, r.lastFollowed(n.ID))
 		for _, m := range r.Members {
 			if m.ID != n.ID || m.InstanceID != n.InstanceID {
 				continue
@@ -269,6 +268,9 @@ func (c *cluster) lastSeen(n *node) int64 {
 			}
 		}
 	}
+	for _, r := range c.currentReports() {
+		seen = max(seen, r.lastFollowed(n.ID, cmp.Or(gone, c.now)))
+	}
 	for _, a := range c.Others {
 		if a.Report != nil && a.Report == n.report && !a.Outdated {
 			seen = max(seen, a.Report.Time)
@@ -280,12 +282,16 @@ func (c *cluster) lastSeen(n *node) int64 {
 	return max(seen, gone)
 }
 
-// lastFollowed returns when this node last followed the given leader, or 0.
-func (r *Report) lastFollowed(leader uint64) int64 {
+// lastFollowed returns when this node last followed the given leader. It returns 0 if a later
+// leader was lost before the given one was found dead: only the later one knew whether it had returned.
+func (r *Report) lastFollowed(leader uint64, foundDead int64) int64 {
 	end := r.Time
 	for _, p := range slices.Backward(r.Past) {
 		if p.Leader == leader {
 			return end
+		}
+		if p.Leader != 0 && end < min(foundDead, r.Time) {
+			return 0
 		}
 		end = p.Since
 	}
