@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"balsa/cmd/balsa/internal/overview"
+	"balsa/gossip"
 	"balsa/raft"
 )
 
@@ -88,8 +89,13 @@ func TestDashboardsShareReports(t *testing.T) {
 			t.Error("the members were asked twice within a second")
 		}
 		<-time.After(reportInterval)
-		if get() == first {
+		second := get()
+		if second == first {
 			t.Error("the reports are too old")
+		}
+		s.lastStatus.Store(&raft.Status{Configuration: raft.Configuration{Members: []raft.Member{{ID: s.cfg.ID}}}})
+		if get() == second {
+			t.Error("the reports are from before a change of the members")
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
@@ -98,4 +104,14 @@ func TestDashboardsShareReports(t *testing.T) {
 			t.Error("a client waited in vain, without an error")
 		}
 	})
+}
+
+func TestSilentMemberKeepsOnlyItsOwnReport(t *testing.T) {
+	report := func(n byte) *overview.Report { return &overview.Report{InstanceID: gossip.UUID(instance(n)).String()} }
+	own, predecessor := report(2), report(93)
+	next := &round{configuration: threeVoters(), answers: []overview.Answer{{ID: 2}, {ID: 3}}}
+	next.keepReports(&round{answers: []overview.Answer{{ID: 2, Report: own}, {ID: 3, Report: predecessor}}})
+	if next.answers[0].Report != own || next.answers[1].Report != nil {
+		t.Errorf("got %+v, want a report of node 2 and none of node 3", next.answers)
+	}
 }

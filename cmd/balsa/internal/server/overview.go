@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -134,15 +135,16 @@ type reports struct {
 // round is one attempt to get the reports of all other members. Its result does not change once
 // done is closed.
 type round struct {
-	began   time.Time
-	done    chan struct{}
-	answers []overview.Answer
+	began         time.Time
+	configuration raft.Configuration
+	done          chan struct{}
+	answers       []overview.Answer
 	// removed is the reason why this node was removed, if another member has reported that.
 	removed string
 }
 
 const (
-	// reportInterval is the minimum time between the beginnings of two rounds.
+	// reportInterval is the minimum time between the beginnings of two rounds with the same members.
 	reportInterval = time.Second
 	// reportTimeout is how long a node may take to answer.
 	reportTimeout = time.Second
@@ -162,22 +164,22 @@ func (r *reports) get(ctx context.Context) (*round, error) {
 	}
 }
 
-// currentRound returns the latest round, and starts a new one if that is over and too old.
+// currentRound returns the latest round, and starts a new one if that is over and outdated.
 func (r *reports) currentRound() *round {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	previous := r.latest
+	previous, configuration := r.latest, r.configuration()
 	if previous != nil {
 		select {
 		case <-previous.done:
 		default:
 			return previous
 		}
-		if time.Since(previous.began) < reportInterval {
+		if time.Since(previous.began) < reportInterval && slices.Equal(previous.configuration.Members, configuration.Members) {
 			return previous
 		}
 	}
-	next := &round{began: time.Now(), done: make(chan struct{})}
+	next := &round{began: time.Now(), configuration: configuration, done: make(chan struct{})}
 	r.latest = next
 	// The round belongs to all waiting clients, so it does not end with the first one.
 	r.background.run(func(ctx context.Context) {
@@ -194,7 +196,7 @@ func (r *reports) currentRound() *round {
 func (r *reports) ask(ctx context.Context, into *round) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	ids := r.otherMembers()
+	ids := r.otherMembers(into.configuration)
 	ids = ids[:min(len(ids), maxAsked)]
 	into.answers = make([]overview.Answer, len(ids))
 	errs := make([]error, len(ids))
@@ -213,9 +215,11 @@ func (r *reports) ask(ctx context.Context, into *round) {
 // keepReports copies the last known reports of the nodes that have not answered. There are rounds
 // only while a client asks, so a node may have failed long after its last report.
 func (r *round) keepReports(previous *round) {
-	for i := range r.answers {
+	for i, a := range r.answers {
+		member, _ := r.configuration.Member(raft.NodeID(a.ID))
+		instance := gossip.UUID(member.Instance).String() // a replaced node had the same ID
 		for _, old := range previous.answers {
-			if r.answers[i].Report == nil && old.ID == r.answers[i].ID {
+			if a.Report == nil && old.Report != nil && old.ID == a.ID && old.Report.InstanceID == instance {
 				r.answers[i].Report = old.Report
 				r.answers[i].Outdated = old.Outdated || old.Failure == "" && r.began.Sub(previous.began) > 3*reportInterval
 			}
@@ -224,9 +228,8 @@ func (r *round) keepReports(previous *round) {
 }
 
 // otherMembers returns the members except this node, voters first.
-func (r *reports) otherMembers() []raft.NodeID {
+func (r *reports) otherMembers(configuration raft.Configuration) []raft.NodeID {
 	var voters, learners []raft.NodeID
-	configuration := r.configuration()
 	for _, m := range configuration.Members {
 		switch {
 		case m.ID == r.cfg.ID:
