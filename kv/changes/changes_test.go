@@ -371,6 +371,38 @@ func TestReadCountsStructuresOfShortChanges(t *testing.T) {
 	}
 }
 
+// withRevisionOf returns a history whose only revision has the given number of changes.
+func withRevisionOf(t *testing.T, count int) *History {
+	h := open(t, 0, DefaultLimit)
+	h.Add(slices.Repeat([]Change{set(1, "k", "")}, count), 1, count)
+	return h
+}
+
+func TestReadAllocatesLittleBesidesItsResult(t *testing.T) {
+	w := watch(t, withRevisionOf(t, 1000), 0, "")
+	allocations := testing.AllocsPerRun(200, func() {
+		if found, _, err := w.collect(0, 1, 1); len(found) != 1000 || err != nil {
+			t.Fatalf("got %d changes, error %v", len(found), err)
+		}
+	})
+	if allocations > 6 { // one, except with the race detector
+		t.Errorf("a read allocates %v times", allocations)
+	}
+}
+
+func TestLargeReadLeavesNoBuffer(t *testing.T) {
+	level.Alone(t)
+	const count = 100_000
+	w := watch(t, withRevisionOf(t, count), 0, "")
+	before := liveHeap()
+	if found, _, err := w.Read(1); len(found) != count || err != nil {
+		t.Fatalf("got %d changes, error %v", len(found), err)
+	}
+	if kept := liveHeap() - before; kept > count*changeSize/2 {
+		t.Errorf("%d bytes remain in use", kept)
+	}
+}
+
 func liveHeap() int {
 	var stats runtime.MemStats
 	runtime.GC()

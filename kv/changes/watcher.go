@@ -1,6 +1,9 @@
 package changes
 
-import "slices"
+import (
+	"slices"
+	"sync"
+)
 
 // Selection selects the keys to watch: those in Keys, and those that begin with one of
 // Prefixes. The empty prefix selects every key.
@@ -88,7 +91,28 @@ func (w *Watcher) Read(maxBytes int) ([]Change, uint64, error) {
 	if err != nil || changedAt <= position {
 		return nil, position, err
 	}
-	var found []Change
+	found, position, err := w.collect(position, changedAt, maxBytes)
+	if len(found) > 0 {
+		err = nil // the next call returns it
+	}
+	w.history.dispatcher.mu.Lock()
+	defer w.history.dispatcher.mu.Unlock()
+	w.position = position
+	w.changedBy(w.changedAt) // there may be more
+	return found, position, err
+}
+
+// buffers has empty slices for collect. Growing a new one would allocate three times the result, and
+// with hundreds of watchers the garbage collector could not keep a small node within its memory.
+var buffers = sync.Pool{New: func() any { return new([]Change) }}
+
+// maxBuffered keeps a rare large result, such as the keys of an expired session, out of buffers.
+const maxBuffered = 4096
+
+// collect returns the selected changes after position, and the revision up to which these are all.
+func (w *Watcher) collect(position, changedAt uint64, maxBytes int) (_ []Change, _ uint64, err error) {
+	buffer := buffers.Get().(*[]Change)
+	found := *buffer
 	for position < changedAt && maxBytes > 0 && err == nil {
 		position, err = w.history.visit(position, func(c *Change) bool {
 			if w.selection.includes(c.Key) {
@@ -98,14 +122,14 @@ func (w *Watcher) Read(maxBytes int) ([]Change, uint64, error) {
 			return maxBytes > 0
 		})
 	}
-	if len(found) > 0 {
-		err = nil // the next call returns it
+	if len(found) > maxBuffered {
+		return found, position, err
 	}
-	w.history.dispatcher.mu.Lock()
-	defer w.history.dispatcher.mu.Unlock()
-	w.position = position
-	w.changedBy(w.changedAt) // there may be more
-	return found, position, err
+	result := append([]Change(nil), found...)
+	clear(found) // they refer to log entries
+	*buffer = found[:0]
+	buffers.Put(buffer)
+	return result, position, err
 }
 
 // next returns where to continue, and the latest revision that is known to have changes.
