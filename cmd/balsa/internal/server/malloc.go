@@ -37,11 +37,12 @@ const pebbleUsesMalloc = true
 // Otherwise each thread that has read a large value keeps that memory.
 func limitMalloc() { C.limit_malloc() }
 
-// watchMalloc calls trimMalloc every second, on systems that report the resident memory.
+// watchMalloc calls trimMalloc every second.
 func (b budget) watchMalloc(ctx context.Context) {
-	for b.trimMalloc() == nil {
+	for {
 		select {
 		case <-afterAbout(time.Second):
+			b.trimMalloc()
 		case <-ctx.Done():
 			return
 		}
@@ -51,21 +52,16 @@ func (b budget) watchMalloc(ctx context.Context) {
 // trimMalloc returns the free pages between small blocks to the system. glibc would keep them, and
 // after a few compactions they exceed the cache of a small node. Pebble cannot allocate meanwhile,
 // so a node that uses less than half of its budget keeps them.
-func (b budget) trimMalloc() error {
-	resident, err := residentMemory()
-	if resident > b.total/2 {
+func (b budget) trimMalloc() {
+	if residentMemory() > b.total/2 {
 		C.trim_malloc()
 	}
-	return err
 }
 
-// residentMemory returns the resident memory of the process in bytes. It fails except on Linux.
-func residentMemory() (int, error) {
-	statm, err := os.ReadFile("/proc/self/statm")
-	if err != nil {
-		return 0, err
-	}
+// residentMemory returns the resident memory of the process in bytes, or 0 if it cannot read /proc.
+func residentMemory() int {
+	statm, _ := os.ReadFile("/proc/self/statm")
 	var pages, residentPages int
-	_, err = fmt.Sscan(string(statm), &pages, &residentPages)
-	return residentPages * os.Getpagesize(), err
+	_, _ = fmt.Sscan(string(statm), &pages, &residentPages)
+	return residentPages * os.Getpagesize()
 }

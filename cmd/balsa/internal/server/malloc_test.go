@@ -50,12 +50,9 @@ func TestFreePagesAreReturnedOnlyNearBudget(t *testing.T) {
 	leaveFreePages(t, free)
 	debug.FreeOSMemory()
 	returned := func(total int) int {
-		before, _ := residentMemory()
-		if err := (budget{total: total}).trimMalloc(); err != nil {
-			t.Fatal(err)
-		}
-		after, _ := residentMemory()
-		return before - after
+		before := residentMemory()
+		budget{total: total}.trimMalloc()
+		return before - residentMemory()
 	}
 	if got := returned(1 << 30); got > free/2 {
 		t.Errorf("far below the budget, malloc has returned %d bytes", got)
