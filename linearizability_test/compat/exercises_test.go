@@ -81,8 +81,8 @@ func TestSolvedExercisesStillPass(t *testing.T) {
 const pythonArchive = "python.zip"
 
 // runCourse starts the student's cluster, repeats a command of balsa until it succeeds, and returns its output.
-func runCourse(t *testing.T, program, module, dir string, command ...string) (output string) {
-	cmd := exec.Command(program, "exercise", "run", "--dir", dir, "--base-api-port", "0")
+func runCourse(t *testing.T, program, module, dir, exercise string, command ...string) (output string) {
+	cmd := exec.Command(program, "exercise", "run", exercise, "--dir", dir, "--base-api-port", "0")
 	cmd.Dir = module
 	p := testcluster.Start(t, cmd)
 	eventually(t, "the cluster answers", func() error {
@@ -104,7 +104,13 @@ func recordPython(t *testing.T, program, module, archive string) {
 	dir := t.TempDir()
 	mustRun(t, module, program, "exercise", "start", "your-raft", "--language", "python", "--dir", dir)
 	writeFile(t, filepath.Join(dir, "your-raft", "server.py"), readFile(t, filepath.Join(module, "cmd/balsa-exercise/testdata/python/server.py")))
-	runCourse(t, program, module, dir, "put", "key", "kept")
+	runCourse(t, program, module, dir, "your-raft", "put", "key", "kept")
+	if store, err := os.ReadFile(filepath.Join(module, "cmd/balsa-exercise/testdata/python/store.py")); err == nil {
+		mustRun(t, module, program, "exercise", "check", "your-raft", "--dir", dir)
+		mustRun(t, module, program, "exercise", "start", "your-store", "--dir", dir)
+		writeFile(t, filepath.Join(dir, "your-store", "store.py"), string(store))
+		runCourse(t, program, module, dir, "your-store", "put", "key", "kept")
+	}
 	zipDir(t, dir, archive)
 }
 
@@ -114,9 +120,11 @@ func TestServersInPythonPassAndKeepTheirData(t *testing.T) {
 	needPython(t)
 	forEachArchive(t, pythonArchive, func(t *testing.T, dir string) {
 		program := testcluster.Program(t)
-		mustRun(t, repository, program, "exercise", "check", "your-raft", "--seeds", "1", "--dir", dir)
-		if got := runCourse(t, program, repository, dir, "get", "key"); strings.TrimSpace(got) != "kept" {
-			t.Errorf("the key has the value %q", got)
+		for _, exercise := range partsOfCourse(dir) {
+			mustRun(t, repository, program, "exercise", "check", exercise, "--seeds", "1", "--dir", dir)
+			if got := runCourse(t, program, repository, dir, exercise, "get", "key"); strings.TrimSpace(got) != "kept" {
+				t.Errorf("in %s, the key has the value %q", exercise, got)
+			}
 		}
 	})
 }
@@ -131,9 +139,19 @@ func TestProtocolOfCourseRemains(t *testing.T) {
 		unzip(t, r.file(pythonArchive), dir)
 		// By name, because its folder differs between the releases.
 		host := filepath.Join(r.source(t), strings.TrimSpace(mustRun(t, r.source(t), "find", ".", "-name", "balsa_host.py")))
-		writeFile(t, filepath.Join(dir, "your-raft", "program.json"), fmt.Sprintf(`{"command": ["python3", "-B", %q]}`, host))
-		mustRun(t, repository, "go", "run", "./cmd/balsa-exercise", "check", "your-raft", "--seeds", "1", "--dir", dir)
+		for _, exercise := range partsOfCourse(dir) {
+			writeFile(t, filepath.Join(dir, exercise, "program.json"), fmt.Sprintf(`{"command": ["python3", "-B", %q]}`, host))
+			mustRun(t, repository, "go", "run", "./cmd/balsa-exercise", "check", exercise, "--seeds", "1", "--dir", dir)
+		}
 	}
+}
+
+// partsOfCourse returns the exercises in an extracted pythonArchive. e68a2cf2 has no store in Python.
+func partsOfCourse(dir string) []string {
+	if _, err := os.Stat(filepath.Join(dir, "your-store")); err != nil {
+		return []string{"your-raft"}
+	}
+	return []string{"your-raft", "your-store"}
 }
 
 func needPython(t *testing.T) {

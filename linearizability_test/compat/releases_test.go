@@ -15,6 +15,7 @@ var releases = []release{
 	{commit: "ce76c3820348d71674f90552895e8acc0298ebe5"},
 	{commit: "fe347baa965cab190991b63bb0825031c26d7f36"},
 	{commit: "e68a2cf200a4e6feaee09ad359cd80ed0062ed1a"},
+	{commit: "8c4312788ac7500f935a273c9eef89dce1022963"},
 }
 
 type release struct {
