@@ -54,7 +54,11 @@ func (s *State) Size() uint64 {
 		return 0
 	}
 	defer s.inUse.RUnlock()
-	return s.db.Metrics().DiskSpaceUsage()
+	// Pebble's sum for the local blob files lacks those that existed when it opened, so it wraps
+	// around once they are deleted (cockroachdb/pebble#5493). All files are local here.
+	m := s.db.Metrics()
+	m.BlobFiles.Local.LiveSize = m.BlobFiles.LiveSize
+	return m.DiskSpaceUsage()
 }
 
 // merge merges the files that contain keys from first to last into the lowest level. It

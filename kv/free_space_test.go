@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"balsa/raft"
 )
@@ -49,6 +52,38 @@ func TestFreeSpaceRemovesDeletedValues(t *testing.T) {
 	if got := used(); full < empty+keys*size || got > empty+size {
 		t.Errorf("the store has %d bytes, %d with all values, and %d after they were deleted", empty, full, got)
 	}
+}
+
+func TestSizeMatchesFilesAcrossRestarts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const keys, size = 20, 100 << 10
+		fs, r := vfs.NewMem(), rand.NewChaCha8([32]byte{})
+		s := mustOpen(t, testOptions(t, fs))
+		compare := func(when string) {
+			synctest.Wait()
+			var want uint64
+			names, _ := fs.List(s.dir)
+			for _, name := range names {
+				info, _ := fs.Stat(fs.PathJoin(s.dir, name))
+				want += uint64(info.Size())
+			}
+			if got := s.Size(); max(got, want)-min(got, want) > size {
+				t.Errorf("%s, the size is %d, but the files have %d bytes", when, got, want)
+			}
+		}
+		for _, size := range []int{size, 1, size} {
+			putRandom(t, s, r, keys, size)
+			if err := s.FreeSpace(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			compare(fmt.Sprintf("with values of %d bytes", size))
+			if err := s.Close(); err != nil {
+				t.Fatal(err)
+			}
+			s = mustOpen(t, testOptions(t, fs))
+			compare("after a restart")
+		}
+	})
 }
 
 // Deletions and sessions are always possible.
