@@ -17,14 +17,14 @@ const slowDisk = time.Second
 
 // watchDisk returns the file system for Pebble: fs, or the operating system's if fs is
 // nil. All writes and syncs are monitored. Close the closer after Pebble is closed.
-func watchDisk(fs vfs.FS, log *slog.Logger, f *failure) (vfs.FS, io.Closer) {
+func watchDisk(fs vfs.FS, memTableBytes int, log *slog.Logger, f *failure) (vfs.FS, io.Closer) {
 	var closer io.Closer = io.NopCloser(nil)
 	if fs == nil {
 		fs, closer = vfs.WithDiskHealthChecks(vfs.Default, slowDisk, nil, func(info vfs.DiskSlowInfo) {
 			log.Warn("the disk of the log is slow", "operation", info.String())
 		})
 	}
-	return watchedFS{pebblefs.New(fs), f}, closer
+	return watchedFS{walFS{pebblefs.New(fs), memTableBytes}, f}, closer
 }
 
 // watchedFS raises a failure at the first write or sync that fails, before Pebble sees

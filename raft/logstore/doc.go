@@ -9,7 +9,7 @@
 //   - Lost and damaged entries: marker.go (the tail marker, which reveals them), slot.go and
 //     marker_read.go (its file), sequence.go (losses in the middle of the log), loss.go (what
 //     the store does about them).
-//   - Deleting old entries: compact.go, and reclaim.go, which frees their disk space.
+//   - Deleting old entries: compact.go. Freeing their disk space: reclaim.go and wal_reuse.go.
 //   - Clusters: identity.go (cluster, node and instance IDs), recover.go (a new cluster
 //     from one surviving node).
 //   - Pebble: pebble.go (options), disk.go (watches the file system), failure.go (fatal

@@ -19,8 +19,8 @@ import (
 // are not flushed yet (usually two memtables). Pebble counts them against blockCache, so it
 // caches no blocks: the log is read rarely, and in order.
 //
-// On disk, the write-ahead logs permanently take up to (memTables+2) * Options.MemTableBytes,
-// because Pebble reuses their files.
+// On disk, the write-ahead logs permanently take about (memTables+2) * Options.MemTableBytes,
+// because Pebble reuses their files: see wal_reuse.go.
 const (
 	// DefaultMemTableBytes is the default of Options.MemTableBytes.
 	DefaultMemTableBytes = 6 << 20

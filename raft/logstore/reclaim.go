@@ -33,6 +33,7 @@ func (s *Store) reclaimInBackground() {
 				s.failure.raise(err)
 				return
 			}
+			s.removeOversizedWALs()
 		}
 	}
 }
@@ -79,6 +80,9 @@ func (s *Store) committedStart() (raft.Index, bool) {
 
 // noteFlush records up to which index the entries are in table files. Pebble calls it
 // after a flush.
+//
+// The index must not go back, or reclaim would skip the tables after it until the next flush, which never
+// comes on a full disk. Pebble may carry out an excision as a flush, whose output is the rest of an old table.
 func (s *Store) noteFlush(info pebble.FlushInfo) {
 	for _, table := range info.Output {
 		if key := table.Largest.UserKey; len(key) == indexKeySize && key[0] == entryPrefix {
@@ -86,7 +90,7 @@ func (s *Store) noteFlush(info pebble.FlushInfo) {
 			if table.Largest.IsExclusiveSentinel() {
 				i-- // the end of a range deletion
 			}
-			s.flushed.Store(uint64(i))
+			s.flushed.Store(max(s.flushed.Load(), uint64(i)))
 		}
 	}
 	s.triggerReclaim()

@@ -236,15 +236,7 @@ func TestSizeReadsNoEntries(t *testing.T) {
 // If entries are excised during a flush, Pebble cancels the flush and repeats it. This is
 // not a failure of the disk, so the node must continue.
 func TestReclaimDuringFlushIsNoFailure(t *testing.T) {
-	var blocked atomic.Bool
-	flushing, resume := make(chan struct{}), make(chan struct{})
-	s := openForTest(t, errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
-		if op.Kind == errorfs.OpCreate && strings.HasSuffix(op.Path, ".sst") && blocked.CompareAndSwap(true, false) {
-			close(flushing)
-			<-resume
-		}
-		return nil
-	})))
+	s, beginFlush := openWithSlowFlush(t, vfs.NewMem())
 	mustSave(t, s, write(configurationEntry(1, 1, 1)), write(commands(1, 2, 10)...))
 	if err := s.db.Flush(); err != nil {
 		t.Fatal(err)
@@ -252,18 +244,58 @@ func TestReclaimDuringFlushIsNoFailure(t *testing.T) {
 	mustCompact(t, s, 1, 8)
 	// The flush covers all keys from the copy of this configuration to m/start.
 	mustSave(t, s, write(configurationEntry(1, 11, 1)), write(commands(1, 12, 20)...))
-	blocked.Store(true)
-	flushed, err := s.db.AsyncFlush()
-	if err != nil {
-		t.Fatal(err)
-	}
-	<-flushing
+	endFlush := beginFlush()
 	if err := s.reclaim(0); err != nil {
 		t.Error(err)
 	}
-	close(resume)
-	<-flushed
+	endFlush()
 	if got, err := s.Entries(9, 20, 1<<20); err != nil || len(got) != 12 {
 		t.Errorf("%d entries left, %v", len(got), err)
 	}
+}
+
+// openWithSlowFlush returns a store, and a function that begins a flush, which lasts until end is called.
+func openWithSlowFlush(t *testing.T, fs vfs.FS) (_ *Store, begin func() (end func())) {
+	var blocked atomic.Bool
+	flushing, resume := make(chan struct{}), make(chan struct{})
+	s := openForTest(t, errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpCreate && strings.HasSuffix(op.Path, ".sst") && blocked.CompareAndSwap(true, false) {
+			close(flushing)
+			<-resume
+		}
+		return nil
+	})))
+	return s, func() func() {
+		blocked.Store(true)
+		flushed, err := s.db.AsyncFlush()
+		if err != nil {
+			t.Fatal(err)
+		}
+		<-flushing
+		return func() { close(resume); <-flushed }
+	}
+}
+
+// A compaction during a flush leaves a range deletion in the next memtable. An excision of that range then
+// takes its turn behind the memtable, and Pebble reports it as the last flush.
+func TestSpaceIsFreedAfterExcisionThatWasFlushed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := vfs.NewMem()
+		s, beginFlush := openWithSlowFlush(t, fs)
+		mustSave(t, s, write(configurationEntry(1, 1, 1)), write(commands(1, 2, 10)...))
+		endFlush := beginFlush()
+		mustCompact(t, s, 1, 8)
+		endFlush()
+		last := fill(t, s, 11, 1<<20) - 1
+		for _, start := range []raft.Index{8, last} {
+			mustCompact(t, s, 1, start)
+			if err := s.reclaim(0); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(10 * time.Second)
+		}
+		if size := tableBytes(t, fs, testDir); size > 64<<10 {
+			t.Errorf("the tables of an empty log have %d bytes", size)
+		}
+	})
 }

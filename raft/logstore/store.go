@@ -134,7 +134,7 @@ func Open(dir string, opts Options) (*Store, error) {
 		dir: dir, log: log, failure: newFailure(dir), onSync: opts.OnSync, memTableBytes: cmp.Or(opts.MemTableBytes, DefaultMemTableBytes),
 		wake: make(chan struct{}, 1), stop: make(chan struct{}),
 	}
-	files, closer := watchDisk(opts.FS, log, s.failure)
+	files, closer := watchDisk(opts.FS, s.memTableBytes, log, s.failure)
 	s.files, s.fs, s.marker = files, closer, newMarker(files, dir, opts)
 	err := s.failure.guard(func() error {
 		var err error
