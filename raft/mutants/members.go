@@ -14,8 +14,8 @@ var snapshotMutants = []Mutant{
 	{
 		Name: "compacts-unflushed-entries", Rule: "snap.applied",
 		File:     "raft/node/compaction.go",
-		Old:      `	i := min(c.flushed, max(c.longTail, min(c.shortTail, l.core.StoredByAll())))`,
-		New:      `	i := max(c.longTail, min(c.shortTail, l.core.StoredByAll()))`,
+		Old:      `	i := min(c.flushed, max(c.longTail, min(c.shortTail, needed)))`,
+		New:      `	i := max(c.longTail, min(c.shortTail, needed))`,
 		Why:      "Compaction deletes entries whose effects are not on disk yet, so a crash loses them.",
 		KilledBy: tested("raft/node", "TestCompactionKeepsUnflushedEntries", "FAIL"),
 	},

@@ -40,6 +40,9 @@ import (
 // at least a minute. If they were deleted earlier, the follower would need another
 // snapshot right after this one.
 //
+// On a full disk, clients are waiting for the log's space. The node then keeps the short
+// tail and, if it leads, only the entries that it is about to send.
+//
 // An [InMemory] never flushes by itself, and each flush writes its whole state. That is
 // cheap for a small state, so it is due as soon as the log is expansionFactor times as
 // large as the previous snapshot (thesis 5.1.2).
@@ -63,8 +66,10 @@ type compactor struct {
 	// sinceFlush counts the bytes that were applied since a check last asked for a flush.
 	sinceFlush atomic.Int64
 
-	// failedAt is when a flush last failed. Only the checks use it.
-	failedAt time.Time
+	// failedAt is when a flush last failed, and waitsForSpace whether the last one was refused because it
+	// would not fit. Only the checks use them.
+	failedAt      time.Time
+	waitsForSpace bool
 
 	mu    sync.Mutex
 	saved savedLog
@@ -82,23 +87,6 @@ type compaction struct {
 // compactionCheck asks the compactor to check how much of the log can be deleted.
 type compactionCheck struct{ diskFull bool }
 
-// mark records the size of the log up to an index. Bytes are counted from an arbitrary
-// start.
-type mark struct {
-	index raft.Index
-	bytes uint64
-}
-
-// savedLog estimates the size of each part of the stored log.
-type savedLog struct {
-	last mark
-	// marks are earlier marks in ascending order, about step bytes apart; there is at
-	// least one. The size before the first mark is unknown: that part was saved before
-	// this process started.
-	marks []mark
-	step  uint64
-}
-
 const (
 	// checksPerTail is how many checks are triggered while as much is applied as the
 	// tail may hold. The log therefore exceeds the tail by at most about
@@ -111,17 +99,22 @@ const (
 	// minLogBytes is the least log that is worth the syncs of a snapshot.
 	expansionFactor = 8
 	minLogBytes     = 8 << 20
-	// marksPerTail is the number of marks in a full tail.
-	marksPerTail = 64
 	// fullDiskInterval is the time between two checks while the disk is full. If the flush fails, the next
-	// one waits for fullDiskPause, because each attempt takes the remaining space for a moment. A snapshot
+	// one waits for fullDiskPause, because each attempt may take the remaining space for a moment. A snapshot
 	// that is being received may stall for as long.
 	fullDiskInterval = time.Second
 	fullDiskPause    = 30 * time.Second
+	// timeoutsUntilDown is the number of election timeouts after which a full leader stops keeping
+	// entries for a silent follower.
+	timeoutsUntilDown = 10
 )
 
-func newCompactor(n *Node, last raft.Index) *compactor {
+func newCompactor(n *Node, first, last raft.Index) *compactor {
 	c := &compactor{node: n, saved: newSavedLog(last, n.cfg.TailBytes)}
+	if log, ok := n.cfg.Log.(measuredLog); ok {
+		c.saved = newSavedLog(first-1, n.cfg.TailBytes)
+		c.saved.measure(log, last)
+	}
 	c.checks = newStage(c.check)
 	c.checks.add(compactionCheck{}) // an earlier run may have left something to delete
 	return c
@@ -162,71 +155,6 @@ func (l *loop) checkFullDisk() {
 	}
 }
 
-func newSavedLog(last raft.Index, tailBytes int) savedLog {
-	known := mark{index: last}
-	return savedLog{last: known, marks: []mark{known}, step: uint64(max(1, tailBytes/marksPerTail))}
-}
-
-// add counts a write. Overwritten entries stay counted, which makes the tail slightly
-// shorter than allowed for a while.
-func (s *savedLog) add(w *raft.Write) {
-	switch {
-	case w.Reset != nil:
-		s.last.index = w.Reset.Last.Index
-		s.marks = []mark{s.last}
-	case w.TruncateFrom != 0:
-		s.last.index = w.TruncateFrom - 1
-		s.marks = slices.DeleteFunc(s.marks, func(m mark) bool { return m.index > s.last.index })
-		if len(s.marks) == 0 {
-			s.marks = append(s.marks, s.last)
-		}
-	}
-	for i := range w.Entries {
-		s.last.index = w.Entries[i].Index
-		s.last.bytes += uint64(w.Entries[i].Size())
-		if s.last.bytes >= s.marks[len(s.marks)-1].bytes+s.step {
-			s.marks = append(s.marks, s.last)
-		}
-	}
-}
-
-// tailAfter returns the index after which the log has at most the given number of
-// entries and about the given number of bytes.
-func (s *savedLog) tailAfter(entries, bytes int) raft.Index {
-	var after raft.Index
-	if s.last.index > raft.Index(entries) {
-		after = s.last.index - raft.Index(entries)
-	}
-	i := slices.IndexFunc(s.marks, func(m mark) bool { return s.last.bytes-m.bytes <= uint64(bytes) })
-	if i > 0 { // the size before the first mark is unknown, so it limits nothing
-		after = max(after, s.marks[i].index)
-	}
-	return after
-}
-
-// after returns the number and the approximate size of the entries after an index.
-func (s *savedLog) after(i raft.Index) (entries int, bytes uint64) {
-	if i >= s.last.index {
-		return 0, 0
-	}
-	before := s.marks[0]
-	for _, m := range s.marks {
-		if m.index <= i {
-			before = m
-		}
-	}
-	return int(s.last.index - i), s.last.bytes - before.bytes
-}
-
-// forget drops the marks that are only needed to measure from before an index.
-func (s *savedLog) forget(i raft.Index) {
-	n := 0
-	for n+1 < len(s.marks) && s.marks[n+1].index <= i {
-		n++
-	}
-	s.marks = slices.Delete(s.marks, 0, n)
-}
-
 // check determines how much can be deleted and tells the loop. If the state machine
 // cannot report what it has flushed, or cannot flush, the log grows. No data is lost,
 // and the next check tries again.
@@ -237,20 +165,13 @@ func (c *compactor) check(checks []compactionCheck) error {
 		c.node.receiver.discardStalled()
 	}
 	flushed, err := cfg.StateMachine.FlushedIndex()
-	needsSpace := diskFull && time.Since(c.failedAt) >= fullDiskPause
-	if err == nil && (c.snapshotDue() || c.flushOverdue(flushed, needsSpace)) {
+	if err == nil && c.flushDue(flushed, diskFull) {
 		c.sinceFlush.Store(0)
-		if err = cfg.StateMachine.Flush(); err == nil {
-			flushed, err = cfg.StateMachine.FlushedIndex()
-		}
+		c.noteFlush(cfg.StateMachine.Flush()) // after a failure, the tail can still be shortened
+		flushed, err = cfg.StateMachine.FlushedIndex()
 	}
 	if err != nil {
-		c.failedAt = time.Now()
-		remedy := "check the disk"
-		if errors.As(err, new(machineError)) {
-			remedy = "correct the state machine"
-		}
-		cfg.Logger.Warn("cannot compact the log, which grows until the state machine can be flushed: "+remedy, "error", err)
+		c.noteFlush(err)
 		return nil
 	}
 	c.mu.Lock()
@@ -263,6 +184,31 @@ func (c *compactor) check(checks []compactionCheck) error {
 	c.mu.Unlock()
 	c.node.inbox.compactTo(target)
 	return nil
+}
+
+// flushDue reports whether the state machine must flush now.
+func (c *compactor) flushDue(flushed raft.Index, diskFull bool) bool {
+	if diskFull && time.Since(c.failedAt) < fullDiskPause {
+		return false
+	}
+	return c.waitsForSpace || c.snapshotDue() || c.flushOverdue(flushed, diskFull)
+}
+
+// noteFlush records the result of a flush, and logs a failure.
+func (c *compactor) noteFlush(err error) {
+	waited := c.waitsForSpace
+	c.waitsForSpace = lacksSpace(err)
+	if err == nil || waited && c.waitsForSpace {
+		return
+	}
+	if !c.waitsForSpace {
+		c.failedAt = time.Now()
+	}
+	remedy := "check the disk"
+	if errors.As(err, new(machineError)) {
+		remedy = "correct the state machine"
+	}
+	c.node.cfg.Logger.Warn("cannot compact the log, which grows until the state machine can be flushed: "+remedy, "error", err)
 }
 
 // snapshotDue reports whether a snapshot would cost little, compared with the entries that it
@@ -291,12 +237,29 @@ func (c *compactor) flushOverdue(flushed raft.Index, needsSpace bool) bool {
 // everything that is deleted now.
 func (l *loop) compact(c compaction) {
 	l.core.AnnounceStored()
-	first := l.core.Status().FirstIndex
-	i := min(c.flushed, max(c.longTail, min(c.shortTail, l.core.StoredByAll())))
+	status, needed := l.core.Status(), l.core.StoredByAll()
+	if l.room >= raft.OnlyReserve {
+		needed = l.storedByActiveFollowers(status)
+		l.node.senders.forgetStored(status.Peers)
+	}
+	i := min(c.flushed, max(c.longTail, min(c.shortTail, needed)))
 	i = min(i, l.node.senders.keepLogAfter(time.Now()))
-	if start := l.core.Compact(i); start.Index >= first {
+	if start := l.core.Compact(i); start.Index >= status.FirstIndex {
 		l.node.writer.add(writeJob{compact: start})
 	}
+}
+
+// storedByActiveFollowers returns the index up to which the log is stored by all followers that this node
+// sends entries to. That excludes those that are down, need a snapshot, or have no room at all.
+func (l *loop) storedByActiveFollowers(status raft.Status) raft.Index {
+	stored := status.LastIndex
+	for _, p := range status.Peers {
+		responds := int64(p.TicksSinceReply) <= l.ticks(timeoutsUntilDown*l.node.cfg.Election)
+		if responds && p.NextIndex >= status.FirstIndex && l.followers.last[p.ID].room != raft.NoRoom {
+			stored = min(stored, p.MatchIndex)
+		}
+	}
+	return stored
 }
 
 // compactLog deletes the stored entries up to last. The log writer calls it.

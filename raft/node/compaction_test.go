@@ -330,7 +330,7 @@ func TestCompactionIsOrderedWithWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := &Node{cfg: cfg, inbox: newInbox(cfg, nil)}
-	n.compactor, n.markerWriter = newCompactor(n, 0), newStage(n.syncMarkers)
+	n.compactor, n.markerWriter = newCompactor(n, 1, 0), newStage(n.syncMarkers)
 	writes := raft.WriteID(0)
 	entries := func(first, last raft.Index) writeJob {
 		writes++

@@ -38,9 +38,11 @@ type InMemory struct {
 	flushed atomic.Uint64 // the last index in the file
 	size    atomic.Int64  // of the file
 
-	// disk is held while files are written, and guards receiving. It is locked before mu.
+	// disk is held while files are written, and guards the next fields. It is locked before mu.
 	disk      sync.Mutex
 	receiving *inMemorySink
+	claim     func(bytes int) error // see in_memory_space.go
+	refused   refusedFlush
 
 	// interrupted is closed by Interrupt.
 	interrupted   chan struct{}
@@ -87,6 +89,7 @@ func openInMemory(file snapshotFile, m Machine) (*InMemory, error) {
 
 // saved records the content of the file.
 func (s *InMemory) saved(applied raft.Snapshot, data []byte) {
+	s.refused = refusedFlush{}
 	s.size.Store(int64(len(data)))
 	s.flushed.Store(uint64(applied.Last.Index))
 }
@@ -209,9 +212,17 @@ func (s *InMemory) Flush() error {
 	if err != nil || uint64(applied.Last.Index) == s.flushed.Load() {
 		return err
 	}
+	if applied.Last.Index == s.refused.last { // its size is known, so reads need not wait for MarshalBinary
+		if err := s.claimSpace(s.refused.bytes); err != nil {
+			return err
+		}
+	}
 	applied, data, err := s.encode(false, nil)
 	if err == nil {
-		err = s.file.write(flushSuffix, data)
+		err = s.write(flushSuffix, data)
+	}
+	if lacksSpace(err) {
+		s.refused = refusedFlush{applied.Last.Index, len(data)}
 	}
 	if err == nil {
 		err = s.file.replaceWith(flushSuffix)

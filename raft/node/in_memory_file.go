@@ -96,12 +96,12 @@ const (
 	receiveSuffix = ".received"
 )
 
-func (f snapshotFile) write(suffix string, data []byte) error {
+func (f snapshotFile) write(suffix string, data []byte, claim func(bytes int) error) error {
 	file, err := f.Create(f.name + suffix)
 	if err != nil {
 		return err
 	}
-	if err = errors.Join(writeInParts(file, data), file.Close()); err != nil {
+	if err = errors.Join(writeInParts(file, data, claim), file.Close()); err != nil {
 		return errors.Join(err, f.remove(suffix)) // the disk may be full
 	}
 	return nil
@@ -111,8 +111,13 @@ func (f snapshotFile) write(suffix string, data []byte) error {
 // for the writes that the disk already has.
 const bytesPerSync = 1 << 20
 
-func writeInParts(file syncedFile, data []byte) error {
+func writeInParts(file syncedFile, data []byte, claim func(bytes int) error) error {
+	remaining := len(data)
 	for part := range slices.Chunk(data, bytesPerSync) {
+		if err := claim(remaining); err != nil { // each time, because others use the disk, too
+			return err
+		}
+		remaining -= len(part)
 		if _, err := file.Write(part); err != nil {
 			return err
 		}

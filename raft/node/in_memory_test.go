@@ -345,7 +345,7 @@ func TestSnapshotFileOpensOnlyIfIntact(t *testing.T) {
 	open := func(data []byte) (*InMemory, error) {
 		mem := vfs.NewMem()
 		file := snapshotFile{"/snapshot", crashingFiles{mem, func() error { return nil }}}
-		check(t, file.write("", data))
+		check(t, file.write("", data, new(InMemory).claimSpace))
 		return openInMemory(file, new(text))
 	}
 	if s, err := open(good); err != nil || describeText(s) != "3 false ab" || len(s.applied.Configuration.Configuration.Members) != 1 {

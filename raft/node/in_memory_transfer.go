@@ -90,7 +90,7 @@ func (s *inMemorySink) Finish() error {
 		if content.snapshot.Last != s.offer.Snapshot.Last {
 			return fmt.Errorf("the snapshot ends with %s, but its offer with %s", content.snapshot.Last, s.offer.Snapshot.Last)
 		}
-		err = s.state.file.write(receiveSuffix, s.data)
+		err = s.state.write(receiveSuffix, s.data)
 		s.finished = err == nil
 		return err
 	})
@@ -99,6 +99,7 @@ func (s *inMemorySink) Finish() error {
 func (s *inMemorySink) Discard() error {
 	return s.use(func() error {
 		s.state.receiving = nil
+		_ = s.state.claimSpace(s.state.refused.bytes)
 		return s.state.file.remove(receiveSuffix)
 	})
 }

@@ -35,7 +35,7 @@
 //     membership.go, transfer.go.
 //   - A state machine that is slow or stuck: slow_machine.go, followers.go.
 //   - Snapshots and compaction: snapshot.go (types), snapshot_send.go,
-//     snapshot_receive.go, compaction.go, preloaded.go.
+//     snapshot_receive.go, compaction.go, log_size.go, preloaded.go.
 //   - A state machine with three methods: in_memory.go.
 package node
 
@@ -116,7 +116,7 @@ func Start(cfg Config) (*Node, error) {
 	n.apply = newStage(n.applyJobs)
 	n.load = newStage(n.loadEntries)
 	n.comparer = newStage(n.readStored)
-	n.compactor = newCompactor(n, status.LastIndex)
+	n.compactor = newCompactor(n, status.FirstIndex, status.LastIndex)
 	n.senders = newSenders(n)
 	n.receiver = newReceiver(n)
 	n.loop = newLoop(n, core)

@@ -157,6 +157,20 @@ func (s *senders) keepLogAfter(now time.Time) raft.Index {
 	return needed
 }
 
+// forgetStored stops keeping the entries that followers have stored since their snapshots.
+func (s *senders) forgetStored(peers []raft.PeerStatus) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, p := range peers {
+		if x, ok := s.current[p.ID]; ok { // it stays current during the pause after its transfer
+			x.keepAfter = max(x.keepAfter, p.MatchIndex)
+		}
+		if r, ok := s.recentInstalls[p.ID]; ok {
+			s.recentInstalls[p.ID] = recentInstall{max(r.keepAfter, p.MatchIndex), r.until}
+		}
+	}
+}
+
 // progress returns the progress of all snapshots, sorted by follower.
 func (s *senders) progress() []SnapshotProgress {
 	s.mu.Lock()

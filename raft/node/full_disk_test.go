@@ -1,0 +1,247 @@
+package node
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"balsa/raft"
+)
+
+const (
+	longTailEntries  = 320
+	shortTailEntries = longTailEntries / tailDivisor
+)
+
+func longTail(_ raft.NodeID, cfg *Config) { cfg.TailEntries = longTailEntries }
+
+// fillDisks makes the disks of the nodes full, and gives them time to react.
+func fillDisks(nodes ...*Node) {
+	for _, n := range nodes {
+		n.SetRoom(raft.OnlyReserve)
+	}
+	time.Sleep(10 * time.Second)
+}
+
+func (c *testCluster) wantShortLogs(nodes ...*Node) {
+	c.t.Helper()
+	for _, n := range nodes {
+		if _, stored := c.lengths(n); stored > shortTailEntries {
+			c.t.Errorf("%s keeps %d entries, want at most %d", n.cfg.ID, stored, shortTailEntries)
+		}
+	}
+}
+
+// others returns the nodes without the given one.
+func (c *testCluster) others(n *Node) (others []*Node) {
+	for _, other := range c.nodes {
+		if other != n {
+			others = append(others, other)
+		}
+	}
+	return others
+}
+
+func TestFullNodesKeepOnlyShortTailForNodeThatIsDown(t *testing.T) {
+	for missed, snapshots := range map[int]int{shortTailEntries / 2: 0, longTailEntries / 2: 1, 2 * longTailEntries: 1} {
+		inBubble(t, func(t *testing.T) {
+			c := newCluster(t, 3).start(longTail)
+			leader := c.leader()
+			c.propose(leader, 50, "before")
+			down := c.followerOf(leader)
+			c.isolate(down.cfg.ID, true)
+			c.propose(leader, missed, "x")
+			fillDisks(c.others(down)...)
+			c.wantShortLogs(c.others(down)...)
+			c.isolate(down.cfg.ID, false)
+			c.agree(1, 2, 3)
+			if m := c.kvs[down.cfg.ID]; m.count(&m.installs) != snapshots {
+				t.Errorf("after %d missed entries, %d snapshots were installed", missed, m.installs)
+			}
+		})
+	}
+}
+
+// The follower responds, but it has no room for entries, or it needs a snapshot and does not take it.
+func TestFullLeaderKeepsNoTailForFollowerThatGetsNoEntries(t *testing.T) {
+	for room, missed := range map[raft.Room]int{raft.NoRoom: longTailEntries / 2, raft.OnlyReserve: 2 * longTailEntries} {
+		inBubble(t, func(t *testing.T) {
+			c := newCluster(t, 3).start(func(id raft.NodeID, cfg *Config) {
+				longTail(id, cfg)
+				cfg.Transport = rejectingTransport{cfg.Transport, make(chan SnapshotOffer, 1000)}
+			})
+			behind := c.followerOf(c.leader())
+			behind.SetRoom(room)
+			time.Sleep(time.Second)
+			c.propose(c.leader(), missed, "x")
+			fillDisks(c.others(behind)...)
+			c.wantShortLogs(c.others(behind)...)
+		})
+	}
+}
+
+// No further write arrives, after which the new leader would announce what all members have stored.
+func TestFormerLeaderWithFullDiskCompactsItsLog(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3).start(longTail)
+		leader := c.leader()
+		late := c.followerOf(leader).cfg.ID
+		c.isolate(late, true)
+		c.propose(leader, longTailEntries/2, "x")
+		leader.SetRoom(raft.OverQuota)
+		eventually(t, "another node leads", func() bool { return c.leader() != leader })
+		c.isolate(late, false)
+		c.agree(1, 2, 3)
+		fillDisks(leader)
+		c.wantShortLogs(leader)
+	})
+}
+
+// congestedTransport loses the entries for one node, but not its heartbeats.
+type congestedTransport struct {
+	Transport
+	to *atomic.Uint64
+}
+
+func (c congestedTransport) Send(messages []raft.Message) {
+	for _, m := range messages {
+		if r, ok := m.Body.(*raft.AppendEntries); !ok || len(r.Entries) == 0 || uint64(m.To) != c.to.Load() {
+			c.Transport.Send([]raft.Message{m})
+		}
+	}
+}
+
+func TestFullLeaderKeepsEntriesForSlowFollower(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		var congested atomic.Uint64
+		c := newCluster(t, 3).start(func(id raft.NodeID, cfg *Config) {
+			longTail(id, cfg)
+			cfg.Transport = congestedTransport{cfg.Transport, &congested}
+		})
+		leader := c.leader()
+		slow := c.followerOf(leader).cfg.ID
+		congested.Store(uint64(slow))
+		c.propose(leader, longTailEntries/2, "x")
+		fillDisks(c.others(leader)...)
+		fillDisks(leader)
+		congested.Store(0)
+		c.agree(1, 2, 3)
+		if m := c.kvs[slow]; m.count(&m.installs) != 0 {
+			t.Error("the follower has needed a snapshot")
+		}
+	})
+}
+
+func TestFullLeaderKeepsLogUntilFollowerHasCaughtUpFromSnapshot(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c, leader, behind := lagBehind(t, shortTail)
+		c.chunkTime = 50 * time.Millisecond
+		fillDisks(c.others(leader)...)
+		fillDisks(leader)
+		c.isolate(behind.cfg.ID, false)
+		eventually(t, "the transfer has begun", func() bool { return len(behind.Snapshots()) == 1 })
+		c.propose(leader, 100, "deletion")
+		c.agree(1, 2, 3)
+		if m := c.kvs[behind.cfg.ID]; m.count(&m.installs) != 1 {
+			t.Errorf("%d snapshots were installed, want 1", m.installs)
+		}
+		time.Sleep(2 * fullDiskInterval)
+		c.wantShortLogs(leader)
+	})
+}
+
+// measuredMemoryLog is a [measuredLog].
+type measuredMemoryLog struct{ LogStore }
+
+func (l measuredMemoryLog) Size(first, last raft.Index) (bytes uint64, err error) {
+	entries, err := l.Entries(first, last, 1<<30)
+	for _, e := range entries {
+		bytes += uint64(e.Size())
+	}
+	return bytes, err
+}
+
+func TestFullNodeCompactsLargeEntriesFromBeforeItsRestart(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		c.kvs[1].lazy = true
+		n := c.start(func(_ raft.NodeID, cfg *Config) { cfg.Log, cfg.TailBytes = measuredMemoryLog{cfg.Log}, tailDivisor<<20 }).leader()
+		c.propose(n, 20, quarterMiB)
+		check(t, n.Stop())
+		n = c.startNode(1)
+		fillDisks(n)
+		if _, stored := c.lengths(n); stored < 3 || stored > 5 {
+			t.Errorf("the log has %d entries, want 1 MiB", stored)
+		}
+	})
+}
+
+// unflushable is a state machine that counts its flushes, which all fail.
+type unflushable struct {
+	StateMachine
+	attempts atomic.Int32
+}
+
+func (u *unflushable) Flush() error {
+	u.attempts.Add(1)
+	return errDisk
+}
+
+func TestFullNodePausesAfterFailedFlushAndDropsTail(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c, states := newCluster(t, 3), map[raft.NodeID]*unflushable{}
+		leader := c.start(func(id raft.NodeID, cfg *Config) {
+			states[id] = &unflushable{StateMachine: cfg.StateMachine}
+			cfg.StateMachine, cfg.TailEntries, cfg.MaxLogEntries = states[id], longTailEntries, 5
+		}).leader()
+		down, m := c.followerOf(leader), c.kvs[leader.cfg.ID]
+		c.isolate(down.cfg.ID, true)
+		c.propose(leader, 100, "flushed")
+		check(t, m.Flush())
+		m.set(func() { m.lazy = true })
+		c.propose(leader, 10, "overdue")
+		fillDisks(c.others(down)...)
+		c.wantShortLogs(leader)
+		if attempts := states[leader.cfg.ID].attempts.Load(); attempts != 1 {
+			t.Errorf("%d flushes were attempted, want 1", attempts)
+		}
+	})
+}
+
+// countedText counts the calls of MarshalBinary.
+type countedText struct {
+	text
+	marshaled int
+}
+
+func (m *countedText) MarshalBinary() ([]byte, error) {
+	m.marshaled++
+	return make([]byte, 2*bytesPerSync), nil
+}
+
+func TestSnapshotThatDoesNotFitIsNotTakenAgain(t *testing.T) {
+	s, m := newText(t, "a"), new(countedText)
+	s.machine = m
+	granted, claimed := 1, 0 // another program takes the space after the first part
+	s.ClaimSpaceWith(func(bytes int) error {
+		if claimed, granted = bytes, granted-1; granted < 0 {
+			return errDisk
+		}
+		return nil
+	})
+	for range 3 {
+		if err := s.Flush(); !errors.Is(err, errDisk) || m.marshaled != 1 || claimed < 2*bytesPerSync {
+			t.Fatalf("Flush returns %v after %d calls of MarshalBinary, and claims %d bytes", err, m.marshaled, claimed)
+		}
+	}
+	if files, err := os.ReadDir(filepath.Dir(s.file.name)); err != nil || len(files) > 0 {
+		t.Errorf("the files %v are left (error %v)", files, err)
+	}
+	granted = 100
+	if check(t, s.Flush()); claimed != 0 {
+		t.Errorf("%d bytes stay claimed", claimed)
+	}
+}

@@ -1,0 +1,55 @@
+package node
+
+import (
+	"errors"
+
+	"balsa/raft"
+)
+
+// An [InMemory] writes its whole state at once, usually to the disk of the log. If it found out by
+// trying that the state does not fit, the disk would be full for a moment, and a write of the log
+// in that moment would stop the node. So it asks first.
+
+// ClaimSpaceWith makes s call claim before it writes each part of a snapshot, with the number of bytes
+// that remain. If claim returns an error, s deletes the incomplete file. At the end, s claims zero
+// bytes, or the size of a snapshot that was refused and is still needed.
+func (s *InMemory) ClaimSpaceWith(claim func(bytes int) error) {
+	s.disk.Lock()
+	defer s.disk.Unlock()
+	s.claim = claim
+}
+
+// spaceError is the refusal of a claim. Unlike after other errors, it costs nothing to try again.
+type spaceError struct{ error }
+
+func (e spaceError) Unwrap() error { return e.error }
+
+// refusedFlush describes a snapshot of this node's own state that did not fit.
+type refusedFlush struct {
+	last  raft.Index
+	bytes int
+}
+
+// claimSpace calls the function of ClaimSpaceWith. The caller holds disk.
+func (s *InMemory) claimSpace(bytes int) error {
+	if s.claim == nil {
+		return nil
+	}
+	if err := s.claim(bytes); err != nil {
+		return spaceError{err}
+	}
+	return nil
+}
+
+// write writes a snapshot under the name with this suffix, if it fits. The caller holds disk.
+func (s *InMemory) write(suffix string, data []byte) error {
+	err := s.file.write(suffix, data, s.claimSpace)
+	needed := 0
+	if lacksSpace(err) {
+		needed = len(data)
+	}
+	_ = s.claimSpace(needed)
+	return err
+}
+
+func lacksSpace(err error) bool { return errors.As(err, new(spaceError)) }
