@@ -86,12 +86,16 @@ func (s *Server) guardMember(m *member) {
 // then StopNode or Close, which record the conflict. It needs a [GuardedService].
 func (s *Server) Diverged() error { return s.divergence.Err() }
 
-// sleepAbout waits for about d, and returns false if ctx ends first. It rounds the time to a full second,
-// so that all repeated work is done at the same moments: a node at rest spends nearly all of its CPU
-// time on waking up.
+// afterAbout is like [time.After], but rounds the time to a full second, so that all repeated work is
+// done at the same moments: a node at rest spends nearly all of its CPU time on waking up.
+func afterAbout(d time.Duration) <-chan time.Time {
+	return time.After(time.Until(time.Now().Add(d).Round(min(d, time.Second))))
+}
+
+// sleepAbout waits for about d, and returns false if ctx ends first.
 func sleepAbout(ctx context.Context, d time.Duration) bool {
 	select {
-	case <-time.After(time.Until(time.Now().Add(d).Round(min(d, time.Second)))):
+	case <-afterAbout(d):
 		return true
 	case <-ctx.Done():
 		return false

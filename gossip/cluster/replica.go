@@ -119,6 +119,9 @@ func (r *Replica) start(ctx context.Context, cfg *Config, m node.Machine) (err e
 }
 
 func (r *Replica) startNode() (err error) {
+	if r.disk.files != nil {
+		r.state.ClaimSpaceWith(r.disk.files.Claim)
+	}
 	if r.node, _, err = r.server.StartNode(guardedState{r.state, &r.disk}, raft.EntryID{}); err == nil {
 		close(r.started)
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -11,7 +12,8 @@ import (
 	"balsa/raft/node"
 )
 
-// replicaDisk is the part of a replica that reacts to missing files: see deleted_dir.go.
+// replicaDisk is the part of a replica that reacts to a full disk and to missing files: see room.go and
+// deleted_dir.go.
 type replicaDisk struct {
 	// files is nil if the program has its own Config.Log.FS.
 	files    *guardedFS
@@ -20,6 +22,9 @@ type replicaDisk struct {
 	problem atomic.Value
 	// waiting receives the missing file from an operation that waits for it, if the replica is stopping.
 	waiting chan string
+	// proposed counts the bytes of the commands in progress, and maxProposed limits them unless it is zero.
+	proposed    atomic.Int64
+	maxProposed int64
 }
 
 // open sets the file system of the log. The data directory must exist.
@@ -36,8 +41,10 @@ func (d *replicaDisk) open(cfg *Config) {
 	}, cfg.Logger)
 	d.files = cfg.Log.FS.(*guardedFS)
 	d.files.Require(filepath.Join(cfg.DataDir, "state"))
+	share := d.files.sizeOfDisk(cfg.DataDir) / 32
+	d.maxProposed = int64(share)
 	// Pebble keeps up to six files of this size for good.
-	cfg.Log.MemTableBytes = fitted(cfg.Log.MemTableBytes, logstore.DefaultMemTableBytes, d.files.sizeOfDisk(cfg.DataDir)/32)
+	cfg.Log.MemTableBytes = fitted(cfg.Log.MemTableBytes, logstore.DefaultMemTableBytes, share)
 }
 
 // requireSnapshot begins to guard the snapshot, if there is one.
@@ -105,6 +112,25 @@ func (r *Replica) closePorts(missing string) error {
 	return errors.Join(fmt.Errorf("stopped without closing the data directory, because %s was deleted, moved or replaced", missing),
 		r.server.Gossip.Close(), r.server.Transport.Close())
 }
+
+// beginCommand waits while the commands in progress would take too much of the disk. They have all passed
+// checkRoom before any of them is written, so a burst could otherwise take the last byte of a small disk.
+func (d *replicaDisk) beginCommand(ctx context.Context, bytes int) error {
+	var waits bool
+	node.Retry(ctx, func() bool {
+		others := d.proposed.Add(int64(bytes)) - int64(bytes)
+		if waits = d.maxProposed > 0 && others >= d.maxProposed; waits {
+			d.endCommand(bytes)
+		}
+		return waits
+	})
+	if waits {
+		return fmt.Errorf("%w (%w)", raft.ErrBusy, ctx.Err())
+	}
+	return nil
+}
+
+func (d *replicaDisk) endCommand(bytes int) { d.proposed.Add(-int64(bytes)) }
 
 // checkRoom returns an error if this node, which may be the leader, must not propose a command. Unlike
 // the store, a replica does not know which commands add data, so it assumes that all do.

@@ -142,6 +142,10 @@ func (r *Replica) explainTimeout(ctx context.Context, err error) error {
 }
 
 func (r *Replica) propose(ctx context.Context, command []byte) ([]byte, error) {
+	if err := r.disk.beginCommand(ctx, len(command)); err != nil {
+		return nil, err
+	}
+	defer r.disk.endCommand(len(command))
 	if err := r.checkRoom(); err != nil {
 		return nil, err
 	}

@@ -35,7 +35,10 @@ func (s *Server) watchRoom(ctx context.Context, n *node.Node) {
 		if space.Free >= plentyOfSpace && quota == 0 {
 			pause = plentyInterval
 		}
-		if !sleepAbout(ctx, pause) {
+		select {
+		case <-afterAbout(pause):
+		case <-s.disk.CheckDue():
+		case <-ctx.Done():
 			return
 		}
 	}
@@ -62,7 +65,11 @@ func fitted(setting, usual int, share uint64) int {
 // roomFor returns how much more a node can store and, if that is limited, why.
 func roomFor(space disk.Space, before raft.Room, size, quota uint64) (room raft.Room, reason string) {
 	if space.Room != raft.RoomForAll {
-		return space.Room, fmt.Sprintf("only %d MiB are free on its disk", space.Free>>20)
+		reason = fmt.Sprintf("only %d MiB are free on its disk", space.Free>>20)
+		if space.Claimed >= 1<<20 {
+			reason += fmt.Sprintf(", and a snapshot needs %d MiB", space.Claimed>>20)
+		}
+		return space.Room, reason
 	}
 	limit := quota
 	if before != raft.RoomForAll {

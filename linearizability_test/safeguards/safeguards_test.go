@@ -5,6 +5,7 @@
 // cluster.Replica. A safeguard that only one of them has fails here.
 //
 //	safeguards_test.go  the table, and the faults
+//	full_disk_test.go   the faults that need a disk of their own
 //	programs_test.go    all that differs between the two programs
 //	node_test.go        starting nodes, and their requests
 //
@@ -26,7 +27,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -55,6 +55,7 @@ var faults = []struct {
 	{"directory of the leader is deleted", leadersDirectoryIsDeleted, []string{"balsa"}},
 	{"other users can read the data", otherUsersCanRead, nil},
 	{"disk is full", diskIsFull, nil},
+	{"disk is full after a copy", diskIsFullAfterCopy, nil},
 }
 
 func TestSafeguards(t *testing.T) {
@@ -344,32 +345,4 @@ func otherUsersCanRead(f fixture) {
 			f.Errorf("other users can read %s: %v", path, err)
 		}
 	}
-}
-
-// Another program fills the disk. The node keeps running, even after a restart.
-func diskIsFull(f fixture) {
-	n := f.newNodes(1)[0]
-	check(f, os.Mkdir(n.dir, 0o700))
-	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=256m", "balsa", n.dir).CombinedOutput(); err != nil {
-		f.Skipf("needs root on Linux, to mount a file system: %s", out)
-	}
-	f.Cleanup(func() { check(f, exec.Command("umount", "-l", n.dir).Run()) })
-	startAll([]*node{n})
-	n.eventually("has a reserve", func() error {
-		_, err := os.Stat(filepath.Join(n.dir, "reserve", "0"))
-		return err
-	})
-	filler, err := os.Create(filepath.Join(n.dir, "filler"))
-	check(f, err)
-	defer filler.Close()
-	for zeros := make([]byte, 1<<20); err == nil; {
-		_, err = filler.Write(zeros)
-	}
-	n.wantRejection("no room for more data")
-	n.Kill()
-	n.start()
-	n.want("first")
-
-	check(f, filler.Truncate(0))
-	n.write("afterwards")
 }

@@ -3,15 +3,11 @@ package disk
 import (
 	"errors"
 	"io"
+	"io/fs"
 	"math/rand/v2"
-	"runtime"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
-
-// preallocates reports whether Preallocate has an effect. On other systems, Pebble does nothing and
-// reports success. Tests change it.
-var preallocates = runtime.GOOS == "linux"
 
 // allocate creates a file of the reserve.
 func (d *Disk) allocate(name string) error {
@@ -31,10 +27,11 @@ func (d *Disk) allocate(name string) error {
 // occupy makes a file take up disk space. If the system or the file system cannot preallocate, it
 // writes random bytes, which no file system can compress.
 func occupy(f vfs.File) error {
-	if preallocates {
-		if err := f.Preallocate(0, part); !errors.Is(err, errors.ErrUnsupported) {
-			return err
-		}
+	if err := f.Preallocate(0, part); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+		return err
+	}
+	if isAllocated(f.Stat()) { // on some systems, Preallocate does nothing and reports success
+		return nil
 	}
 	var seed [32]byte
 	for i := range seed { // or a file system could store equal files only once
@@ -46,8 +43,16 @@ func occupy(f vfs.File) error {
 	return f.Sync()
 }
 
-// isAllocated reports whether a file of the reserve is complete. A preallocated file has size 0.
-func (d *Disk) isAllocated(name string) bool {
-	info, err := d.FS.Stat(name)
-	return err == nil && (info.Size() == part || preallocates && info.Size() == 0)
+// countReserve returns the number of files in the reserve that hold their space.
+func (d *Disk) countReserve() (files int) {
+	for isAllocated(d.FS.Stat(d.part(files))) {
+		files++
+	}
+	return files
+}
+
+// isAllocated reports whether the result of Stat describes a complete file of the reserve. A preallocated
+// file has size 0, so only its blocks tell it from a copy, which holds no space.
+func isAllocated(info fs.FileInfo, err error) bool {
+	return err == nil && (info.Size() == part || allocatedBytes(info) >= part)
 }

@@ -18,6 +18,8 @@ import (
 	"log/slog"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -46,10 +48,15 @@ type Disk struct {
 	guard guard
 	// healthChecks ends the goroutine that looks for slow operations.
 	healthChecks io.Closer
+	// untilCheck counts down the bytes that the stores may write before checkDue gets a value.
+	untilCheck atomic.Int64
+	checkDue   chan struct{}
 
 	mu sync.Mutex
 	// held is the number of files in the reserve.
 	held int
+	// claimed is the argument of the last Claim.
+	claimed uint64
 	// room is the result of the last Check.
 	room raft.Room
 }
@@ -68,11 +75,9 @@ func New(dataDir string, log *slog.Logger) *Disk {
 func (d *Disk) Close() error { return d.healthChecks.Close() }
 
 func newDisk(files vfs.FS, dataDir string, log *slog.Logger) *Disk {
-	d := &Disk{FS: files, dir: dataDir, log: log}
+	d := &Disk{FS: files, dir: dataDir, log: log, checkDue: make(chan struct{}, 1)}
 	d.guard.dirs = map[string]*guardedDir{filepath.Clean(dataDir): newGuardedDir()}
-	for d.isAllocated(d.part(d.held)) {
-		d.held++
-	}
+	d.held = d.countReserve()
 	return d
 }
 
@@ -84,12 +89,14 @@ func (d *Disk) part(i int) string { return filepath.Join(d.reserveDir(), fmt.Spr
 type Space struct {
 	// Free is the free space in bytes, including the reserve.
 	Free uint64
+	// Claimed is the number of bytes that a snapshot needs: see [Disk.Claim].
+	Claimed uint64
 	// Room is how much more the node may store.
 	Room raft.Room
 }
 
 // Check measures the free space, and sets up the reserve if the disk becomes full. Call it
-// often, because a disk can become full quickly.
+// often, because another program can fill a disk quickly, and whenever CheckDue has a value.
 func (d *Disk) Check() (Space, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -97,18 +104,59 @@ func (d *Disk) Check() (Space, error) {
 	if err != nil {
 		return Space{}, err
 	}
-	reserve := min(maxReserve, usage.TotalBytes/8)
+	reserve := reserveFor(usage)
+	d.untilCheck.Store(int64(reserve / 8))
+	d.held = d.countReserve() // an operator may have deleted it to make room
 	free := usage.AvailBytes + uint64(d.held)*part
 	// Leave as much outside the reserve, for all that the node has accepted already.
-	for left := usage.AvailBytes; free < 20*reserve && uint64(d.held+1)*part <= reserve && left >= reserve+part; left -= part {
+	for left := usage.AvailBytes; free < 20*reserve && uint64(d.held+1)*part <= reserve && left >= reserve+part+d.claimed; left -= part {
 		if err := d.allocate(d.part(d.held)); err != nil {
 			d.log.Warn("cannot reserve disk space", "error", err)
 			break
 		}
 		d.held++
 	}
-	d.room = roomFor(free, reserve, d.room)
-	return Space{Free: free, Room: d.room}, nil
+	// A claim keeps out new data, but not the entry that a new leader must commit before it serves reads.
+	afterClaim := min(raft.OnlyReserve, roomFor(free-min(free, d.claimed), reserve, d.room))
+	d.room = max(afterClaim, roomFor(free, reserve, d.room))
+	return Space{Free: free, Claimed: d.claimed, Room: d.room}, nil
+}
+
+func reserveFor(usage vfs.DiskUsage) uint64 { return min(maxReserve, usage.TotalBytes/8) }
+
+// CheckDue receives a value when this node has used so much space that the last Check is outdated. A timer
+// alone is too slow: a log can fill the rest of a small disk in a tenth of a second.
+func (d *Disk) CheckDue() <-chan struct{} { return d.checkDue }
+
+// use counts bytes that are no longer free.
+func (d *Disk) use(bytes int) {
+	if d.untilCheck.Add(-int64(bytes)) < 0 {
+		select {
+		case d.checkDue <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// Claim announces that a snapshot needs this many more bytes, which are written without this Disk. Until the
+// next call, Check counts them as used, so that the log does not grow into them. Claim returns an error if
+// they must not be written now, because too little would be left for the log.
+func (d *Disk) Claim(bytes int) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	size := uint64(bytes)
+	d.use(int(size - min(size, d.claimed)))
+	d.claimed = size
+	usage, err := d.FS.GetDiskUsage(d.dir)
+	if err != nil {
+		return nil // the write will show whether they fit
+	}
+	// A small snapshot may leave less than the reserve, because only a snapshot lets the log shrink.
+	forLog := min(size, reserveFor(usage))
+	if free := usage.AvailBytes + uint64(d.held)*part; usage.AvailBytes < size || free < size+forLog {
+		return fmt.Errorf("%w: a snapshot does not fit beside the log in %q: free some space", syscall.ENOSPC, d.dir)
+	}
+	return nil
 }
 
 // roomFor returns how much a node with this much free space may store. A node whose disk was
@@ -155,6 +203,6 @@ func (d *Disk) retry(write func() error) error {
 // Snapshots and backups are received only if they fit into the rest.
 func (d *Disk) GetDiskUsage(path string) (vfs.DiskUsage, error) {
 	usage, err := d.FS.GetDiskUsage(path)
-	usage.AvailBytes -= min(usage.AvailBytes, maxReserve, usage.TotalBytes/8)
+	usage.AvailBytes -= min(usage.AvailBytes, reserveFor(usage))
 	return usage, err
 }

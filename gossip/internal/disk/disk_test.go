@@ -125,3 +125,49 @@ func TestReserveIsCreatedOnlyOnNearlyFullDisk(t *testing.T) {
 		t.Errorf("the reserve has %d files, want none", d.held)
 	}
 }
+
+// fixedDisk has 64 MiB, which is too small for files in the reserve.
+type fixedDisk struct {
+	vfs.FS
+	free uint64
+}
+
+func (d fixedDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	return vfs.DiskUsage{AvailBytes: d.free, TotalBytes: 64 << 20}, nil
+}
+
+func TestClaimLeavesSpaceForLog(t *testing.T) {
+	for _, test := range []struct {
+		freeMiB, claimMiB int
+		fits              bool
+		room              raft.Room
+	}{
+		{40, 20, true, raft.RoomForAll},
+		{40, 32, true, raft.OnlyReserve},
+		{40, 33, false, raft.OnlyReserve},
+		{40, 100, false, raft.OnlyReserve},
+		{3, 1, true, raft.NoRoom},
+		{3, 2, false, raft.NoRoom},
+	} {
+		d := newDisk(fixedDisk{vfs.NewMem(), uint64(test.freeMiB) << 20}, dataDir, slog.New(slog.DiscardHandler))
+		if err := d.Claim(test.claimMiB << 20); (err == nil) != test.fits {
+			t.Errorf("%+v: the error is %v", test, err)
+		}
+		check(t, d, test.room)
+	}
+}
+
+func TestCheckIsDueAfterManyBytes(t *testing.T) {
+	d := newDisk(fixedDisk{vfs.NewMem(), 40 << 20}, dataDir, slog.New(slog.DiscardHandler))
+	check(t, d, raft.RoomForAll)
+	f, err := d.Create("file", vfs.WriteCategoryUnspecified)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	for want := range 2 {
+		if _, err := f.Write(make([]byte, 1<<20)); err != nil || len(d.CheckDue()) != want {
+			t.Errorf("after %d MiB, %d checks are due (error %v)", want+1, len(d.CheckDue()), err)
+		}
+	}
+}

@@ -114,6 +114,7 @@ func (f file) synced(err error) error {
 
 // Write implements [vfs.File]. A full disk can end a write in the middle.
 func (f file) Write(p []byte) (written int, err error) {
+	defer f.disk.use(len(p))
 	err = f.disk.retry(func() error {
 		n, err := f.File.Write(p[written:])
 		written += n
