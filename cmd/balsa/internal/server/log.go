@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"time"
 
 	"balsa/raft/logstore"
@@ -49,6 +50,7 @@ func (s *server) checkNotReplica() error {
 // was interrupted.
 func (s *server) checkLogExists() error {
 	files, err := os.ReadDir(s.stateDir())
+	files = slices.DeleteFunc(files, func(f fs.DirEntry) bool { return f.Name() == "lost+found" }) // of a mounted disk
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(files) == 0 {
 		return nil
 	}

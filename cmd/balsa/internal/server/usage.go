@@ -2,9 +2,8 @@ package server
 
 import (
 	"context"
-	"errors"
 	"io/fs"
-	"path/filepath"
+	"os"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -27,10 +26,13 @@ type diskUsage struct{ size, available uint64 }
 // watchDisk measures the disk usage now and then. Requests for the metrics do not measure it
 // themselves, because a stalled disk would block them when they are needed most.
 func (s *server) watchDisk(ctx context.Context) {
-	for {
-		if usage, err := measureDisk(s.cfg.DataDir); err == nil {
-			s.metrics.disk.Store(&usage)
+	for failed := false; ; {
+		usage, err := s.measureDisk()
+		if err != nil && !failed {
+			s.log.Warn("cannot measure the free disk space, so the storage metrics are missing: check the data directory", "error", err)
 		}
+		failed = err != nil
+		s.metrics.disk.Store(usage)
 		select {
 		case <-afterAbout(diskInterval):
 		case <-ctx.Done():
@@ -39,23 +41,37 @@ func (s *server) watchDisk(ctx context.Context) {
 	}
 }
 
-func measureDisk(dir string) (diskUsage, error) {
-	var usage diskUsage
-	err := filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {
+// measureDisk measures the data directory. The log or the state may be linked to another disk, or have one
+// mounted, and then the disk with the least free space counts.
+func (s *server) measureDisk() (*diskUsage, error) {
+	disk, err := vfs.Default.GetDiskUsage(s.cfg.DataDir)
+	if err != nil {
+		return nil, err
+	}
+	usage := &diskUsage{size: sizeOfFiles(s.cfg.DataDir), available: disk.AvailBytes}
+	for _, dir := range []string{s.logDir(), s.stateDir()} {
+		if disk, err := vfs.Default.GetDiskUsage(dir); err == nil {
+			usage.available = min(usage.available, disk.AvailBytes)
+		}
+		if _, err := os.Readlink(dir); err == nil {
+			usage.size += sizeOfFiles(dir)
+		}
+	}
+	return usage, nil
+}
+
+// sizeOfFiles adds up the files below dir, which may be a link. It skips those that it cannot read: they are
+// not the node's, like lost+found, or Pebble has just deleted them.
+func sizeOfFiles(dir string) (size uint64) {
+	_ = fs.WalkDir(os.DirFS(dir), ".", func(_ string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.Type().IsRegular() {
-			var info fs.FileInfo
-			if info, err = entry.Info(); err == nil {
-				usage.size += uint64(info.Size())
+			if info, err := entry.Info(); err == nil {
+				size += uint64(info.Size())
 			}
 		}
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil // Pebble has deleted it in the meantime
-		}
-		return err
+		return nil
 	})
-	disk, diskErr := vfs.Default.GetDiskUsage(dir)
-	usage.available = disk.AvailBytes
-	return usage, errors.Join(err, diskErr)
+	return size
 }
 
 // watchKeys counts the keys again whenever the store has changed. The store does not know their
