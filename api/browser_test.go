@@ -2,7 +2,10 @@ package api_test
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"balsa/api"
@@ -109,5 +112,37 @@ func TestTokenInBrowser(t *testing.T) {
 	status := browser.Evaluate[string](page, "document.querySelector('"+write+" .live-responses-table tbody .response-col_status').textContent")
 	if !strings.HasPrefix(strings.TrimSpace(status), "200") {
 		t.Errorf("Swagger UI shows status %q, want 200", status)
+	}
+}
+
+// Two clusters follow each other at one address, and give different values the same revision.
+func TestBrowserKeepsNoValueOfEarlierCluster(t *testing.T) {
+	level.CI(t)
+	var current atomic.Pointer[http.Handler]
+	newCluster := func(value string) {
+		store := apitest.NewStore(t)
+		if _, err := store.InSession(kv.RequestID{}).Put(t.Context(), []byte("k"), []byte(value)); err != nil {
+			t.Fatal(err)
+		}
+		current.Store(new(api.New(api.Config{Store: apitest.Always(store), Cluster: &apitest.Cluster{}})))
+	}
+	newCluster("")
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { (*current.Load()).ServeHTTP(w, r) }))
+	t.Cleanup(server.Close)
+	page := browser.Open(t, server.URL+"/healthz")
+	for _, value := range []string{"first", "second"} {
+		newCluster(value)
+		for _, path := range []string{"/api/kv/k", "/api/read/k", "/api/consistent_read/k", "/api/kv?prefix=k"} {
+			for _, mode := range []string{"force-cache", "default"} { // the back button acts like the first
+				got := browser.Evaluate[string](page, fmt.Sprintf("fetch(%q, {cache: %q}).then(r => r.text())", path, mode))
+				if !strings.Contains(got, value) {
+					t.Errorf("%s with the cache mode %s: %s, want %s", path, mode, got, value)
+				}
+			}
+		}
+	}
+	const conditional = "fetch('/api/kv/k').then(r => fetch(r.url, {headers: {'If-None-Match': r.headers.get('ETag')}})).then(r => r.status)"
+	if status := browser.Evaluate[int](page, conditional); status != http.StatusNotModified {
+		t.Errorf("the page's own condition gets %d, want 304", status)
 	}
 }

@@ -98,7 +98,7 @@
 // /api/kv/{key} follows RFC 9110, and supports HEAD and Expect: 100-continue. If-Match and
 // If-None-Match take * or a list of tags, with or without quotes. Weak tags match only in
 // If-None-Match. A read ignores Range and conditions with dates. Responses have Cache-Control:
-// no-cache and Vary: Accept. On every route, a request with a Content-Encoding gets 415.
+// no-store and Vary: Accept. On every route, a request with a Content-Encoding gets 415.
 //
 // It differs from the RFC in these ways:
 //

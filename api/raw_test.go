@@ -233,7 +233,7 @@ func TestConditionsMayHaveSeveralLines(t *testing.T) {
 	send(t, "PUT", server.URL+"/api/kv/k", "value")
 	for header, status := range map[string]int{"If-None-Match": 304, "If-Match": 200} {
 		got := send(t, "GET", server.URL+"/api/kv/k", "", header, `"7"`, header, `"1"`)
-		if got.status != status || got.header.Get("Vary") != "Accept" || got.header.Get("Cache-Control") != "no-cache" {
+		if got.status != status || got.header.Get("Vary") != "Accept" || got.header.Get("Cache-Control") != "no-store" {
 			t.Errorf("%s: %d with %v, want %d with Vary and Cache-Control", header, got.status, got.header, status)
 		}
 	}

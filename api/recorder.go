@@ -51,9 +51,9 @@ func (h *handler) begin(w http.ResponseWriter, r *http.Request) *recorder {
 	header[wire.HeaderNode] = h.nodeID
 	header["X-Content-Type-Options"] = noSniff
 	if r.Method == http.MethodGet || r.Method == http.MethodHead {
-		// Caches must revalidate a stored response before each use. They do not store
-		// responses to other methods (RFC 9110, 9.3.3).
-		header["Cache-Control"] = noCache
+		// Revalidation is not enough: a later cluster at this address can give another value the
+		// same revision. Caches do not store responses to other methods (RFC 9110, 9.3.3).
+		header["Cache-Control"] = noStore
 	}
 	if heard := h.config.LeaderContact; heard != nil && !heard() {
 		header[wire.HeaderLeaderContact] = never
@@ -63,7 +63,7 @@ func (h *handler) begin(w http.ResponseWriter, r *http.Request) *recorder {
 
 var (
 	noSniff = []string{"nosniff"}
-	noCache = []string{"no-cache"}
+	noStore = []string{"no-store"}
 	never   = []string{"never"}
 )
 

@@ -19,7 +19,7 @@ func TestReadsReturnWrittenValueAndRevision(t *testing.T) {
 		got := send(t, "GET", server.URL+path, "")
 		wantBody(t, got, 200, `{"key":"hello","value":"world","revision":1,"applied_index":2}`)
 		for name, want := range map[string]string{
-			"Content-Type": "application/json", "Cache-Control": "no-cache", "X-Content-Type-Options": "nosniff",
+			"Content-Type": "application/json", "Cache-Control": "no-store", "X-Content-Type-Options": "nosniff",
 			wire.HeaderNode: "7", wire.HeaderLeader: "3",
 		} {
 			if value := got.header.Get(name); value != want {

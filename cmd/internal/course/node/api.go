@@ -31,6 +31,7 @@ func (n *node) apiHandler() http.Handler {
 		ctx, cancel := context.WithTimeout(r.Context(), timeoutOf(r))
 		defer cancel()
 		w.Header().Set(wire.HeaderNode, fmt.Sprint(uint64(n.cfg.ID)))
+		w.Header().Set("Cache-Control", "no-store")
 		if r.URL.Path == StatusPath {
 			n.serveStatus(ctx, w)
 			return
