@@ -84,6 +84,16 @@ func (b *requestBody) drain() {
 	}
 }
 
+// hasBody reports whether a request has a body that is not empty. A chunked body announces no length,
+// so hasBody consumes its first byte.
+func hasBody(r *http.Request) bool {
+	if r.ContentLength >= 0 {
+		return r.ContentLength > 0
+	}
+	_, err := io.ReadFull(r.Body, make([]byte, 1))
+	return err != io.EOF
+}
+
 // checkEncoding rejects a compressed body (RFC 9110, 12.5.3 and 15.5.16). The store keeps no
 // headers, so readers would take the compressed bytes for the value.
 func checkEncoding(op *huma.Operation, w http.ResponseWriter, r *http.Request) *problem {

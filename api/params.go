@@ -105,7 +105,7 @@ func checkWrite(op *huma.Operation, r *http.Request) string {
 			return fmt.Sprintf("the header %s is empty", name)
 		}
 	}
-	if op.RequestBody == nil && r.ContentLength != 0 {
+	if op.RequestBody == nil && hasBody(r) {
 		return "a body is not supported here"
 	}
 	return ""

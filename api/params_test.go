@@ -107,3 +107,23 @@ func TestWritesDoNotIgnoreConditions(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptyChunkedBodyIsNoBody(t *testing.T) {
+	server := serve(t, apitest.NewStore(t), &apitest.Cluster{})
+	try := func(request, rest string) reply {
+		send(t, "PUT", server.URL+"/api/kv/k", "v")
+		return rawRequest(t, server.Listener.Addr().String(), request+" HTTP/1.1\r\nHost: localhost\r\n"+rest)
+	}
+	const chunked = "Transfer-Encoding: chunked\r\n\r\n"
+	for _, request := range []string{
+		"GET /api/kv/k", "PUT /api/kv/k", "DELETE /api/kv/k", "POST /api/sessions", "PUT /api/sessions/1", "DELETE /api/sessions/1",
+		"DELETE /api/members/2", "POST /api/leader", "PUT /api/log-level/info",
+	} {
+		if got, want := try(request, chunked+"0\r\n\r\n"), try(request, "\r\n"); got.status != want.status {
+			t.Errorf("%s: %d %s, want %d", request, got.status, got.body, want.status)
+		}
+	}
+	for _, body := range []string{"1\r\nx\r\n0\r\n\r\n", "not a chunk\r\n"} {
+		wantProblem(t, try("DELETE /api/kv/k", chunked+body), wire.InvalidRequest)
+	}
+}
