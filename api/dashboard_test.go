@@ -147,3 +147,26 @@ func TestDataInBrowser(t *testing.T) {
 		t.Errorf("the page has %d elements", n)
 	}
 }
+
+func TestCommandIsCopiedInBrowser(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	server := serveConfig(t, api.Config{
+		Store: apitest.Always(apitest.NewStore(t)), Cluster: &apitest.Cluster{ViewValue: exampleView(t)}, AllowedHosts: []string{"node.test"},
+	})
+	for host, secure := range map[string]bool{"127.0.0.1": true, "node.test": false} {
+		page := browser.Open(t, strings.Replace(server.URL, "127.0.0.1", host, 1)+"/ui")
+		if got := browser.Evaluate[bool](page, "isSecureContext"); got != secure {
+			t.Fatalf("%s: isSecureContext is %v", host, got)
+		}
+		page.Do(chromedp.Click(chromedp.CSS("#advice button")), chromedp.Click(chromedp.CSS(`#views a[href="#keys"]`)),
+			chromedp.Click(chromedp.CSS("#prefix")))
+		page.Press(kb.Paste)
+		pasted := browser.Evaluate[string](page, "document.getElementById('prefix').value")
+		command := browser.Evaluate[string](page, "document.querySelector('#advice code').textContent")
+		label := browser.Evaluate[string](page, "document.querySelector('#advice button').textContent")
+		if pasted != command || label != "copied" {
+			t.Errorf("%s: the button shows %q, and the clipboard has %q; want %q", host, label, pasted, command)
+		}
+	}
+}

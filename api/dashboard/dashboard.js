@@ -127,10 +127,11 @@ $('login').onsubmit = async submit => {
   await load()
   show()
 }
-$('advice').onclick = async click => {
+$('advice').onclick = click => {
   if (!click.target.closest('button')) return
-  await navigator.clipboard.writeText(click.target.previousSibling.textContent)
-  click.target.textContent = 'copied'
+  // navigator.clipboard exists only with HTTPS and on localhost.
+  getSelection()?.selectAllChildren(click.target.previousSibling)
+  click.target.textContent = document.execCommand('copy') ? 'copied' : 'selected'
 }
 addEventListener('resize', draw)
 addEventListener('hashchange', draw)

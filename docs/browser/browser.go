@@ -34,7 +34,8 @@ type Page struct {
 	exceptions []string
 }
 
-// Open opens the address. It skips the test with -short, or if there is no browser.
+// Open opens the address. It skips the test with -short, or if there is no browser. Host names that
+// end in .test lead to 127.0.0.1, but the browser trusts them no more than another machine.
 func Open(t *testing.T, address string) *Page {
 	t.Helper()
 	if testing.Short() {
@@ -42,7 +43,8 @@ func Open(t *testing.T, address string) *Page {
 	}
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(find(t)), chromedp.NoSandbox,
 		chromedp.DisableGPU, chromedp.WindowSize(1280, 800),
-		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true))
+		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true),
+		chromedp.Flag("host-resolver-rules", "MAP *.test 127.0.0.1"), chromedp.Flag("no-proxy-server", true))
 	allocator, stop := chromedp.NewExecAllocator(context.Background(), options...)
 	t.Cleanup(stop)
 	p := &Page{t: t}
