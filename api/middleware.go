@@ -89,11 +89,11 @@ func checkReserved(w http.ResponseWriter, r *http.Request) *problem {
 // that is an IP address cannot have been rebound.
 func (h *handler) checkHost(r *http.Request) *problem {
 	host := hostname(r.Host)
-	if !overLoopback(r.Context()) || h.hosts[host] || strings.HasSuffix(host, ".localhost") || isIP(host) || slices.Contains(HealthPaths, r.URL.Path) {
+	if !h.mayBeFromLoopback(r.Context()) || h.hosts[host] || strings.HasSuffix(host, ".localhost") || isIP(host) || slices.Contains(HealthPaths, r.URL.Path) {
 		return nil
 	}
 	return newProblem(wire.HostNotAllowed, fmt.Sprintf(
-		"the host %q is not allowed over the loopback interface: use localhost or an IP address, or add the name to --allowed-hosts", host))
+		"the host %q is not allowed: use localhost or an IP address, or add the name to --allowed-hosts", host))
 }
 
 // allowedHosts returns the names that checkHost accepts, as a set.
@@ -105,7 +105,13 @@ func (c Config) allowedHosts() map[string]bool {
 	return allowed
 }
 
-func overLoopback(ctx context.Context) bool {
+// mayBeFromLoopback reports whether the client may have connected to a loopback address. A port that
+// Docker forwards from there arrives on another interface, so the operator must declare it: see
+// Config.AllowedHosts. A node with tokens needs no such help, because the page has none.
+func (h *handler) mayBeFromLoopback(ctx context.Context) bool {
+	if h.config.Access == nil && slices.Contains(h.config.AllowedHosts, "localhost") {
+		return true
+	}
 	local, ok := ctx.Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	return ok && local.IP.IsLoopback()
 }

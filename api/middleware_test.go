@@ -111,6 +111,33 @@ func TestLoopbackRejectsForeignHostNames(t *testing.T) {
 	}
 }
 
+// Docker forwards a port from the machine's loopback interface to the container's own address.
+func TestForwardedPortRejectsForeignHostNames(t *testing.T) {
+	forwarded := api.Config{AllowedHosts: []string{"localhost", "node1"}}
+	ctx := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv4(172, 18, 0, 2)})
+	for _, test := range []struct {
+		config  api.Config
+		url     string
+		allowed bool
+	}{
+		{forwarded, "evil.example:3001/api/kv", false},
+		{forwarded, "evil.example:3001/healthz", true},
+		{forwarded, "localhost:3001/api/kv", true},
+		{forwarded, "127.0.0.1:3001/api/kv", true},
+		{forwarded, "node1:8080/api/kv", true},
+		{api.Config{}, "db1.example/api/kv", true},
+		{api.Config{AllowedHosts: []string{"proxy.example"}}, "db1.example/api/kv", true},
+		{api.Config{AllowedHosts: []string{"localhost"}, Access: newTokens(t).file}, "db1.example/api/kv", true},
+	} {
+		test.config.Store, test.config.Cluster = apitest.Always(apitest.NewStore(t)), &apitest.Cluster{}
+		got := httptest.NewRecorder()
+		api.New(test.config).ServeHTTP(got, httptest.NewRequestWithContext(ctx, "GET", "http://"+test.url, nil))
+		if strings.Contains(got.Body.String(), wire.HostNotAllowed) == test.allowed {
+			t.Errorf("%s with the hosts %q: %d %s", test.url, test.config.AllowedHosts, got.Code, got.Body)
+		}
+	}
+}
+
 func TestCrossOriginWritesAreRejected(t *testing.T) {
 	store := apitest.NewStore(t)
 	server := serve(t, store, &apitest.Cluster{})

@@ -187,7 +187,7 @@ var ProblemTypes = []ProblemType{
 		Explanation: "The body must be JSON, unless it is a raw value. No body may be compressed.",
 		Remedy:      "Send Content-Type: application/json, or none, and no Content-Encoding."},
 	{URI: HostNotAllowed, Title: "Host not allowed", Status: http.StatusMisdirectedRequest,
-		Explanation: "A request over the loopback interface named a host that this node does not know. DNS rebinding attacks look like this.",
+		Explanation: "A request named a host that this node does not know. DNS rebinding attacks look like this.",
 		Remedy:      "Use localhost or an IP address, or add the name to --allowed-hosts."},
 	{URI: OtherCluster, Title: "Other cluster", Status: http.StatusMisdirectedRequest,
 		Explanation: "The request is meant for a different cluster from this node's. The address is wrong, or the cluster was created anew, restored from a backup or recovered. Nothing was written.",

@@ -109,7 +109,7 @@ type Config struct {
 	// that it follows from Memory.
 	WatchHistory int
 	// AllowedHosts are the host names, in addition to localhost, that API requests over the
-	// loopback interface may use.
+	// loopback interface may use: see api.Config.
 	AllowedHosts []string
 	// AllowedOrigins are the origins whose web pages may use the API.
 	AllowedOrigins []string
