@@ -40,8 +40,11 @@ The command checks the whole file first, and writes nothing if it is invalid or 
 A pipe with more than 32 MiB needs space in $TMPDIR for that.
 
 Existing keys are overwritten with the file's values, and other keys stay as they are. If a key
-occurs twice, the last value wins. etcd's leased keys and Consul's locks are skipped, because
-imported keys do not expire.
+occurs twice, the last value wins.
+
+Imported keys do not expire, so etcd's leased keys are skipped, and so are the keys of consul lock
+and of Lock and Semaphore in Consul's Go client. Consul's export does not mark other locks, such as
+those of consul kv put -acquire. Remove them from the file, or they become permanent.
 
 If the cluster fails meanwhile, some keys have been written. Run the command again.`,
 		Example: `  balsa import all.jsonl --dry-run

@@ -160,6 +160,9 @@ func TestExpiringKeysAreOmitted(t *testing.T) {
 		`{"Key":"b","Flags":0,"Value":null,"Session":"adf4238a"}`,
 		fmt.Sprintf(`{"key":"b","flags":%d,"value":""}`, uint64(consulLock)),
 		fmt.Sprintf(`{"key":"b","flags":%d,"value":""}`, uint64(consulSemaphore)),
+		`{"key":"b","flags":3304740253564472300,"value":""}`, // the same two after jq 1.6
+		`{"key":"b","flags":16210313421097357000,"value":""}`,
+		`{"key":"b","flags":3.3047402535644723e+18,"value":""}`,
 	} {
 		if got, summary, err := readAll(expiring+ownA, Options{}); err != nil || !slices.Equal(got, []string{"a=prod"}) || summary.Expiring != 1 {
 			t.Errorf("%s: %q, %+v, %v", expiring, got, summary, err)

@@ -95,7 +95,7 @@ func (r record) expires(format string) bool {
 	if format == Etcd {
 		return r.isSet("lease")
 	}
-	flags := r.number("flags")
+	flags, _ := strconv.ParseFloat(r.scalar("flags"), 64) // jq 1.6 and JavaScript round all numbers to this type
 	return r.isSet("session") || format == Consul && (flags == consulLock || flags == consulSemaphore)
 }
 
