@@ -44,7 +44,6 @@ const (
 )
 
 func explainInvalid(invalid x509.CertificateInvalidError) string {
-	const day = "2006-01-02"
 	certificate, now := invalid.Cert, time.Now()
 	switch {
 	case invalid.Reason == x509.IncompatibleUsage:
@@ -52,19 +51,21 @@ func explainInvalid(invalid x509.CertificateInvalidError) string {
 	case invalid.Reason != x509.Expired:
 		return fmt.Sprintf("%s is invalid: %v; create a new one with balsa cert", describe(certificate), invalid)
 	case now.Before(certificate.NotBefore):
-		return fmt.Sprintf("%s is valid from %s on, but today is %s for this machine: correct the clock",
-			describe(certificate), certificate.NotBefore.Format(day), now.Format(day))
+		return fmt.Sprintf("%s is not valid until %s, and this machine's clock shows %s: correct the clock here, or where the certificate was created",
+			describe(certificate), inUTC(certificate.NotBefore), inUTC(now))
 	}
-	return fmt.Sprintf("%s expired on %s: create a new one with balsa cert, or correct the clock of this machine, for which today is %s",
-		describe(certificate), certificate.NotAfter.Format(day), now.Format(day))
+	return fmt.Sprintf("%s expired on %s: create a new one with balsa cert, or correct the clock of this machine, which shows %s",
+		describe(certificate), inUTC(certificate.NotAfter), inUTC(now))
 }
+
+func inUTC(t time.Time) string { return t.UTC().Format(time.DateTime + " UTC") }
 
 // explainAlert explains why the other side has ended the handshake. crypto/tls has no public type
 // for alerts.
 func explainAlert(alert string) string {
 	switch strings.TrimPrefix(alert, "tls: ") {
 	case "expired certificate":
-		return "the other side reports that the certificate of this one has expired: create a new one with balsa cert, or correct the clock of the other machine"
+		return "the other side reports that the certificate of this one has expired or is not valid yet: create a new one with balsa cert, or correct the clock of the other machine"
 	case "unknown certificate authority":
 		return "the other side does not know the CA of this one: give both the same ca.crt"
 	case "certificate required":

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 	"unicode"
 )
@@ -232,4 +233,20 @@ func TestAlertOfBrowserIsExplained(t *testing.T) {
 	if explanation := Explain(err); !strings.Contains(explanation, "rejects the certificate of this one") {
 		t.Errorf("%v is explained as %q", err, explanation)
 	}
+}
+
+// A clock is often wrong by less than a day, and its time zone may not be the certificate's.
+func TestValidityIsExplainedWithTimes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		now := time.Now().In(time.FixedZone("", 5*3600))
+		for want, certificate := range map[string]*x509.Certificate{
+			"2000-01-01 00:00:30 UTC": {NotBefore: now.Add(30 * time.Second)},
+			"1999-12-31 23:59:30 UTC": {NotAfter: now.Add(-30 * time.Second)},
+		} {
+			got := Explain(x509.CertificateInvalidError{Cert: certificate, Reason: x509.Expired})
+			if !strings.Contains(got, want) || !strings.Contains(got, "2000-01-01 00:00:00 UTC") {
+				t.Errorf("%q, want %s and the current time", got, want)
+			}
+		}
+	})
 }

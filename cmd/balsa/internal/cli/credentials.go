@@ -151,7 +151,7 @@ func (c *credentials) current() (*tls.Config, string) {
 	if expires := c.directory.Expires(); !expires.IsZero() && time.Until(expires) < expiryWarning && time.Since(c.warned) > 24*time.Hour {
 		c.warned = time.Now()
 		notice(c.notices, "the certificate in %s is valid until %s: replace it; this command reads the new one without a restart",
-			cmp.Or(c.certificates.Cert, c.certificates.Dir), expires.Format(time.DateOnly))
+			cmp.Or(c.certificates.Cert, c.certificates.Dir), expires.UTC().Format(time.DateTime+" UTC"))
 	}
 	return c.directory.Client(), c.token
 }

@@ -119,13 +119,13 @@ func (s *server) expiryProblem(now time.Time) string {
 		return ""
 	}
 	expires := s.certs.Expires()
-	day := expires.Format(time.DateOnly)
-	text := fmt.Sprintf("the certificate of node %d expires on %s", s.cfg.ID, day)
+	when := expires.UTC().Format(time.DateTime + " UTC")
+	text := fmt.Sprintf("the certificate of node %d expires on %s", s.cfg.ID, when)
 	switch {
 	case expires.Sub(now) >= expiryWarning:
 		return ""
 	case !now.Before(expires):
-		text = fmt.Sprintf("node %d cannot open new connections, because its certificate expired on %s", s.cfg.ID, day)
+		text = fmt.Sprintf("node %d cannot open new connections, because its certificate expired on %s", s.cfg.ID, when)
 	}
 	return text + "; create a new one with balsa cert, and copy it to " + cmp.Or(s.cfg.CertFile, s.cfg.CertsDir)
 }
