@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -139,13 +140,25 @@ func (t *Transport) acceptPeer(nc net.Conn) error {
 // resets it, and the peer might never receive the answer.
 func (t *Transport) rejectPeer(nc net.Conn, h hello, refusal *Refusal) {
 	t.refused.add(t.log, refusal.level(), nc.RemoteAddr(), h.from.Node, refusal.Code.Error(), "remedy", refusal.Message)
-	if _, err := nc.Write(answer{code: refusal.Code, from: t.identity(), message: refusal.Message}.encode()); err != nil {
+	reply := answer{code: refusal.Code, from: t.identity(), message: refusal.Message}.encode()
+	if refusal.Code == NotBalsa {
+		reply = httpRefusal(refusal.Message)
+	}
+	if _, err := nc.Write(reply); err != nil {
 		return
 	}
 	if half, ok := nc.(interface{ CloseWrite() error }); ok {
 		half.CloseWrite()
 		io.CopyN(io.Discard, nc, 4<<10)
 	}
+}
+
+// httpRefusal is the answer to a process that is not a node, and so is most likely a client with the
+// wrong port. The API's problem type tells it that nothing was written, so it tries its other addresses.
+func httpRefusal(message string) []byte {
+	const header = "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/problem+json\r\nConnection: close\r\n"
+	body := fmt.Sprintf(`{"type":"/problems/not-ready","title":"Not ready","status":503,"detail":%q}`+"\n", message)
+	return fmt.Appendf(nil, "%sContent-Length: %d\r\n\r\n%s", header, len(body), body)
 }
 
 // inboundConnections holds the connections that other nodes have made to this one.

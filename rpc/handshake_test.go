@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/binary"
 	"encoding/hex"
@@ -8,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -151,7 +153,6 @@ func TestConnectionFromOtherProtocol(t *testing.T) {
 		send []byte
 		want RefusalCode
 	}{
-		{"HTTP", []byte("GET / HTTP/1.1\r\nHost: balsa\r\n\r\n"), NotBalsa},
 		{"TLS", append([]byte{22, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3}, make([]byte, 500)...), WrongCertificate},
 		{"a later version with a longer hello", append(later, make([]byte, 1000)...), WrongVersion},
 		{"a flipped bit", damaged, Malformed},
@@ -171,6 +172,19 @@ func TestConnectionFromOtherProtocol(t *testing.T) {
 				t.Errorf("after the answer: %v, want an orderly end", err)
 			}
 		})
+	}
+}
+
+func TestHTTPClientCanReadRefusal(t *testing.T) {
+	c := rawDial(t, start(t, newDirectory(), 1, &host{}, withTLS(nil)).addr)
+	c.send([]byte("GET / HTTP/1.1\r\nHost: balsa\r\n\r\n"))
+	response, err := http.ReadResponse(bufio.NewReader(c), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	body, err := io.ReadAll(response.Body)
+	if err != nil || response.StatusCode != http.StatusServiceUnavailable || !strings.Contains(string(body), "API port") {
+		t.Errorf("%s with %q, %v", response.Status, body, err)
 	}
 }
 

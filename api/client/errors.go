@@ -135,7 +135,10 @@ func transportError(r request, address string, connected bool, cause error) *Err
 		// The node verifies the certificate of the client after the client has sent its request,
 		// and does not read that if it rejects the certificate.
 		alert, ok := errors.AsType[*net.OpError](cause)
-		connected = connected && !(ok && alert.Op == "remote error" && strings.Contains(alert.Error(), "certificate"))
+		if ok && alert.Op == "remote error" && strings.Contains(alert.Error(), "certificate") {
+			connected = false
+			text += "; also check that this is the API port, because the rpc port rejects all clients"
+		}
 		cause = &handshakeError{text, cause}
 	}
 	e := &Error{Kind: ErrUnavailable, Address: address, Cause: cause, retryable: true}
