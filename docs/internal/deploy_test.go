@@ -81,6 +81,20 @@ func TestDashboardQueries(t *testing.T) {
 	promtool(t, "check", "rules", file)
 }
 
+func TestLatencyOfWritesHasAllOperations(t *testing.T) {
+	selectors := regexp.MustCompile(`operation=~\\"([^"]*\bput\b[^"]*)\\"`).FindAllStringSubmatch(readDeployFile(t, "grafana.json"), -1)
+	if len(selectors) == 0 {
+		t.Fatal("no query selects writes")
+	}
+	for _, selector := range selectors {
+		for _, operation := range []string{"write", "delete", "batch", "txn"} {
+			if !slices.Contains(strings.Split(selector[1], "|"), operation) {
+				t.Errorf("%s omits %s", selector[0], operation)
+			}
+		}
+	}
+}
+
 // The nodes of a cluster have every metric that the alerts, their tests and the dashboard use.
 func TestMonitoredMetricsExist(t *testing.T) {
 	level.CI(t)
