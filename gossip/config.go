@@ -67,7 +67,7 @@ type Config struct {
 	// could not, because it may be set back. 0 means that there is no counter.
 	Generation uint64
 	// Log, if set, describes the Raft log of this node when gossip finds a copy of its data
-	// directory. It must be quick, and must not call gossip.
+	// directory. It must be quick, and safe for concurrent use.
 	Log func() LogSummary
 	// Expect is the number of nodes, including this one, that bootstrap a cluster
 	// together, up to 255. 0 means that this node does not bootstrap one.

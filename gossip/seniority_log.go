@@ -47,10 +47,13 @@ func (v *view) encodeLogs() (texts []string) {
 }
 
 // compareLogs compares the log of a copy with that of this run. The texts are those that the copy has sent.
-// ok is false if they have no summary for this run yet.
+// ok is false if they have no summary for this run yet. It releases v.mu while it asks for its own summary.
 func (v *view) compareLogs(r *record, texts []string) (order int, ok bool) {
 	if r.ownLog == nil {
-		r.ownLog = new(v.log())
+		v.mu.Unlock() // the summary comes from Raft's loop, which may be waiting in Addresses
+		summary := v.log()
+		v.mu.Lock()
+		r.ownLog = cmp.Or(r.ownLog, &summary) // another exchange may have been faster
 	}
 	for _, text := range texts {
 		var from, to string

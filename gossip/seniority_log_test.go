@@ -73,3 +73,18 @@ func TestExactlyOneRunContinuesWhileBothLogsGrow(t *testing.T) {
 		wantCopyStops(t, continues, stops)
 	})
 }
+
+// The summary comes from Raft's loop, which may be asking gossip for an address at that moment.
+func TestLogMayWaitForCallerOfGossip(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *memoryNetwork) {
+		var original atomic.Pointer[Gossip]
+		c := testConfig(t, 1)
+		c.Log = func() LogSummary {
+			original.Load().Addresses(2, UUID{})
+			return LogSummary{}
+		}
+		original.Store(n.start(t, c))
+		pass(time.Minute)
+		wantCopyStops(t, original.Load(), n.start(t, copyOf(c, 1)))
+	})
+}

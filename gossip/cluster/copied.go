@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"balsa/gossip"
 	"balsa/raft"
@@ -34,11 +35,16 @@ func (s *Server) stopIfCopied(ctx context.Context) {
 	}
 }
 
+// summaryTimeout limits how long gossip waits for Raft's loop, which a program's logger can block.
+const summaryTimeout = 2 * time.Second
+
 // summarizeLog implements [gossip.Config].Log. It prefers the Raft node to the log store, which
 // would wait for a write in progress.
 func (s *Server) summarizeLog() gossip.LogSummary {
 	if m := s.member.Load(); m != nil {
-		if status, err := m.node.Status(context.Background()); err == nil && len(status.Terms) > 0 {
+		ctx, cancel := context.WithTimeout(context.Background(), summaryTimeout)
+		defer cancel()
+		if status, err := m.node.Status(ctx); err == nil && len(status.Terms) > 0 {
 			return gossip.LogSummary{
 				Term: uint64(status.Terms[len(status.Terms)-1].Term), Index: uint64(status.LastIndex),
 				Current: status.Leader != raft.None && status.LastIndex >= status.LeaderCommit,
