@@ -148,6 +148,10 @@ func (s *State) publish(entries []raft.Entry) {
 // HasChanged reports whether a key was written or a snapshot installed since OpenState.
 func (s *State) HasChanged() bool { return s.changed.Load() }
 
+// Writes returns the number of puts, deletions and transactions that were applied since OpenState, even
+// if their condition failed. Retries and the entries that maintain sessions and the clock do not count.
+func (s *State) Writes() uint64 { return s.writes.Load() }
+
 func (s *State) commit(batch *pebble.Batch) error {
 	size := batch.Len()
 	s.committing.Lock()
@@ -234,6 +238,7 @@ func (s *State) executeOne(batch *pebble.Batch, e *raft.Entry, o *outcome) error
 
 // executeRequest adds the effect of a write or a transaction to the batch.
 func (s *State) executeRequest(batch *pebble.Batch, i raft.Index, c command, o *outcome) error {
+	s.writes.Add(1)
 	if c.kind == commandTransaction {
 		return s.transact(batch, i, c.transaction, o)
 	}

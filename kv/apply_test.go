@@ -216,3 +216,17 @@ func TestUserKeysCannotReachInternalRecords(t *testing.T) {
 		t.Errorf("applied is %d, want %d", got, len(keys))
 	}
 }
+
+func TestOnlyRequestsForKeysCountAsWrites(t *testing.T) {
+	s := openMem(t)
+	retried := put("a", "1")
+	retried.request = RequestID{1, 1}
+	mustApply(t, s, logOf(
+		command{kind: commandOpenSession}, retried, retried, del("a"),
+		command{kind: commandAdvanceClock, elapsed: 1000},
+		command{kind: commandCloseSession, request: RequestID{Session: 1}},
+	))
+	if got := s.Writes(); got != 2 {
+		t.Errorf("%d writes, want 2", got)
+	}
+}

@@ -163,6 +163,8 @@ type State struct {
 
 	// changed is the result of HasChanged.
 	changed atomic.Bool
+	// writes is the result of Writes.
+	writes atomic.Uint64
 	// complete caches the result of checkComplete.
 	complete atomic.Bool
 	// version is a [StateVersion] that the state has reached, or 0. The version never falls.

@@ -83,7 +83,7 @@ func (c *cluster) leadsSince() int64 {
 	return since
 }
 
-// writes returns the committed entries per second in each interval of the past. Every node that
+// writes returns the clients' writes per second in each interval of the past. Every node that
 // is up to date measures the same; the highest number wins, because a node that was behind for a
 // moment measures too little.
 func (c *cluster) writes() []float64 {

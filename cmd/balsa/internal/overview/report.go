@@ -56,7 +56,7 @@ type Report struct {
 
 	// Past lists the changes of the node's role, oldest first. The last period lasts until Time.
 	Past []Period `json:"past,omitempty"`
-	// Writes are the entries per second that were committed in the latest intervals of length
+	// Writes are the clients' writes per second in the latest intervals of length
 	// [WriteInterval]. The last one ends at Time. A negative number means unknown.
 	Writes []float64 `json:"writes,omitempty"`
 	// Events are important events on this node.

@@ -34,10 +34,10 @@ type history struct {
 	configuration *raft.Configuration
 }
 
-// measurement is a commit index. It is useful to count writes if this node was up to date.
+// measurement is the number of writes applied so far. It is useful only if this node was up to date.
 type measurement struct {
 	at       time.Time
-	commit   raft.Index
+	writes   uint64
 	upToDate bool
 }
 
@@ -65,7 +65,6 @@ func (h *history) observe(now time.Time, status raft.Status) {
 			h.past = slices.Delete(h.past, 0, 1)
 		}
 	}
-	h.measureWrites(now, status)
 	h.observeMembers(now, status)
 }
 
@@ -80,18 +79,21 @@ func memberKind(status raft.Status) string {
 	return ""
 }
 
-// measureWrites counts the entries that were committed in each interval. Every member can do
+// measureWrites counts the writes that were applied in each interval. Every member can do
 // this, so that the past of the cluster survives its leader.
-func (h *history) measureWrites(now time.Time, status raft.Status) {
+func (h *history) measureWrites(now time.Time, status raft.Status, writes uint64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	passed := now.Sub(h.last.at)
 	if passed < overview.WriteInterval-statusInterval/2 { // this may be called a little early
 		return
 	}
-	m := measurement{now, status.CommitIndex, status.LeaderCommit <= status.CommitIndex+overview.CatchUpThreshold}
-	if !h.last.at.IsZero() {
+	m := measurement{at: now, writes: writes}
+	if !h.last.at.IsZero() { // a node that has just started is about to apply old entries
+		m.upToDate = status.Leader != raft.None && status.LeaderCommit <= status.CommitIndex+overview.CatchUpThreshold
 		rate := -1.0 // a node that was behind receives old entries, too
 		if m.upToDate && h.last.upToDate {
-			rate = float64(int(float64(m.commit-h.last.commit)/passed.Seconds() + 0.5))
+			rate = float64(int(float64(m.writes-h.last.writes)/passed.Seconds() + 0.5))
 		}
 		h.writes = append(h.writes, rate)
 		h.writes = h.writes[max(0, len(h.writes)-int(overview.PastTime/overview.WriteInterval)):]

@@ -40,10 +40,27 @@ func TestWritesAreUnknownWhileBehind(t *testing.T) {
 	now := time.Now()
 	h := newHistory(1, now)
 	for _, commit := range []struct{ own, leader raft.Index }{{0, 100_000}, {60_000, 100_000}, {100_000, 100_000}, {100_500, 100_500}, {100_500, 100_500}} {
-		h.observe(now, raft.Status{ID: 1, CommitIndex: commit.own, LeaderCommit: commit.leader})
+		h.measureWrites(now, raft.Status{ID: 1, Leader: 2, CommitIndex: commit.own, LeaderCommit: commit.leader}, uint64(commit.own))
 		now = now.Add(overview.WriteInterval)
 	}
 	if want := []float64{-1, -1, 100, 0}; !slices.Equal(h.writes, want) {
+		t.Errorf("%v, want %v", h.writes, want)
+	}
+}
+
+// The node applies its log again, sees only entries of the clock, is cut off, and catches up.
+func TestOldAndInternalEntriesAreNoWrites(t *testing.T) {
+	now := time.Now()
+	h := newHistory(1, now)
+	for _, step := range []struct {
+		leader raft.NodeID
+		commit raft.Index
+		writes uint64
+	}{{2, 0, 0}, {2, 500, 500}, {2, 505, 500}, {raft.None, 505, 500}, {2, 905, 900}, {2, 960, 950}} {
+		h.measureWrites(now, raft.Status{ID: 1, Leader: step.leader, CommitIndex: step.commit, LeaderCommit: step.commit}, step.writes)
+		now = now.Add(overview.WriteInterval)
+	}
+	if want := []float64{-1, 0, -1, -1, 10}; !slices.Equal(h.writes, want) {
 		t.Errorf("%v, want %v", h.writes, want)
 	}
 }

@@ -89,7 +89,7 @@ func (s *server) startMember() error {
 		})
 	})
 	m.tasks.run(state.RunFlusher)
-	s.background.run(func(ctx context.Context) { s.watch(ctx, m.node) })
+	s.background.run(func(ctx context.Context) { s.watch(ctx, n, state) })
 	return nil
 }
 
@@ -101,13 +101,14 @@ const statusInterval = time.Second
 const eventBuffer = 100
 
 // watch updates lastStatus and the history, and handles a failure of the Raft node.
-func (s *server) watch(ctx context.Context, n *node.Node) {
+func (s *server) watch(ctx context.Context, n *node.Node, state *kv.State) {
 	for {
 		changed := n.Changed() // before the status is read, so that no change is missed
 		s.heardFromLeader()
 		if status, err := n.Status(ctx); err == nil {
 			s.lastStatus.Store(&status)
 			s.history.observe(time.Now(), status)
+			s.history.measureWrites(time.Now(), status, state.Writes())
 			s.metrics.observeLeader(status)
 		}
 		select {
