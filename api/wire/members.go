@@ -28,7 +28,7 @@ type Member struct {
 	StayLearner bool   `json:"stay_learner,omitempty" doc:"true for a learner that is promoted only on request, because an operator has demoted it." example:"false"`
 	// Only a leader sets the fields below.
 	MatchIndex    *uint64           `json:"match_index,omitempty" doc:"Only from the leader: the last log entry up to which this member's log is known to match the leader's." example:"15"`
-	LastContactMS *int64            `json:"last_contact_ms,omitempty" doc:"Only from the leader: milliseconds since the last reply from this member." example:"12"`
+	LastContactMS *int64            `json:"last_contact_ms,omitempty" doc:"Only from the leader: milliseconds since the last reply from this member, or since the election if there was none." example:"12"`
 	CaughtUp      *int              `json:"caught_up_percent,omitempty" minimum:"0" maximum:"100" doc:"Only from the leader, for a member that is far behind: how much of the log, or of the snapshot in transfer, it has, in percent." example:"43"`
 	Snapshot      *SnapshotProgress `json:"snapshot,omitempty" doc:"Only from the leader: the snapshot that it is sending to this member. Missing if there is none."`
 	Note          string            `json:"note,omitempty" doc:"Only from the leader: the next membership change that it plans for this node, and what it is waiting for." example:"stable for 4 of 10 s"`

@@ -82,7 +82,7 @@ export function committed(view, at) {
 // terms draws a long log as one bar for each term. All servers have the same scale.
 function terms(view, server, at, y) {
   const runs = view.servers.flatMap(s => s.terms ?? [])
-  if (!runs.length) return ''
+  if (!runs.length || !server.up && !server.last) return '' // an unknown log is not an empty one
   const first = Math.min(...runs.map(r => r.first)), last = Math.max(...runs.map(r => r.last))
   const scale = at.logWidth / Math.max(1, last - first + 1)
   const top = y - 13, own = (server.last ?? 0) - first + 1

@@ -46,7 +46,13 @@ func (c *cluster) lane(n *node, start int64) view.Server {
 	case n.isMember():
 		s.Member = view.Learner
 	}
-	if r := n.report; r != nil {
+	switch r := n.report; {
+	case s.Up && !n.responds && n.isMember(): // only other nodes hear from it
+		s.Role, s.Term, s.Leader = wire.RoleFollower, c.source.Term, c.source.LeaderID
+		if n == c.leader {
+			s.Role = wire.RoleLeader
+		}
+	case r != nil && !n.outdated:
 		s.Role, s.Term, s.Leader = r.Role, r.Term, r.LeaderID
 		s.First, s.Last, s.Commit, s.Applied = r.FirstIndex, r.LastIndex, r.CommitIndex, r.AppliedIndex
 		s.Terms = r.Terms
@@ -86,8 +92,8 @@ func cut(runs []view.Run, last uint64) []view.Run {
 	return kept
 }
 
-// past returns the past of a node since start. If it does not respond and has never sent a report,
-// the past of another node shows at least when it was the leader.
+// past returns the past of a node since start. For the time after its last report, the past of another
+// node shows at least when it was the leader.
 func (c *cluster) past(n *node, start int64) []view.Period {
 	var past []view.Period
 	add := func(p view.Period) {
@@ -104,14 +110,17 @@ func (c *cluster) past(n *node, start int64) []view.Period {
 			past = append(past, p)
 		}
 	}
+	var reported int64
 	if n.report != nil {
+		reported = n.report.Time
 		add(view.Period{Since: start})
 		for _, p := range n.report.Past {
 			add(p.Period)
 		}
-	} else {
+	}
+	if n.report == nil || n.outdated {
 		for _, p := range c.source.Past {
-			p.Role = wire.RoleFollower
+			p.Since, p.Role = max(p.Since, reported), wire.RoleFollower
 			if p.Leader == n.ID {
 				p.Role = wire.RoleLeader
 			}
@@ -134,17 +143,18 @@ func (c *cluster) status(n *node) (status, detail string) {
 		}
 		return n.Status, ""
 	}
-	if last, known := n.lastIndex(); known {
+	last, known := n.lastIndex()
+	switch lag, _ := c.lag(n); {
+	case lag == 1 && n.condition != healthy:
+		detail = "1 entry behind"
+	case lag > 1 && n.condition != healthy:
+		detail = digits(lag) + " entries behind"
+	case !known:
+		detail = "last entry unknown"
+	case !n.responds || n.condition == unreachable:
+		detail = "last known entry " + index(last) // it may have more
+	default:
 		detail = "last entry " + index(last)
-		if n.condition == unreachable {
-			detail = "last known entry " + index(last) // it may have more
-		}
-		if c.leader != nil && c.leader.report != nil && c.leader.report.LastIndex > last && n.condition != healthy {
-			detail = "1 entry behind"
-			if lag := c.leader.report.LastIndex - last; lag > 1 {
-				detail = digits(lag) + " entries behind"
-			}
-		}
 	}
 	switch n.condition {
 	case unreachable:

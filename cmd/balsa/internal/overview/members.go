@@ -15,22 +15,32 @@ func (c *cluster) members() []wire.MemberReport {
 			m.ConfigurationIndex, m.Receiving = r.ConfigurationIndex, r.Receiving
 			m.State, m.Message = r.State, r.Message
 		}
-		if last, known := n.lastIndex(); known && c.leader != nil && c.leader.report != nil && n.isMember() && n.condition != diverged {
-			m.Lag = new(c.leader.report.LastIndex - min(last, c.leader.report.LastIndex))
+		if lag, known := c.lag(n); known {
+			m.Lag = &lag
 		}
 		all = append(all, m)
 	}
 	return all
 }
 
+// lag returns how many of the leader's entries a member lacks. An earlier report of either node
+// cannot tell, because its log may have grown since.
+func (c *cluster) lag(n *node) (entries uint64, known bool) {
+	if c.leader == nil || !c.leader.responds || !n.isMember() || n.condition == diverged || !n.responds && !n.hasAcknowledged() {
+		return 0, false
+	}
+	last, _ := n.lastIndex()
+	return c.leader.report.LastIndex - min(last, c.leader.report.LastIndex), true
+}
+
 // lastIndex returns the last known entry of the node's log. The leader knows only the entries
 // that the node has acknowledged.
 func (n *node) lastIndex() (last uint64, known bool) {
-	if n.report != nil {
-		last, known = n.report.LastIndex, true
+	switch {
+	case !n.responds && n.hasAcknowledged():
+		return *n.MatchIndex, true
+	case n.report != nil && !n.outdated:
+		return n.report.LastIndex, true
 	}
-	if m := n.MatchIndex; m != nil && *m > 0 && !n.responds { // 0: no response since this leader was elected
-		last, known = max(last, *m), true
-	}
-	return last, known
+	return 0, false
 }

@@ -383,3 +383,40 @@ func TestSuccessorOfMemberHasNoPast(t *testing.T) {
 		}
 	}
 }
+
+// Node 3 has led until it was killed. Its last report is from before its election, and the new leader
+// has never heard from it.
+func TestProgressOfKilledLeaderIsUnknown(t *testing.T) {
+	in := threeVoters().fail(3, 10*second, Refused).input(1)
+	old := &in.Others[1]
+	old.Outdated, old.Report.Time, old.Report.LastIndex = true, now-11*minute, 4
+	old.Report.Past[0].Role, old.Report.Past[0].Term, in.Self.Past[0].Since = wire.RoleFollower, 6, now-5*minute
+	in.Self.Members[2].MatchIndex, in.Self.Members[2].CaughtUp = new(uint64(0)), new(0)
+
+	o := Build(in)
+	if m := o.Members[2]; m.Lag != nil || m.MatchIndex != nil || m.CaughtUp != nil || m.LastContactMS != nil {
+		t.Errorf("the table has %+v", m)
+	}
+	lane := o.View.Servers[2]
+	if lane.Detail != "last entry unknown" || lane.Last != 0 || lane.Terms != nil || lane.Percent != nil {
+		t.Errorf("the diagram has %+v", lane)
+	}
+	if last := lane.Past[len(lane.Past)-2]; last.Role != wire.RoleLeader || last.Term != 7 {
+		t.Errorf("before its failure, node 3 was %+v", last)
+	}
+}
+
+func TestLagIsUnknownWithoutLeadersReport(t *testing.T) {
+	in := threeVoters().input(1)
+	in.Others[1].Failure, in.Others[1].Report.Time = Silent, now-minute
+	in.Others[1].Report.Role, in.Others[1].Report.Term = wire.RoleFollower, 6
+	o := Build(in)
+	if lane := o.View.Servers[2]; lane.Role != wire.RoleLeader || lane.Term != 7 {
+		t.Errorf("the leader of term 7 is shown as %s in term %d", lane.Role, lane.Term)
+	}
+	for _, m := range o.Members {
+		if m.Lag != nil {
+			t.Errorf("node %d lags by %d", m.ID, *m.Lag)
+		}
+	}
+}

@@ -31,6 +31,7 @@ type node struct {
 	// report is the last report of the node itself, or nil. It is current if responds is set.
 	report   *Report
 	responds bool
+	outdated bool // see Answer
 	failure  Failure
 	refusal  string
 	// successor is a running node with the ID of this member and another data directory, or nil.
@@ -100,6 +101,10 @@ func newCluster(in Input) *cluster {
 	}
 	for _, n := range c.nodes {
 		n.condition, n.since = c.diagnose(n)
+		if (n.condition == unreachable || n.condition == separated) && !n.hasAcknowledged() && n.Snapshot == nil {
+			// A new leader begins with a matchIndex of 0, and counts the time from its election.
+			n.MatchIndex, n.LastContactMS, n.CaughtUp = nil, nil, nil
+		}
 		for _, other := range c.nodes {
 			if other.ID == n.ID && n.isMember() && !other.isMember() && other.Status == wire.StatusAlive {
 				n.successor = other
@@ -194,6 +199,7 @@ func (c *cluster) newNode(m wire.Member) *node {
 	for _, a := range c.Others {
 		if a.ID == m.ID && (a.Report == nil || a.Report.InstanceID == m.InstanceID) {
 			n.report, n.responds, n.failure, n.refusal = a.Report, a.current(c.now), a.Failure, a.Refusal
+			n.outdated = a.Outdated && !n.responds
 		}
 	}
 	return n
@@ -211,7 +217,7 @@ func (c *cluster) diagnose(n *node) (condition, int64) {
 		}
 		return unreachable, n.StatusSince
 	}
-	heard := n == c.leader || contact >= 0 && contact < silence.Milliseconds() && n.MatchIndex != nil && *n.MatchIndex > 0
+	heard := n == c.leader || contact >= 0 && contact < silence.Milliseconds() && n.hasAcknowledged()
 	silent := contact >= silence.Milliseconds()
 	switch {
 	case n.responds && n.report.State == StateDiverged:
@@ -338,6 +344,9 @@ func (c *cluster) otherMembers() []*node {
 func (n *node) votes() bool { return n.voter || n.oldVoter }
 
 func (n *node) isMember() bool { return n.Role != wire.RoleNone }
+
+// hasAcknowledged reports whether the node has acknowledged an entry to the current leader.
+func (n *node) hasAcknowledged() bool { return n.MatchIndex != nil && *n.MatchIndex > 0 }
 
 // isStopped reports whether a member certainly does not run at its address: no process listens there, or
 // another one does.

@@ -190,7 +190,9 @@ func addCatchUp(members []wire.Member, status raft.Status) {
 		switch {
 		case m.Snapshot != nil:
 			m.CaughtUp = new(m.Snapshot.Percent())
-		case m.MatchIndex != nil && *m.MatchIndex+overview.CatchUpThreshold < uint64(status.LastIndex):
+		case m.MatchIndex == nil, *m.MatchIndex == 0 && *m.LastContactMS >= silentThreshold.Milliseconds():
+			// Its log is unknown: a new leader begins with a matchIndex of 0.
+		case *m.MatchIndex+overview.CatchUpThreshold < uint64(status.LastIndex):
 			m.CaughtUp = new(int(100 * *m.MatchIndex / uint64(status.LastIndex)))
 		}
 	}

@@ -185,3 +185,14 @@ func TestPublicPortsNeedSecurity(t *testing.T) {
 		}
 	}
 }
+
+func TestCatchUpIsUnknownWithoutReply(t *testing.T) {
+	members := []wire.Member{
+		{MatchIndex: new(uint64(0)), LastContactMS: new(int64(5000))},
+		{MatchIndex: new(uint64(0)), LastContactMS: new(int64(10))},
+	}
+	addCatchUp(members, raft.Status{LastIndex: 100_000})
+	if members[0].CaughtUp != nil || members[1].CaughtUp == nil {
+		t.Errorf("%+v, want a percentage only for the member that replies", members)
+	}
+}
