@@ -68,7 +68,7 @@ type Config struct {
 	// AllowedHosts are additional host names, without a port, that requests over the
 	// loopback interface may use; localhost and IP addresses are always allowed. A
 	// reverse proxy on the same machine needs them if it forwards the Host header of
-	// its clients. If the list includes "localhost" and Access is nil, it applies to all
+	// its clients. If the list includes "!*", other names are rejected on all
 	// interfaces. That protects a container whose port is published on the loopback interface.
 	AllowedHosts []string
 	// AllowedOrigins are the origins whose web pages may use the API, such as

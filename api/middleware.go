@@ -89,7 +89,8 @@ func checkReserved(w http.ResponseWriter, r *http.Request) *problem {
 // that is an IP address cannot have been rebound.
 func (h *handler) checkHost(r *http.Request) *problem {
 	host := hostname(r.Host)
-	if !h.mayBeFromLoopback(r.Context()) || h.hosts[host] || strings.HasSuffix(host, ".localhost") || isIP(host) || slices.Contains(HealthPaths, r.URL.Path) {
+	applies := overLoopback(r.Context()) || h.hosts[noOtherHosts]
+	if !applies || h.hosts[host] || strings.HasSuffix(host, ".localhost") || isIP(host) || slices.Contains(HealthPaths, r.URL.Path) {
 		return nil
 	}
 	return newProblem(wire.HostNotAllowed, fmt.Sprintf(
@@ -105,13 +106,11 @@ func (c Config) allowedHosts() map[string]bool {
 	return allowed
 }
 
-// mayBeFromLoopback reports whether the client may have connected to a loopback address. A port that
-// Docker forwards from there arrives on another interface, so the operator must declare it: see
-// Config.AllowedHosts. A node with tokens needs no such help, because the page has none.
-func (h *handler) mayBeFromLoopback(ctx context.Context) bool {
-	if h.config.Access == nil && slices.Contains(h.config.AllowedHosts, "localhost") {
-		return true
-	}
+// noOtherHosts is an element of Config.AllowedHosts. Docker forwards a port from the loopback interface
+// to another one, so only the operator knows that a browser can reach it.
+const noOtherHosts = "!*"
+
+func overLoopback(ctx context.Context) bool {
 	local, ok := ctx.Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	return ok && local.IP.IsLoopback()
 }

@@ -113,7 +113,7 @@ func TestLoopbackRejectsForeignHostNames(t *testing.T) {
 
 // Docker forwards a port from the machine's loopback interface to the container's own address.
 func TestForwardedPortRejectsForeignHostNames(t *testing.T) {
-	forwarded := api.Config{AllowedHosts: []string{"localhost", "node1"}}
+	forwarded := api.Config{AllowedHosts: []string{"node1", "!*"}}
 	ctx := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv4(172, 18, 0, 2)})
 	for _, test := range []struct {
 		config  api.Config
@@ -127,7 +127,7 @@ func TestForwardedPortRejectsForeignHostNames(t *testing.T) {
 		{forwarded, "node1:8080/api/kv", true},
 		{api.Config{}, "db1.example/api/kv", true},
 		{api.Config{AllowedHosts: []string{"proxy.example"}}, "db1.example/api/kv", true},
-		{api.Config{AllowedHosts: []string{"localhost"}, Access: newTokens(t).file}, "db1.example/api/kv", true},
+		{api.Config{AllowedHosts: []string{"localhost"}}, "db1.example/api/kv", true},
 	} {
 		test.config.Store, test.config.Cluster = apitest.Always(apitest.NewStore(t)), &apitest.Cluster{}
 		got := httptest.NewRecorder()
