@@ -144,11 +144,11 @@ func TestReplicaThatOutgrowsItsDiskWaitsForRoom(t *testing.T) {
 func TestFollowerWaitsForRoomForSnapshot(t *testing.T) {
 	level.CI(t)
 	inBubble(t, func(t *testing.T) {
-		const size = 31 << 20
+		const size = 17 << 20
 		leader, m := startGrowing(t, testConfig(t, 1), size)
 		cfg := testConfig(t, 2)
 		cfg.Seeds = []string{leader.server.Gossip.Self().GossipAddr}
-		resize := mountDisk(t, cfg.DataDir, 32)
+		resize := mountDisk(t, cfg.DataDir, 16)
 		m.marshaled.Store(0)
 		follower, copied := startGrowing(t, cfg, 0)
 		time.Sleep(30 * time.Second)

@@ -29,18 +29,24 @@ func TestOnlyOversizedWALsAreDeleted(t *testing.T) {
 		}
 		defer s.Close()
 		mustSave(t, s, write(configurationEntry(1, 1, 1)))
-		next := fill(t, s, 2, 6<<20) // in batches of four memtables
-		synctest.Wait()
-		for _, name := range s.listWALs() {
-			if info, _ := mem.Stat(name); info.Size() > memTable {
-				t.Errorf("%s keeps %d bytes", name, info.Size())
+		next := raft.Index(2)
+		save := func(bytes int) {
+			mustSave(t, s, write(command(1, next, strings.Repeat("x", bytes))))
+			next++
+			synctest.Wait()
+		}
+		for _, bytes := range []int{4 * memTable, 4 * memTable, memTable / 4, memTable * 15 / 8} {
+			save(bytes)
+			for _, name := range s.listWALs() {
+				if info, _ := mem.Stat(name); info.Size() > memTable {
+					t.Errorf("after a batch of %d bytes, %s keeps %d", bytes, name, info.Size())
+				}
 			}
 		}
 
 		created.Store(0)
-		for i := range raft.Index(20 * 8) {
-			mustSave(t, s, write(command(1, next+i, strings.Repeat("x", memTable/8))))
-			synctest.Wait()
+		for range 20 * 8 {
+			save(memTable / 8)
 		}
 		if n := created.Load(); n > memTables+2 {
 			t.Errorf("20 memtables of small batches have needed %d new files", n)
