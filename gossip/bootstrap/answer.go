@@ -14,7 +14,7 @@ type answerCode uint8
 
 const (
 	// answerYes is a binding agreement: the data directory is empty, the node sees this
-	// plan, and it will reject every other plan until it restarts.
+	// plan, and it will reject plans with other nodes until it restarts.
 	answerYes answerCode = 1
 	// answerNo means that the node does not agree at the moment; the reason says why.
 	answerNo answerCode = 2

@@ -402,6 +402,22 @@ func TestFailedBootstrapWriteIsRetried(t *testing.T) {
 	})
 }
 
+func TestAgreementFollowsNodeThatMoves(t *testing.T) {
+	inBubble(t, 3, 3, func(t *testing.T, w *world, s []*server) {
+		w.setWrite(func(context.Context, uint64) error { return errors.New("not yet") })
+		startAll(w, s...)
+		w.showAll()
+		pass(1500 * time.Millisecond)
+		w.crash(s[0])
+		s[0].addr = "10.0.1.1:21000"
+		w.setWrite(nil)
+		w.start(s[0])
+		w.showAll()
+		pass(5 * time.Second)
+		wantBootstrapped(t, w, s...)
+	})
+}
+
 func TestEachStateIsLoggedOnce(t *testing.T) {
 	inBubble(t, 3, 3, func(t *testing.T, w *world, s []*server) {
 		var log bytes.Buffer

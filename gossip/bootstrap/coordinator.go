@@ -68,7 +68,7 @@ type Coordinator struct {
 
 	mu sync.Mutex
 	// agreedPlan is the only plan that this node agrees to, for itself and for others.
-	// Once set, it never changes.
+	// Once set, only its addresses can change: see agreeOn.
 	agreedPlan *Plan
 	// cluster and plan are set once the node belongs to a cluster.
 	cluster gossip.UUID
@@ -132,7 +132,7 @@ func (c *Coordinator) State() string {
 
 // Answer answers another node's question: "is your data directory empty, and do you see
 // the plan with this ID?" The zero ID asks a node only for its cluster. A yes binds
-// this node until it restarts; see the package comment.
+// this node; see the package comment.
 func (c *Coordinator) Answer(wanted gossip.UUID) []byte {
 	a := answer{id: c.self.ID, instance: c.self.InstanceID}
 	seen := c.assess()
@@ -168,19 +168,19 @@ func (c *Coordinator) assess() assessment {
 	return assessGossip(c.self, c.config.Expect, c.config.View.Members(), c.config.View.Conflicts())
 }
 
-// agree binds this node to a plan. The caller must hold c.mu and have checked that
-// agreedPlan is nil.
+// agree binds this node to a plan. The caller must hold c.mu.
 func (c *Coordinator) agree(plan Plan) {
 	c.agreedPlan = &plan
-	c.config.Logger.Info("bootstrap: agreed to bootstrap with " + plan.String() + "; rejecting other plans until a restart")
+	c.config.Logger.Info("bootstrap: agreed to bootstrap with " + plan.String() + "; rejecting plans with other nodes until a restart")
 }
 
 // agreeOn binds this node to a plan. It returns false if the node is already bound to
-// another one.
+// one with other nodes. Only tryOnce may call it, because the agreement must not change
+// while this node asks the others or bootstraps.
 func (c *Coordinator) agreeOn(plan Plan) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.agreedPlan == nil {
+	if c.agreedPlan == nil || c.agreedPlan.sameNodes(plan) && !c.agreedPlan.Equal(plan) {
 		c.agree(plan)
 	}
 	return c.agreedPlan.Equal(plan)

@@ -28,7 +28,7 @@
 // for plan A, and n4 every yes for plan B. Both would bootstrap a cluster, and each
 // would count n2 and n3 as its voters.
 //
-// Therefore a node that has agreed to one plan rejects every other plan until it
+// Therefore a node that has agreed to one plan rejects plans with other nodes until it
 // restarts. n2 and n3 can agree to A or to B, but not to both, and a plan fails if any
 // of its nodes chose the other. Both plans may fail. [Coordinator.State] then tells the
 // operator why: stop one of the four nodes, and restart those that had agreed to a plan
@@ -43,6 +43,10 @@
 // include the plan, which names this node and this data directory. The node then
 // bootstraps from the same plan. This is safe: the others already count it as a voter,
 // and its log is as empty as if it had bootstrapped in time.
+//
+// If the node returns at another address before any node has bootstrapped, the plan is
+// outdated. Between two attempts, each of the others then moves its agreement to the plan
+// with the new address. That is as safe as if it had restarted.
 //
 // If the plan names its ID with another data directory, the disk was lost or replaced.
 // The node then never bootstraps: it may have voted with the old disk.
@@ -60,7 +64,7 @@
 //     name both nodes. Each node agreed to its own plan before it asked the
 //     others, and from then on rejects any other plan or answers that it has
 //     bootstrapped. So y must have agreed to A before it agreed to B, in an
-//     earlier run, and x to B before A. Each would have to have started
+//     earlier attempt, and x to B before A. Each would have to have started
 //     asking before the other, which is impossible.
 //  3. If more than N nodes exist, two plans can both succeed only if every
 //     node that both plans name restarted between its two agreements. The

@@ -66,6 +66,11 @@ func (p Plan) Server(id uint64) (Server, bool) {
 
 func (p Plan) Equal(q Plan) bool { return slices.Equal(p.Servers, q.Servers) }
 
+// sameNodes reports whether two plans are equal, apart from their addresses.
+func (p Plan) sameNodes(q Plan) bool {
+	return slices.EqualFunc(p.Servers, q.Servers, func(a, b Server) bool { return a.ID == b.ID && a.InstanceID == b.InstanceID })
+}
+
 func (p Plan) String() string {
 	names := make([]string, len(p.Servers))
 	for i, s := range p.Servers {

@@ -235,8 +235,8 @@ func (h *history) check() map[gossip.UUID]Plan {
 }
 
 // checkAgreed checks that every node of a successful plan agreed to it in one of its
-// runs. A node agrees to at most one plan per run. So if two successful plans name the
-// same node, it agreed to them in different runs: guarantee 3.
+// runs. A node agrees to only one set of nodes per run. So if two successful plans with
+// different nodes overlap, the common nodes agreed to them in different runs: guarantee 3.
 func (h *history) checkAgreed(plan Plan, named Server) {
 	runs := h.servers[named.ID].restarts
 	if h.servers[named.ID].instance != named.InstanceID {
@@ -251,7 +251,7 @@ func (h *history) checkAgreed(plan Plan, named Server) {
 		f.mu.Lock()
 		agreed := f.agreedPlan
 		f.mu.Unlock()
-		if agreed != nil && agreed.Equal(plan) {
+		if agreed != nil && agreed.sameNodes(plan) {
 			return
 		}
 	}
