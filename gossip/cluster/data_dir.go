@@ -58,7 +58,7 @@ func openState(dir string, log *logstore.Store, m node.Machine) (*node.InMemory,
 	remedy := "If this is the wrong file or program, start the node with the right one. Otherwise "
 	if !log.Empty() && stored.Start.Index == 0 {
 		return nil, fmt.Errorf("%w. %smove the file away, and start the node again with the initial state of the cluster: "+
-			"the log still has every command", err, remedy)
+			"the log still has every command. If the program cannot produce exactly that state again, replace the node instead", err, remedy)
 	}
 	return nil, fmt.Errorf("%w. %skeep the directory, call Replica.Remove for this node on another one, "+
 		"and start this node with a new Config.DataDir and Config.Seeds", err, remedy)

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"balsa/gossip"
@@ -12,12 +13,19 @@ import (
 	"balsa/raft"
 )
 
-// Replicas that found a cluster together must have the same initial state. But a program that has ended
-// before the cluster existed may well start again without the data that it had imported.
+// Replicas that found a cluster together may have different initial states, for example because each has
+// drawn a random secret. So only one of them bootstraps the cluster. The others join it with empty logs: they
+// vote, but cannot lead until they have received its snapshot.
 //
-// So the founders compare the sizes of their states. The contents would not do, because MarshalBinary may
-// write a map in any order. Those with the largest state bootstrap the cluster. Any other one joins it with
-// an empty log, and gets a snapshot from the leader.
+// The founder with the largest state is chosen, because a program that restarts before the cluster exists may
+// lack the data that it had imported. If the sizes are equal, the lowest ID wins.
+//
+// One comparison is not enough: while node 1 saves its state, node 2 could restart with a larger one, and win,
+// too. So the winner reports chosenSize from then on, and asks everyone again. If two founders do that at the
+// same time, at least one of them sees the other, and backs off.
+
+// chosenSize is larger than any state.
+const chosenSize = math.MaxInt64
 
 // sizeQuestion takes the place of a plan's ID in [rpc.Handler].Bootstrap. Older nodes answer as for an
 // unknown plan.
@@ -28,13 +36,12 @@ type sizeAnswer struct {
 	// Question tells it from the answer of an older node.
 	Question [16]byte
 	Cluster  gossip.UUID
-	// Size is that of the initial state, or -1. If Cluster is set, the node has founded it with that state.
+	// Size is that of the initial state, chosenSize, or -1 if the node has none to offer.
 	Size int64
 }
 
 func (s *Server) answerSize() []byte {
-	cluster := s.clusterID() // first, because Size is final by the time that it is set
-	answer, _ := binary.Append(nil, binary.LittleEndian, sizeAnswer{sizeQuestion, cluster, s.initialSize.Load()})
+	answer, _ := binary.Append(nil, binary.LittleEndian, sizeAnswer{sizeQuestion, s.clusterID(), s.initialSize.Load()})
 	return answer
 }
 
@@ -52,46 +59,57 @@ func (s *Server) askSize(ctx context.Context, other bootstrap.Server) (a sizeAns
 
 // bootstrapWithOthers makes this server a member of the cluster on which all its founders have agreed.
 func (s *Server) bootstrapWithOthers(ctx context.Context, plan bootstrap.Plan) error {
-	size, cluster := s.initialSize.Load(), plan.ClusterID()
-	if size < 0 {
+	size := s.initialSize.Load()
+	if size < 0 || size == chosenSize { // it has no initial state, or was chosen in an earlier attempt
 		return s.bootstrap(plan)
 	}
-	exists := slices.ContainsFunc(s.Gossip.Members(), func(m gossip.Member) bool { return m.ClusterID == cluster })
-	var wait error
+	exists, err := s.askFounders(ctx, plan, size)
+	if !exists && err == nil {
+		s.initialSize.Store(chosenSize)
+		if exists, err = s.askFounders(ctx, plan, size); !exists && err == nil {
+			return s.bootstrap(plan)
+		}
+		s.initialSize.Store(size)
+	}
+	if exists {
+		return s.joinAsFounder(plan.ClusterID())
+	}
+	return err
+}
+
+// askFounders reports whether another founder has bootstrapped the cluster. If not, wait is nil only if all have
+// answered, and none takes precedence over this server, whose state has the given size.
+func (s *Server) askFounders(ctx context.Context, plan bootstrap.Plan, size int64) (exists bool, wait error) {
+	cluster, self := plan.ClusterID(), uint64(s.cfg.ID)
+	if slices.ContainsFunc(s.Gossip.Members(), func(m gossip.Member) bool { return m.ClusterID == cluster }) {
+		return true, nil
+	}
 	for _, other := range plan.Servers {
-		if other.ID == uint64(s.cfg.ID) {
+		if other.ID == self {
 			continue
 		}
 		switch a, err := s.askSize(ctx, other); {
-		case a.Cluster == cluster && a.Size == size:
-			return s.bootstrap(plan)
 		case a.Cluster == cluster:
-			exists = true
-		case a.Size > size:
-			wait = fmt.Errorf("node %d has a larger initial state, so it goes first", other.ID)
+			return true, nil
+		case a.Size > size, a.Size == size && other.ID < self:
+			wait = fmt.Errorf("the initial state of node %d takes precedence; if this lasts, see that node's log", other.ID)
 		default:
 			wait = errors.Join(wait, err)
 		}
 	}
-	switch {
-	case exists:
-		return s.joinAsFounder(cluster)
-	case wait != nil:
-		return wait
-	}
-	return s.bootstrap(plan)
+	return false, wait
 }
 
 func (s *Server) joinAsFounder(cluster gossip.UUID) error {
 	if err := s.logStore.Join(cluster); err != nil {
 		return err
 	}
-	s.log.Warn("the cluster was bootstrapped with an initial state that may differ from that of this node, and replaces it")
+	s.log.Info("joined the new cluster, whose initial state comes from another node", "cluster", cluster.String())
 	s.dropInitialState()
 	return s.join()
 }
 
-// dropInitialState is called before a server joins a cluster that it has not founded.
+// dropInitialState is called before a server joins a cluster that it has not bootstrapped.
 func (s *Server) dropInitialState() {
 	s.initialSize.Store(-1)
 	s.saveInitial = nil

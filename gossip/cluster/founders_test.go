@@ -1,13 +1,18 @@
 package cluster
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
+	"log/slog"
+	"net"
 	"slices"
 	"testing"
 	"time"
 
 	"balsa/gossip"
+	"balsa/gossip/bootstrap"
 	"balsa/raft"
 )
 
@@ -41,45 +46,119 @@ func TestFoundersWithoutImportGetItFromTheOthers(t *testing.T) {
 			for i, state := range states {
 				f.start(i, state)
 			}
-			for _, r := range f.running {
-				r.expect("imported")
-			}
+			f.expect("imported")
 		})
 	}
 }
 
-// Otherwise the cluster would depend on a single founder until that has sent its snapshots.
-func TestFoundersWithTheSameStateNeedNoSnapshot(t *testing.T) {
+func (f *founders) expect(state string) {
+	f.t.Helper()
+	for _, r := range f.running {
+		r.expect(state)
+	}
+}
+
+// beforeSave calls hook whenever a founder is about to save its state. An error prevents that.
+func (f *founders) beforeSave(i int, hook func() error) {
+	s := f.running[i].server
+	save := s.saveInitial
+	s.saveInitial = func(cluster gossip.UUID, first raft.Entry) error {
+		if err := hook(); err != nil {
+			return err
+		}
+		return save(cluster, first)
+	}
+}
+
+// failingLog fails the test with each line.
+type failingLog struct{ t *testing.T }
+
+func (l failingLog) Write(line []byte) (int, error) {
+	l.t.Errorf("%s", line)
+	return len(line), nil
+}
+
+func TestFoundersWithDifferentStatesAgreeWithoutWarning(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		f, level := newFounders(t), new(slog.LevelVar)
+		level.Set(slog.LevelWarn)
+		defer level.Set(slog.LevelError + 1)
+		for i := range f.running {
+			f.configs[i].Logger = slog.New(slog.NewTextHandler(failingLog{t}, &slog.HandlerOptions{Level: level}))
+			f.start(i, fmt.Sprint("secret ", i+1))
+		}
+		f.expect("secret 1")
+		time.Sleep(30 * time.Second)
+	})
+}
+
+// A founder restarts with another state and address after node 1 was chosen, but before its state is saved.
+func TestFoundingSurvivesRestart(t *testing.T) {
+	for _, test := range []struct {
+		founder     int
+		state, want string
+	}{{0, "d", "d"}, {0, "", "b"}, {1, "d", "a"}, {1, "larger", "a"}, {2, "", "a"}} {
+		t.Run(fmt.Sprint(test), func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				f, repaired := newFounders(t), time.Now().Add(20*time.Second)
+				f.start(0, "a")
+				f.beforeSave(0, func() error {
+					if time.Now().Before(repaired) {
+						return errors.New("not yet")
+					}
+					return nil
+				})
+				f.start(1, "b")
+				f.start(2, "c")
+				time.Sleep(5 * time.Second)
+				check(t, f.running[test.founder].Close())
+				f.start(test.founder, test.state)
+				f.expect(test.want)
+			})
+		})
+	}
+}
+
+// Node 2 was chosen after it had answered the first question of node 1.
+func TestFounderBacksOffIfAnotherWasChosenMeanwhile(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		f := newFounders(t)
-		for i := range f.running {
-			f.start(i, "imported")
-		}
-		for i, r := range f.running {
-			r.expect("imported")
-			if _, log, err := r.log.State(); err != nil || log.Start.Index > 0 {
-				t.Errorf("the log of node %d begins after %v, %v", i+1, log.Start, err)
+		f.start(1, "b")
+		second, cfg, questions := f.running[1].server, inMemory(f.configs[0]), 0
+		dial := cfg.RPC.Dial
+		cfg.RPC.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			if questions++; questions == 2 {
+				second.initialSize.Store(chosenSize)
 			}
+			return dial(ctx, addr)
+		}
+		first := startAsGiven(t, cfg, &text{b: []byte("a")}).server
+		a, _ := first.planAlone()
+		b, _ := second.planAlone()
+		wantError(t, first.bootstrapWithOthers(t.Context(), bootstrap.Plan{Servers: append(a.Servers, b.Servers...)}), "node 2 takes precedence")
+		if first.initialSize.Load() == chosenSize {
+			t.Error("node 1 still counts as chosen")
 		}
 	})
 }
 
-// Node 3 has agreed, but crashes before it has saved its state. The others found the cluster, and move.
+// Node 3 has agreed, but stops before the cluster exists. When it returns, node 1 is down, and node 2 has
+// restarted, so it knows the plan only from the snapshot.
 func TestLateFounderGetsStateOfCluster(t *testing.T) {
-	for _, late := range []string{"", "something larger"} {
+	for _, late := range []string{"", "IMPORTED", "something larger"} {
 		inBubble(t, func(t *testing.T) {
-			f := newFounders(t)
-			f.start(2, "imported")
-			f.running[2].server.saveInitial = func(gossip.UUID, raft.Entry) error { return errors.New("not yet") }
+			f, saving := newFounders(t), make(chan error)
 			f.start(0, "imported")
+			f.beforeSave(0, func() error { saving <- nil; return <-saving })
 			f.start(1, "imported")
+			f.start(2, "imported")
+			<-saving
+			saving <- f.running[2].Close()
 			f.running[0].append("+", "imported+")
 			for _, r := range slices.Backward(f.running[:]) {
 				check(t, r.Close())
 			}
-			f.start(0, "")
 			f.start(1, "")
-			time.Sleep(10 * time.Second)
 			f.start(2, late)
 			f.running[2].expect("imported+")
 		})

@@ -22,7 +22,7 @@ func (r *Replica) Status(ctx context.Context) (raft.Status, error) {
 
 // ReadLocal is like [Replica.Read], but asks no other node, so it works without a majority. The state
 // may lack any number of acknowledged commands. After a crash it goes back to the last snapshot, and a new
-// node has the initial state, until a leader has brought them up to date.
+// node has its own initial state, until a leader has brought them up to date.
 func (r *Replica) ReadLocal(ctx context.Context, f func()) error {
 	if err := cmp.Or(r.checkRunning(), checkContext(ctx)); err != nil {
 		return err

@@ -90,7 +90,7 @@ func TestSecondRestoreStops(t *testing.T) {
 func TestSurvivorContinuesWithItsWholeLog(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		all := startCluster(t, 2, nil)
-		survivor := all[1]
+		survivor := all[0] // only its log begins with entry 1
 		survivor.append("a", "a")
 		survivor.expect("a")
 		check(t, survivor.state.Flush())
@@ -99,7 +99,7 @@ func TestSurvivorContinuesWithItsWholeLog(t *testing.T) {
 		if err := refused(t, cfg, new(text), dir); !errors.Is(err, logstore.ErrInUse) {
 			t.Errorf("while the node runs: %v", err)
 		}
-		for _, r := range []testReplica{survivor, all[0]} {
+		for _, r := range all {
 			r.stop(errors.New("crash")) // without another snapshot
 			<-r.stopped
 		}

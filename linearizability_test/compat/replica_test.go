@@ -199,6 +199,32 @@ func testReplacement(t *testing.T, source string) {
 	add(t, web, 5)
 }
 
+func TestReplicasFoundClusterWithThoseOfRelease(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	today := buildCounter(t, repository)
+	forEachReleaseWithReplicas(t, func(t *testing.T, source string) {
+		old := buildCounter(t, source)
+		for name, programs := range map[string][]string{
+			"node 1 is new": {today, old, old}, "node 1 is old": {old, today, today},
+			"node 3 is new": {old, old, today}, "node 3 is old": {today, today, old},
+		} {
+			t.Run(name, func(t *testing.T) {
+				a := testcluster.FreeAddresses(t, 9)
+				web, rpc, gossip := a[:3], a[3:6], a[6:]
+				for i, program := range programs {
+					testcluster.Start(t, exec.Command(program, "-id", strconv.Itoa(i+1), "-expect", "3", "-dir", t.TempDir(),
+						"-http", web[i], "-rpc", rpc[i], "-gossip", gossip[i], "-seed", gossip[0]))
+				}
+				for i, address := range web {
+					awaitCounter(t, address)
+					add(t, address, i+1)
+				}
+			})
+		}
+	})
+}
+
 // The safeguards ask other nodes for facts. So their tests also run with nodes of the release.
 func TestSafeguardsInMixedClusters(t *testing.T) {
 	level.CI(t)
