@@ -9,7 +9,7 @@ import "balsa/rpc"
 // returns none unless this server has bootstrapped its cluster alone, since Open.
 //
 // That cluster is then probably a mistake. But any process can make such a call, so it must not stop a
-// cluster that has data.
+// cluster that has data. [Open] accepts a Config.RPC.OnWrongCluster, which tells the owner when to ask.
 func (s *Server) CalledByOtherCluster() (caller rpc.Identity, called bool) {
 	if c := s.otherCluster.Load(); c != nil && s.bootstrappedAlone {
 		return *c, true
@@ -19,4 +19,7 @@ func (s *Server) CalledByOtherCluster() (caller rpc.Identity, called bool) {
 
 func (s *Server) calledByOtherCluster(caller rpc.Identity) {
 	s.otherCluster.CompareAndSwap(nil, &caller)
+	if tellOwner := s.cfg.RPC.OnWrongCluster; tellOwner != nil {
+		tellOwner(caller)
+	}
 }

@@ -89,7 +89,7 @@ func nodesMove(f fixture) {
 	}
 	foreign := *nodes[0]
 	foreign.dir, foreign.expect = filepath.Join(f.TempDir(), "foreign"), 1
-	foreign.move() // a store without data would refuse clients at that address
+	foreign.move() // a store without data would stop at that address
 	foreign.start()
 	foreign.write("foreign")
 	foreign.Kill()

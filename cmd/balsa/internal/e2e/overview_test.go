@@ -153,6 +153,9 @@ func TestAdviceReturnsNodeFromNewCluster(t *testing.T) {
 	if err := os.RemoveAll(first.dir); err != nil {
 		t.Fatal(err)
 	}
+	elsewhere := startNode(t, 1, first.dir) // a cluster without data would stop when the others call it
+	put(t, clientOf(t, elsewhere), "other key", "value")
+	elsewhere.kill()
 	first.restart(t)
 	join := first.advice(t, "If node 1 has created this cluster by mistake, stop it, and start it with its old data")
 	nodes[1].advice(t, "If the other cluster was created by mistake, run balsa status on its node")

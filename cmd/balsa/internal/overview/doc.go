@@ -22,7 +22,7 @@
 //	summary.go   the heading and its reason
 //	advice.go    what to do
 //	facts.go     the facts below the heading; state_version.go finds nodes that need an upgrade
-//	diverged.go  advice for a diverged log, missing_files.go for deleted files, wrong_cluster.go for a mistaken start
+//	diverged.go  advice for a diverged log, missing_files.go for deleted files
 //	events.go    the important events of all nodes, in one order
 //	members.go   the table of the members
 //	lanes.go     the data of the diagram

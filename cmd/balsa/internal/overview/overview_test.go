@@ -167,9 +167,6 @@ func situations() []situation {
 			r.Conflicts = []string{"two nodes claim ID 3: one at 10.0.3.13:20001 with data directory A, one at 10.0.3.14:20001 with data directory B; stop the wrong one, and start it with an ID that no node has used"}
 		}), 1},
 		{"a single node sees another cluster", voters(1).reporting(1, otherCluster), 1},
-		{"another cluster calls a new single node", voters(1).reporting(1, func(r *Report) {
-			r.State, r.Message = StateWrongCluster, "this node found no data in /data and created a new cluster, but node 2 of another cluster calls it as a member"
-		}), 1},
 		{"three voters see another cluster", threeVoters().reporting(2, otherCluster).reporting(3, otherCluster), 1},
 
 		{"no majority", noMajority(), 1},

@@ -55,8 +55,6 @@ func (c *cluster) conclude() conclusion {
 		return c.wasRemoved()
 	case len(c.Self.Voters) == 0:
 		return c.isOutside()
-	case c.Self.State == StateWrongCluster:
-		return c.wrongCluster()
 	case slices.ContainsFunc(c.nodes, missesFiles):
 		return c.filesMissing()
 	case c.leader == nil && c.isCutOff():

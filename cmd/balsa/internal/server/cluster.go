@@ -62,7 +62,7 @@ func (s clusterView) Ready(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case status.RecoveryTargetIndex != 0, status.State == stateFilesMissing, status.State == stateWrongCluster:
+	case status.RecoveryTargetIndex != 0, status.State == stateFilesMissing:
 		return errors.New(status.Message)
 	case readErr == nil:
 		return nil
@@ -116,9 +116,6 @@ func (s clusterView) Status(ctx context.Context) (wire.ClusterStatus, error) {
 	out.State, out.Message = describeState(status, out, s.unreachablePeers())
 	if problem := s.describeMissingFile(); problem != "" {
 		out.State, out.Message = stateFilesMissing, problem
-	}
-	if problem := s.describeWrongCluster(m); problem != "" {
-		out.State, out.Message = stateWrongCluster, problem
 	}
 	if out.Full != "" {
 		out.Message += "; no room for more data: " + out.Full

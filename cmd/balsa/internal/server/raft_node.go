@@ -77,6 +77,7 @@ func (s *server) startMember() error {
 		autopilot: pilot, tasks: newBackground(s.background.ctx),
 	}
 	s.member.Store(m)
+	m.tasks.run(func(ctx context.Context) { s.stopIfWrongCluster(ctx, m) })
 	m.tasks.run(func(ctx context.Context) { s.freeSpace(ctx, state) })
 	m.tasks.run(func(ctx context.Context) { s.watchKeys(ctx, store) })
 	m.tasks.run(func(ctx context.Context) { s.raiseVersion(ctx, m) })
@@ -140,13 +141,10 @@ func (s *server) describeWaiting() string {
 	return s.withAdvice(s.cluster.NotJoined()).Error()
 }
 
-// asMember returns the parts that only a member has. If this server is not a member yet, or of the
-// wrong cluster, it returns a not-a-member problem with the reason.
+// asMember returns the parts that only a member has. If this server is not a member yet, it
+// returns a not-a-member problem with the reason.
 func (s *server) asMember() (*member, error) {
 	if m := s.member.Load(); m != nil {
-		if problem := s.describeWrongCluster(m); problem != "" {
-			return nil, wire.NewProblem(wire.NotAMember, "nothing was done, because "+problem)
-		}
 		return m, nil
 	}
 	if reason := s.diverged.Load(); reason != nil {
@@ -167,9 +165,9 @@ func (s *server) store() (api.Store, error) {
 	return m.explained, nil
 }
 
-// memberOf returns the ID of the cluster, or "" if asMember fails.
+// memberOf returns the ID of the cluster, or "" if this server is not a member.
 func (s *server) memberOf() string {
-	if m := s.member.Load(); m != nil && s.describeWrongCluster(m) == "" {
+	if m := s.member.Load(); m != nil {
 		return m.clusterID
 	}
 	return ""

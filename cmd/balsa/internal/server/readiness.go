@@ -57,7 +57,7 @@ func (r *readinessLog) observe(ctx context.Context, now time.Time, state, messag
 	switch state {
 	case stateElecting, stateRecovering:
 		level = slog.LevelWarn
-	case stateDiverged, stateWrongCluster:
+	case stateDiverged:
 		level = slog.LevelError
 	}
 	if state != r.state {
@@ -65,7 +65,7 @@ func (r *readinessLog) observe(ctx context.Context, now time.Time, state, messag
 		switch state {
 		case stateElecting:
 			r.next = now.Add(leaderlessAfter)
-		case stateDiverged, stateWrongCluster:
+		case stateDiverged:
 			r.next = now
 		}
 	}

@@ -84,7 +84,7 @@ func (p *startProgress) needsOperator(now time.Time, status wire.ClusterStatus) 
 		p.advanced = now
 	}
 	switch status.State {
-	case stateWaiting, stateDiverged, stateFilesMissing, stateWrongCluster:
+	case stateWaiting, stateDiverged, stateFilesMissing:
 		return true
 	case stateStarting: // opening a large store shows no progress
 		p.advanced = now

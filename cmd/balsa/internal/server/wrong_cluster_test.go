@@ -2,7 +2,6 @@ package server
 
 import (
 	"net/http"
-	"strings"
 	"testing"
 	"time"
 
@@ -35,21 +34,10 @@ func callFromOtherCluster(t *testing.T, addr string, member raft.NodeID) {
 	}
 }
 
-func TestNewClusterRefusesClientsOnceAnotherCallsItsFounder(t *testing.T) {
-	cfg := singleNodeConfig(t)
-	a, stop := runNode(t, cfg)
-	callFromOtherCluster(t, a.RPC, 7) // only the address is the same
-	get(t, "http://"+a.API+"/api/kv/a", http.StatusNotFound)
-
-	callFromOtherCluster(t, a.RPC, cfg.ID)
-	for _, path := range []string{"/api/kv/a", "/api/read/a", "/readyz"} {
-		if body := string(get(t, "http://"+a.API+path, http.StatusServiceUnavailable)); !strings.Contains(body, "Start it with its old --data-dir") {
-			t.Errorf("%s: %s", path, body)
-		}
-	}
-
-	stop() // the remedy if the new cluster is intended
-	a, _ = runNode(t, cfg)
+// For a call with the node's own ID, see TestNodeInWrongDirectoryStaysStopped in package e2e.
+func TestCallForAnotherIDDoesNotStopNewCluster(t *testing.T) {
+	a, _ := runNode(t, singleNodeConfig(t))
+	callFromOtherCluster(t, a.RPC, 7)
 	send(t, http.MethodPut, "http://"+a.API+"/api/kv/a", "1")
 }
 
