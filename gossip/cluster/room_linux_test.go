@@ -152,8 +152,8 @@ func TestFollowerWaitsForRoomForSnapshot(t *testing.T) {
 		m.marshaled.Store(0)
 		follower, copied := startGrowing(t, cfg, 0)
 		time.Sleep(30 * time.Second)
-		if calls := m.marshaled.Load(); calls != 1 {
-			t.Errorf("the leader has taken %d snapshots, want 1", calls)
+		if calls := m.marshaled.Load(); calls != 1 || len(leader.node.Snapshots()) > 0 {
+			t.Errorf("the leader has taken %d snapshots, and keeps its log for %v", calls, leader.node.Snapshots())
 		}
 		resize(128)
 		time.Sleep(5 * time.Second)

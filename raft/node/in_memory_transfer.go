@@ -75,6 +75,10 @@ func (s *inMemorySink) Write(c Chunk) error {
 			return fmt.Errorf("unexpected chunk at offset %d, after %d bytes", c.Offset, s.offset)
 		case !ok:
 			return fmt.Errorf("%w: the checksum of the chunk at offset %d does not match", raft.ErrCorrupt, c.Offset)
+		case len(part) == 0:
+			// The transfer has resumed at its end, because Finish has failed. If this counted as progress,
+			// the leader would never give up, and would keep its log for good.
+			return nil
 		}
 		s.data, s.offset = append(s.data, part...), s.offset+uint64(len(c.Data))
 		return nil
