@@ -109,7 +109,10 @@ func recordPython(t *testing.T, program, module, archive string) {
 		mustRun(t, module, program, "exercise", "check", "your-raft", "--dir", dir)
 		mustRun(t, module, program, "exercise", "start", "your-store", "--dir", dir)
 		writeFile(t, filepath.Join(dir, "your-store", "store.py"), string(store))
-		runCourse(t, program, module, dir, "your-store", "put", "key", "kept")
+		for log := ""; !strings.Contains(log, `"Snapshot"`); {
+			runCourse(t, program, module, dir, "your-store", "put", "key", "kept")
+			log = readFile(t, filepath.Join(dir, "your-store/data/n1/log"))
+		}
 	}
 	zipDir(t, dir, archive)
 }
