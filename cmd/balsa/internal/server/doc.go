@@ -42,8 +42,8 @@
 //	health.go      the port for health checks and profiles
 //	usage.go       disk space and number of keys, for the metrics
 //	deleted_dir.go a node whose files are deleted while it runs
-//	wrong_cluster.go stopping a node that has created its cluster by mistake
 //	read_only.go   the store of such a node
+//	wrong_cluster.go stopping a node that has created its cluster by mistake
 //	room.go        the quota, and freeing space while the node has no room
 //	state_version.go raising the state version, and keeping old programs from joining
 //	security.go    certificates and tokens; reload.go reads them again
