@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -141,6 +142,29 @@ func TestReplicaThatOutgrowsItsDiskWaitsForRoom(t *testing.T) {
 	})
 }
 
+func TestReplicaContinuesIfItsSnapshotBarelyFits(t *testing.T) {
+	level.CI(t)
+	inBubble(t, func(t *testing.T) {
+		cfg := testConfig(t, 1)
+		mountDisk(t, cfg.DataDir, 64)
+		r, err := Replicate(t.Context(), inMemory(cfg), &forgetful{text: text{b: make([]byte, 18<<20)}})
+		check(t, err)
+		defer r.Close()
+		for range 200 {
+			check(t, proposeWhenThereIsRoom(testContext(t), r, make([]byte, 256<<10)))
+			synctest.Wait()
+		}
+	})
+}
+
+func proposeWhenThereIsRoom(ctx context.Context, r *Replica, command []byte) (err error) {
+	node.Retry(ctx, func() bool {
+		_, err = r.Propose(ctx, command)
+		return errors.Is(err, raft.ErrNoRoom)
+	})
+	return err
+}
+
 func TestFollowerWaitsForRoomForSnapshot(t *testing.T) {
 	level.CI(t)
 	inBubble(t, func(t *testing.T) {
@@ -151,7 +175,7 @@ func TestFollowerWaitsForRoomForSnapshot(t *testing.T) {
 		resize := mountDisk(t, cfg.DataDir, 16)
 		m.marshaled.Store(0)
 		follower, copied := startGrowing(t, cfg, 0)
-		time.Sleep(30 * time.Second)
+		time.Sleep(20 * time.Second) // the next attempt comes after 30 s, because the state may have shrunk
 		if calls := m.marshaled.Load(); calls != 1 || len(leader.node.Snapshots()) > 0 {
 			t.Errorf("the leader has taken %d snapshots, and keeps its log for %v", calls, leader.node.Snapshots())
 		}
@@ -178,13 +202,7 @@ func TestBurstsDoNotFillSmallDisk(t *testing.T) {
 		var callers sync.WaitGroup
 		for range 256 {
 			callers.Go(func() {
-				var err error
-				ctx := testContext(t)
-				node.Retry(ctx, func() bool {
-					_, err = r.Propose(ctx, command)
-					return errors.Is(err, raft.ErrNoRoom)
-				})
-				if err != nil {
+				if err := proposeWhenThereIsRoom(testContext(t), r, command); err != nil {
 					t.Error(err)
 				}
 			})

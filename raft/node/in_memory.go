@@ -90,6 +90,7 @@ func openInMemory(file snapshotFile, m Machine) (*InMemory, error) {
 // saved records the content of the file.
 func (s *InMemory) saved(applied raft.Snapshot, data []byte) {
 	s.refused = refusedFlush{}
+	_ = s.claimSpace(0)
 	s.size.Store(int64(len(data)))
 	s.flushed.Store(uint64(applied.Last.Index))
 }

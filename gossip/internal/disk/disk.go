@@ -35,6 +35,8 @@ const (
 	// part is the size of each file in the reserve. It is constant, so that the size of the
 	// reserve is known even if the disk was enlarged.
 	part = 32 << 20
+	// settleTime is how long a full node may still be writing the data that it had accepted.
+	settleTime = 2 * time.Second
 	// slow is the duration after which a write is logged as slow.
 	slow = time.Second
 )
@@ -57,8 +59,9 @@ type Disk struct {
 	held int
 	// claimed is the argument of the last Claim.
 	claimed uint64
-	// room is the result of the last Check.
-	room raft.Room
+	// room is the result of the last Check, and hadRoom the last time at which the node accepted data.
+	room    raft.Room
+	hadRoom time.Time
 }
 
 // New returns the disk of a data directory, which need not exist yet.
@@ -116,6 +119,9 @@ func (d *Disk) Check() (Space, error) {
 		}
 		d.held++
 	}
+	if d.room == raft.RoomForAll {
+		d.hadRoom = time.Now()
+	}
 	// A claim keeps out new data, but not the entry that a new leader must commit before it serves reads.
 	afterClaim := min(raft.OnlyReserve, roomFor(free-min(free, d.claimed), reserve, d.room))
 	d.room = max(afterClaim, roomFor(free, reserve, d.room))
@@ -151,8 +157,12 @@ func (d *Disk) Claim(bytes int) error {
 	if err != nil {
 		return nil // the write will show whether they fit
 	}
-	// A small snapshot may leave less than the reserve, because only a snapshot lets the log shrink.
+	// Only a snapshot lets the log shrink. So it may leave less than the reserve if it is small, or if
+	// the log has stopped growing.
 	forLog := min(size, reserveFor(usage))
+	if d.room != raft.RoomForAll && time.Since(d.hadRoom) >= settleTime {
+		forLog /= 4
+	}
 	if free := usage.AvailBytes + uint64(d.held)*part; usage.AvailBytes < size || free < size+forLog {
 		return fmt.Errorf("%w: a snapshot does not fit beside the log in %q: free some space", syscall.ENOSPC, d.dir)
 	}
