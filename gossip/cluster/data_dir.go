@@ -47,18 +47,22 @@ func openState(dir string, log *logstore.Store, m node.Machine) (*node.InMemory,
 		return nil, err
 	}
 	file := filepath.Join(dir, "snapshot")
+	needed := stored.Start.Index
+	if !log.Empty() && hasSharedState(dir) {
+		needed = max(needed, 1) // the initial state
+	}
 	state, err := node.OpenInMemory(file, m)
 	if err == nil {
 		var flushed raft.Index
-		if flushed, err = state.FlushedIndex(); err != nil || flushed >= stored.Start.Index {
+		if flushed, err = state.FlushedIndex(); err != nil || flushed >= needed {
 			return state, err
 		}
-		err = fmt.Errorf("the snapshot %q is missing or too old: the log begins after entry %d", file, stored.Start.Index)
+		err = fmt.Errorf("the snapshot %q is missing or too old: the log cannot rebuild the state up to entry %d", file, needed)
 	}
 	remedy := "If this is the wrong file or program, start the node with the right one. Otherwise "
-	if !log.Empty() && stored.Start.Index == 0 {
+	if !log.Empty() && needed == 0 {
 		return nil, fmt.Errorf("%w. %smove the file away, and start the node again with the initial state of the cluster: "+
-			"the log still has every command. If the program cannot produce exactly that state again, replace the node instead", err, remedy)
+			"the log still has every command", err, remedy)
 	}
 	return nil, fmt.Errorf("%w. %skeep the directory, call Replica.Remove for this node on another one, "+
 		"and start this node with a new Config.DataDir and Config.Seeds", err, remedy)

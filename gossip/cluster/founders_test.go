@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -49,6 +51,24 @@ func TestFoundersWithoutImportGetItFromTheOthers(t *testing.T) {
 			f.expect("imported")
 		})
 	}
+}
+
+func TestFounderWithoutSnapshotDoesNotUseAnotherInitialState(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		f := newFounders(t)
+		for i := range f.running {
+			f.start(i, fmt.Sprint("secret ", i+1))
+		}
+		f.expect("secret 1")
+		for i, cfg := range f.configs {
+			check(t, errors.Join(f.running[i].Close(), os.Remove(filepath.Join(cfg.DataDir, "snapshot"))))
+			r, err := Replicate(t.Context(), inMemory(cfg), &text{b: []byte("secret 9")})
+			if err == nil {
+				check(t, r.Close())
+			}
+			wantError(t, err, "is missing or too old", "Replica.Remove")
+		}
+	})
 }
 
 func (f *founders) expect(state string) {

@@ -43,6 +43,30 @@ func (r *Replica) marshalInitialState(ctx context.Context, cfg *Config) (*initia
 	}}, nil
 }
 
+// sharedFile exists once a node has sent its state to another one. If it loses its snapshot afterwards, it
+// must not apply its log to whatever its constructor returns then, because that could differ.
+const sharedFile = "state-shared"
+
+// sharedState creates sharedFile.
+type sharedState struct {
+	guardedState
+	dir string
+}
+
+func (s sharedState) Snapshot() (node.SnapshotSource, error) {
+	if flushed, _ := s.FlushedIndex(); flushed > 0 && !hasSharedState(s.dir) {
+		_ = s.disk.changeSnapshot(func() error { // if the disk fails, the follower needs the state all the more
+			return errors.Join(os.WriteFile(filepath.Join(s.dir, sharedFile), nil, 0o600), platform.SyncDirectory(s.dir))
+		})
+	}
+	return s.guardedState.Snapshot()
+}
+
+func hasSharedState(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, sharedFile))
+	return err == nil
+}
+
 // discardInitialState deletes the snapshot of a run that ended before it had founded its cluster. Such a
 // snapshot lists the instance ID of the empty log. If the log was deleted, the new one has another ID.
 func discardInitialState(dir string, log *logstore.Store) error {

@@ -122,7 +122,7 @@ func (r *Replica) startNode() (err error) {
 	if r.disk.files != nil {
 		r.state.ClaimSpaceWith(r.disk.files.Claim)
 	}
-	if r.node, _, err = r.server.StartNode(guardedState{r.state, &r.disk}, raft.EntryID{}); err == nil {
+	if r.node, _, err = r.server.StartNode(sharedState{guardedState{r.state, &r.disk}, r.server.cfg.DataDir}, raft.EntryID{}); err == nil {
 		close(r.started)
 	}
 	return err
