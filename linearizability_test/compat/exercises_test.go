@@ -143,7 +143,7 @@ func TestProtocolOfCourseRemains(t *testing.T) {
 		// By name, because its folder differs between the releases.
 		host := filepath.Join(r.source(t), strings.TrimSpace(mustRun(t, r.source(t), "find", ".", "-name", "balsa_host.py")))
 		for _, exercise := range partsOfCourse(dir) {
-			writeFile(t, filepath.Join(dir, exercise, "program.json"), fmt.Sprintf(`{"command": ["python3", "-B", %q]}`, host))
+			writeFile(t, filepath.Join(dir, exercise, "program.json"), fmt.Sprintf(`{"command": ["python3", "-B", %q, %q]}`, host, exercise))
 			mustRun(t, repository, "go", "run", "./cmd/balsa-exercise", "check", exercise, "--seeds", "1", "--dir", dir)
 		}
 	}
