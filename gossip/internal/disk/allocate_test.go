@@ -14,13 +14,12 @@ import (
 
 // In memory, Preallocate has no effect, as on macOS and Windows.
 func TestReserveIsWrittenWithoutPreallocation(t *testing.T) {
-	files := &smallDisk{MemFS: vfs.NewMem()}
-	files.free.Store(900 << 20)
-	d := open(t, files)
+	files := vfs.NewMem()
+	d := newDisk(files, dataDir, slog.New(slog.DiscardHandler))
 	if err := d.allocate(d.part(0)); err != nil {
 		t.Fatal(err)
 	}
-	if info, err := files.Stat(d.part(0)); err != nil || info.Size() != part || open(t, files).held != 1 {
+	if info, err := files.Stat(d.part(0)); err != nil || info.Size() != part || d.countReserve() != 1 {
 		t.Errorf("the reserve has no file of %d bytes (error %v)", part, err)
 	}
 }

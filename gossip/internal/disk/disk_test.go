@@ -29,11 +29,30 @@ func (d *smallDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 }
 
 func (d *smallDisk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	if strings.Contains(name, "reserve") {
+	f, err := d.MemFS.Create(name, category)
+	if err == nil && strings.Contains(name, "reserve") {
 		d.free.Add(^uint64(part - 1))
+		f = reserveFile{f}
 	}
-	return d.MemFS.Create(name, category)
+	return f, err
 }
+
+func (d *smallDisk) Stat(name string) (vfs.FileInfo, error) {
+	info, err := d.MemFS.Stat(name)
+	if strings.Contains(name, "reserve") {
+		info = reserveInfo{info}
+	}
+	return info, err
+}
+
+// reserveFile and reserveInfo pretend that a file is allocated, so that no test has to fill it.
+type (
+	reserveFile struct{ vfs.File }
+	reserveInfo struct{ vfs.FileInfo }
+)
+
+func (reserveFile) Stat() (vfs.FileInfo, error) { return reserveInfo{}, nil }
+func (reserveInfo) Size() int64                 { return part }
 
 func (d *smallDisk) Remove(name string) error {
 	if strings.Contains(name, "reserve") {
