@@ -1,0 +1,79 @@
+package main
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"flag"
+	"fmt"
+	"net"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"balsa/raft"
+)
+
+// options are the values of the flags.
+type options struct {
+	id                           raft.NodeID
+	rpcAddr, apiAddr, gossipAddr string
+	advertisedAddr               string
+	seeds                        []string
+	gossipName                   string
+	dataDir                      string
+}
+
+func parseFlags() (options, error) {
+	var o options
+	flag.Uint64Var((*uint64)(&o.id), "id", 0, "`number` of this server, 1 or higher, unique in the cluster (required)")
+	flag.StringVar(&o.rpcAddr, "rpc-addr", "", "`address` for traffic between servers (required)")
+	flag.StringVar(&o.advertisedAddr, "advertise-rpc-addr", "", "`address` at which the others reach it (default --rpc-addr)")
+	flag.StringVar(&o.apiAddr, "api-addr", "127.0.0.1:8080", "`address` for clients")
+	flag.StringVar(&o.gossipAddr, "gossip-addr", "127.0.0.1:9000", "`address` for gossip, over TCP and UDP")
+	flag.StringVar(&o.gossipName, "node_id", "", "`name` of this server in gossip (default random)")
+	flag.StringVar(&o.dataDir, "data-dir", "", "`directory` for the data (default balsa-mini-data/n1 for server 1)")
+	flag.Func("seed-gossip-addrs", "gossip `addresses` of other servers, separated by commas; list all of them if one is down.\n"+
+		"A new server with no seed other than itself founds a cluster", func(list string) error {
+		for seed := range strings.SplitSeq(list, ",") {
+			o.seeds = append(o.seeds, strings.TrimSpace(seed))
+		}
+		return nil
+	})
+	flag.Parse()
+
+	if flag.NArg() > 0 {
+		return o, fmt.Errorf("unexpected argument %q", flag.Arg(0))
+	}
+	if o.id == raft.None || o.rpcAddr == "" {
+		return o, errors.New("--id and --rpc-addr are required, for example --id 1 --rpc-addr 127.0.0.1:21001")
+	}
+	o.advertisedAddr = cmp.Or(o.advertisedAddr, o.rpcAddr)
+	o.gossipName = cmp.Or(o.gossipName, rand.Text())
+	o.dataDir = cmp.Or(o.dataDir, filepath.Join("balsa-mini-data", o.id.String()))
+	o.seeds = slices.DeleteFunc(o.seeds, func(seed string) bool { return seed == o.gossipAddr })
+	return o, o.checkAddresses()
+}
+
+// checkAddresses finds mistakes before anything is stored. Otherwise, a server that was started with
+// too few flags could found a cluster by accident, and only then notice that its ports are taken.
+func (o options) checkAddresses() error {
+	for _, name := range []string{"rpc-addr", "api-addr", "gossip-addr"} {
+		address := flag.Lookup(name).Value.String()
+		if _, port, _ := net.SplitHostPort(address); port == "" || port == "0" {
+			return fmt.Errorf("--%s is %q: want HOST:PORT, such as 127.0.0.1:4000", name, address)
+		}
+		listener, err := net.Listen("tcp", address)
+		if err != nil {
+			return fmt.Errorf("choose another --%s: %w", name, err)
+		}
+		defer listener.Close()
+	}
+	for _, address := range append([]string{o.advertisedAddr, o.gossipAddr}, o.seeds...) {
+		a, err := net.ResolveTCPAddr("tcp", address)
+		if err != nil || a.IP == nil || a.IP.IsUnspecified() || a.Port == 0 {
+			return fmt.Errorf("servers cannot reach each other at %q: want the HOST:PORT of one machine", address)
+		}
+	}
+	return nil
+}
