@@ -22,7 +22,7 @@ import (
 //  2. Commit(pebble.Sync) returns when the batch is durable. Commit(pebble.NoSync) does not wait.
 //  3. Batches become durable in order. If a batch survives a crash, so do all earlier ones.
 
-// These are all the keys in the database.
+// The database has these five keys, one key for each entry, and one for each item.
 var (
 	identityKey  = []byte("identity")  // which server this is: identity.go
 	hardStateKey = []byte("hardstate") // currentTerm and votedFor: disk.go
@@ -36,7 +36,7 @@ func entryKey(i raft.Index) []byte { return fmt.Appendf(nil, "entry/%020d", i) }
 
 func itemKey(key string) []byte { return []byte("item/" + key) }
 
-// A range of keys includes its start, but not its end. These ends work because '0' sorts right after '/'.
+// A range of keys includes its start, but not its end. "entry0" sorts after every "entry/...".
 var endOfEntries, endOfItems = []byte("entry0"), []byte("item0")
 
 func openDatabase(dataDir string) *pebble.DB {
@@ -71,7 +71,7 @@ func set(batch *pebble.Batch, key []byte, v any) {
 	check(batch.Set(key, toJSON(v), nil))
 }
 
-// scan yields the values of a range of keys, in the order of the keys.
+// scan lets a for loop range over the values of some keys, in order. Each call to yield runs the loop's body.
 func scan(db pebble.Reader, start, end []byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		cursor, err := db.NewIter(&pebble.IterOptions{LowerBound: start, UpperBound: end})
@@ -85,6 +85,7 @@ func scan(db pebble.Reader, start, end []byte) iter.Seq[[]byte] {
 	}
 }
 
+// toJSON stops the server if a string is not valid UTF-8, so check clients' input first.
 func toJSON(v any) []byte {
 	data, err := json.Marshal(v, json.Deterministic(true))
 	check(err)

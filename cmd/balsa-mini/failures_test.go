@@ -45,6 +45,10 @@ func TestTwoClustersDoNotMix(t *testing.T) {
 	c.waitForLog(1, "refuses calls for n1")
 	c.waitForLog(1, "ignores n2 of another cluster")
 
+	undecided := c.exec(4, "--seed-gossip-addrs", c.gossip[2]+","+c.gossip[1])
+	if undecided.Wait() != 1 || !strings.Contains(undecided.Output().String(), "has seeds in two clusters") {
+		t.Error("a server has not refused the seeds of two clusters")
+	}
 	c.running[4] = c.exec(4, "--seed-gossip-addrs", c.gossip[2]+","+c.gossip[3])
 	for _, id := range []int{2, 3, 4} {
 		c.mustRead(id, "old", "yes")
@@ -78,7 +82,7 @@ func TestReplacedDiskNeedsANewID(t *testing.T) {
 func TestUnknownWriteHappensLater(t *testing.T) {
 	level.CI(t)
 	c := threeVoters(t)
-	for attempt := 0; ; attempt++ { // on a busy machine, the leader can step down before the write arrives
+	for attempt := range 20 { // on a busy machine, the leader can step down before the write arrives
 		key, leader := fmt.Sprint("x", attempt), c.leader()
 		others := slices.DeleteFunc([]int{1, 2, 3}, func(id int) bool { return id == leader })
 		c.kill(others...)
@@ -98,6 +102,7 @@ func TestUnknownWriteHappensLater(t *testing.T) {
 		}
 		c.start(others[1])
 	}
+	t.Error("no write had an unknown outcome")
 }
 
 func TestLostEndOfOneLogLosesAWrite(t *testing.T) {

@@ -31,10 +31,10 @@ func parseFlags() (options, error) {
 	flag.StringVar(&o.advertisedAddr, "advertise-rpc-addr", "", "`address` at which the others reach it (default --rpc-addr)")
 	flag.StringVar(&o.apiAddr, "api-addr", "127.0.0.1:8080", "`address` for clients")
 	flag.StringVar(&o.gossipAddr, "gossip-addr", "127.0.0.1:9000", "`address` for gossip, over TCP and UDP")
-	flag.StringVar(&o.gossipName, "node_id", "", "`name` of this server in gossip (default random)")
+	flag.StringVar(&o.gossipName, "node_id", "", "`name` of this server in gossip, unrelated to --id (default random)")
 	flag.StringVar(&o.dataDir, "data-dir", "", "`directory` for the data (default balsa-mini-data/n1 for server 1)")
-	flag.Func("seed-gossip-addrs", "gossip `addresses` of other servers, separated by commas; list all of them if one is down.\n"+
-		"A new server with no seed other than itself founds a cluster", func(list string) error {
+	flag.Func("seed-gossip-addrs", "gossip `addresses` of other servers, separated by commas; list several, in case one is down.\n"+
+		"A new server with no seed other than itself creates a cluster", func(list string) error {
 		for seed := range strings.SplitSeq(list, ",") {
 			o.seeds = append(o.seeds, strings.TrimSpace(seed))
 		}
@@ -49,14 +49,14 @@ func parseFlags() (options, error) {
 		return o, errors.New("--id and --rpc-addr are required, for example --id 1 --rpc-addr 127.0.0.1:21001")
 	}
 	o.advertisedAddr = cmp.Or(o.advertisedAddr, o.rpcAddr)
-	o.gossipName = cmp.Or(o.gossipName, rand.Text())
+	o.gossipName = cmp.Or(strings.ToValidUTF8(o.gossipName, "?"), rand.Text())
 	o.dataDir = cmp.Or(o.dataDir, filepath.Join("balsa-mini-data", o.id.String()))
-	o.seeds = slices.DeleteFunc(o.seeds, func(seed string) bool { return seed == o.gossipAddr })
+	o.seeds = slices.DeleteFunc(o.seeds, func(seed string) bool { return resolve(seed) == resolve(o.gossipAddr) })
 	return o, o.checkAddresses()
 }
 
 // checkAddresses finds mistakes before anything is stored. Otherwise, a server that was started with
-// too few flags could found a cluster by accident, and only then notice that its ports are taken.
+// too few flags could create a cluster by accident, and only then notice that its ports are taken.
 func (o options) checkAddresses() error {
 	for _, name := range []string{"rpc-addr", "api-addr", "gossip-addr"} {
 		address := flag.Lookup(name).Value.String()
@@ -70,10 +70,22 @@ func (o options) checkAddresses() error {
 		defer listener.Close()
 	}
 	for _, address := range append([]string{o.advertisedAddr, o.gossipAddr}, o.seeds...) {
-		a, err := net.ResolveTCPAddr("tcp", address)
-		if err != nil || a.IP == nil || a.IP.IsUnspecified() || a.Port == 0 {
+		if resolve(address) == "" {
 			return fmt.Errorf("servers cannot reach each other at %q: want the HOST:PORT of one machine", address)
 		}
 	}
-	return nil
+	udp, err := net.ListenPacket("udp", o.gossipAddr)
+	if err != nil {
+		return fmt.Errorf("choose another --gossip-addr: %w", err)
+	}
+	return udp.Close()
+}
+
+// resolve returns an address as IP:PORT, or "" if it does not name one machine and one port.
+func resolve(address string) string {
+	a, err := net.ResolveTCPAddr("tcp", address)
+	if err != nil || a.IP == nil || a.IP.IsUnspecified() || a.Port == 0 {
+		return ""
+	}
+	return a.String()
 }

@@ -14,16 +14,16 @@ import (
 type identity struct {
 	ID      raft.NodeID
 	Address string // for RPCs
-	// Instance is random. It tells a member from a server that has the member's ID, but a new disk.
+	// Instance is random. It distinguishes a member from a server that has the member's ID, but a new disk.
 	// Such a server has forgotten its votes and its entries, so it must not count (thesis 3.8).
 	Instance raft.InstanceID
-	// Cluster is chosen at random by the cluster's first server. Every cluster has an entry 3 of some
-	// term, so a core could take the entries of another cluster for the ones that it already has.
+	// Cluster is chosen at random by the cluster's first server. Two clusters can have different
+	// entries with the same index and term, and a core would take them for the same entry.
 	Cluster string
 }
 
 // identify returns the stored identity. At the first start, it creates one, which decides for good
-// whether this server joins the cluster of its seeds or founds its own.
+// whether this server joins the cluster of its seeds or creates its own.
 func identify(db *pebble.DB, opts options) identity {
 	var self identity
 	if get(db, identityKey, &self) {
@@ -39,10 +39,10 @@ func identify(db *pebble.DB, opts options) identity {
 	batch := db.NewBatch()
 	if len(opts.seeds) > 0 {
 		self.Cluster = discoverCluster(opts) // gossip.go
-		log.Printf("waits to be added to cluster %s", self.Cluster)
+		log.Printf("waits to be added to cluster %s; if that takes long, check the leader's log, and make it a seed", self.Cluster)
 	} else {
 		self.Cluster = rand.Text()
-		log.Printf("founds cluster %s", self.Cluster)
+		log.Printf("creates cluster %s", self.Cluster)
 		bootstrap(batch, self.member())
 	}
 	set(batch, identityKey, self)
@@ -64,13 +64,17 @@ func (i identity) member() raft.Member {
 	return raft.Member{ID: i.ID, Address: i.Address, Instance: i.Instance}
 }
 
-// identityOf runs in the loop, and looks up another server. The log alone would not do, because a
-// newcomer must answer the leader while its own log is still empty.
+// configuration runs in the loop, and returns the latest list of members in this server's log.
+func (s *server) configuration() raft.Configuration { return s.core.Configuration().Configuration }
+
+// identityOf runs in the loop, and looks up another server. A leader uses its log. The others prefer
+// the sender of a message, because a newcomer must answer the leader while its own log is still empty.
 func (s *server) identityOf(id raft.NodeID) identity {
-	if sender, ok := s.senders[id]; ok {
+	m, isMember := s.configuration().Member(id)
+	useLog := isMember && s.core.Role() == raft.Leader
+	if sender, ok := s.senders[id]; ok && !useLog {
 		return sender
 	}
-	m, _ := s.core.Configuration().Configuration.Member(id)
 	return identity{ID: m.ID, Address: m.Address, Instance: m.Instance, Cluster: s.self.Cluster}
 }
 

@@ -21,7 +21,8 @@ func TestBadFlagsAreExplained(t *testing.T) {
 			t.Errorf("%s: exit code %d and %q, want %q", flags, code, p.Output(), want)
 		}
 	}
-	c.running[1] = c.exec(1, "--node_id", "first")
+	itself := strings.Replace(c.gossip[1], ":", ":0", 1) // in another spelling
+	c.running[1] = c.exec(1, "--node_id", "first", "--seed-gossip-addrs", itself)
 	c.mustWrite(1, "x", "1")
 	for flags, want := range map[string]string{
 		"--id 0":                           "are required",
@@ -77,7 +78,7 @@ func TestResponsesAreThoseOfBalsaServe(t *testing.T) {
 	before := c.view(1).LastIndex
 	for _, bad := range []struct{ method, path, body, want string }{
 		{"GET", "/api/read/missing", "", wire.KeyNotFound},
-		{"GET", "/api/consistent_read/%ff", "", wire.KeyNotFound},
+		{"GET", "/api/consistent_read/%ff", "", wire.InvalidRequest},
 		{"GET", "/", "", wire.EndpointNotFound},
 		{"GET", "/api/write", "", wire.MethodNotAllowed},
 		{"POST", "/api/write", "", wire.MalformedRequest},

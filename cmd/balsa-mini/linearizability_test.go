@@ -37,6 +37,7 @@ func TestLinearizable(t *testing.T) {
 	c.kill(leader)
 	h.waitForWrites(50)
 	c.start(leader)
+	c.mustRead(leader, "unused", "") // it has caught up
 	t.Logf("writes have continued after the leader n%d was killed", leader)
 
 	c.kill(1, 2, 3)
@@ -51,7 +52,10 @@ func TestLinearizable(t *testing.T) {
 			c.waitFor("a final read", func() bool { return h.read(id, key) })
 		}
 		if !porcupine.CheckOperations(porcupine.Model{Init: initial, Step: step}, h.byKey[key]) {
-			t.Errorf("the operations on %s are not linearizable: %+v", key, h.byKey[key])
+			for _, op := range h.byKey[key] {
+				t.Logf("from %d to %d: %#v returned %#v", op.Call, op.Return, op.Input, op.Output)
+			}
+			t.Fatalf("these operations on %s are not linearizable", key)
 		}
 		checked += len(h.byKey[key])
 	}

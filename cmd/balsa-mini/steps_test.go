@@ -3,10 +3,16 @@ package main
 import (
 	"errors"
 	"fmt"
+	"net"
+	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"balsa/raft"
 )
@@ -183,8 +189,97 @@ func TestCompactionWaitsOnlyForRunningFollowers(t *testing.T) {
 
 func TestForwardedWriteOfAnotherClusterIsRefused(t *testing.T) {
 	var reply WriteReply
-	err := Peer{newLeader(t).server}.Write(WriteRequest{To: identity{ID: 1, Cluster: "other"}}, &reply)
+	err := Peer{newLeader(t).runningTasks()}.Write(WriteRequest{To: identity{ID: 1, Cluster: "other"}}, &reply)
 	if err != nil || reply.Refusal != errWrongRecipient.Error() {
 		t.Errorf("got %+v and %v", reply, err)
+	}
+}
+
+// runningTasks stands in for the loop until the test ends, but lets no time pass in the core.
+func (s stepped) runningTasks() *server {
+	var loop sync.WaitGroup
+	loop.Go(func() {
+		for task := range s.tasks {
+			task()
+		}
+	})
+	s.t.Cleanup(func() { close(s.tasks); loop.Wait() })
+	return s.server
+}
+
+func TestForwardedWriteWithoutMajorityIsUnknown(t *testing.T) {
+	s := newLeader(t)
+	synctest.Test(t, func(t *testing.T) {
+		s.t, s.tasks = t, make(chan func())
+		if err := (Peer{s.runningTasks()}).Write(WriteRequest{To: s.self}, &WriteReply{}); !errors.Is(err, errUnknown) {
+			t.Errorf("got %v", err)
+		}
+	})
+}
+
+func TestForwardIsUnknownOnlyIfItHasConnected(t *testing.T) {
+	leader, err := net.Listen("tcp", "127.0.0.1:0")
+	check(err)
+	var crashing sync.WaitGroup
+	defer crashing.Wait()
+	defer leader.Close()
+	crashing.Go(func() {
+		for connection, err := leader.Accept(); err == nil; connection, err = leader.Accept() {
+			connection.Read(make([]byte, 1))
+			connection.Close()
+		}
+	})
+	s := newStepped(t).runningTasks()
+	s.senders[2] = identity{Address: leader.Addr().String()}
+	for {
+		_, err = s.forward(2, nil)
+		if failure, ok := errors.AsType[*net.OpError](err); !ok || !failure.Timeout() { // the machine may be busy
+			break
+		}
+	}
+	if !errors.Is(err, errUnknown) {
+		t.Errorf("with a leader that crashes: %v", err)
+	}
+	if _, err := s.forward(3, nil); err == nil || errors.Is(err, errUnknown) {
+		t.Errorf("with a leader that cannot be reached: %v", err)
+	}
+}
+
+func TestVoteLeavesOnlyAfterTheSync(t *testing.T) {
+	outbox, sentAtSync := make(chan Envelope, 1), make(chan int, 100)
+	fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if (op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData) && strings.HasSuffix(op.Path, ".log") {
+			sentAtSync <- len(outbox)
+		}
+		return nil
+	}))
+	db, err := pebble.Open("data", &pebble.Options{FS: fs})
+	check(err)
+	defer db.Close()
+	s := stepped{server: newServer(identity{ID: 1}, db), t: t}
+	s.outboxes[""] = outbox
+	s.deliver(2, 2, &raft.RequestVote{})
+	if len(sentAtSync) != 1 || <-sentAtSync != 0 || len(outbox) != 1 {
+		t.Error("want one sync, and then one reply")
+	}
+}
+
+func TestCompactionWaitsForAnInstallation(t *testing.T) {
+	s := newLeader(t)
+	compactsWithoutN3 := func() bool {
+		before := s.disk.compacted.Last
+		for range 2 * downTicks {
+			s.startWrite("x")
+			s.core.Tick()
+			s.deliver(2, 2, acknowledge(s.core.Status().LastIndex))
+		}
+		return s.disk.compacted.Last != before
+	}
+	compactsWithoutN3()
+	if s.lastSnapshot = time.Now().Add(time.Hour); compactsWithoutN3() {
+		t.Error("compacted while n3 was installing a snapshot")
+	}
+	if s.lastSnapshot = time.Now().Add(-snapshotTimeout); !compactsWithoutN3() {
+		t.Error("still waits for n3 after the timeout")
 	}
 }
