@@ -151,7 +151,7 @@ func testBookInBrowser(t *testing.T, dir string) {
 		}
 		next = browser.Evaluate[string](page, "document.querySelector('[rel=next]')?.href ?? ''")
 	}
-	if len(read) != 21 || read[1] != "00-ten-minutes" || read[8] != "summary" || read[15] != "13-beyond-raft" {
+	if len(read) != 22 || read[1] != "00-ten-minutes" || read[8] != "summary" || read[9] != "small-server" || read[16] != "13-beyond-raft" {
 		t.Errorf("the links to the next page lead through %q", read)
 	}
 	// The figures get their buttons, and the drawings their size, after the browser has found the anchor.
