@@ -2,6 +2,12 @@ package raft
 
 import "fmt"
 
+// The paper's messages come first: RequestVote and AppendEntries with their replies (Figure 2),
+// and InstallSnapshot (Figure 13). Its arguments term, candidateId and leaderId are Term and From
+// in Message. A field that the paper lacks names the file of its extension.
+//
+// A transport must deliver every field, even one that seems unused: see piggyback.go.
+
 // Message is a message from one server to another. Every message carries its sender's
 // term (§5.1): terms act as a logical clock, and [Core.Step] compares them before it
 // handles the body.
@@ -11,7 +17,7 @@ type Message struct {
 	Body     Body
 	// Instance identifies the sender's data directory, or is zero if unknown. It tells
 	// a server from an earlier one with the same ID. The transport learns it once per
-	// connection, so it is not part of the encoded message.
+	// connection, so it is not part of the encoded message: see instance.go.
 	Instance InstanceID
 }
 
@@ -23,23 +29,23 @@ type Body interface {
 	fmt.Stringer
 }
 
-// RequestVote asks for a vote (§5.2, Figure 2).
+// RequestVote asks for a vote (§5.2). The paper's message has only LastLog.
 type RequestVote struct {
-	// PreVote asks whether the receiver would vote for the sender, and changes no term
-	// and no vote (thesis 9.6). The message carries the term in which the sender would
-	// start an election: its current term plus one.
+	// PreVote only asks whether the receiver would vote for the sender in the next term,
+	// and changes no term and no vote: see pre_vote.go.
 	PreVote bool
-	// Transfer means that the leader itself asked for this election. Servers that still
-	// hear from that leader answer the request nevertheless (thesis 4.2.3).
+	// Transfer means that the leader itself asked for this election, so servers that
+	// still hear from that leader answer, too: see transfer.go.
 	Transfer bool
-	// LastLog is the last entry of the candidate's log (§5.4.1).
+	// LastLog is the last entry of the candidate's log (the paper's lastLogIndex and
+	// lastLogTerm).
 	LastLog EntryID
 }
 
 // RequestVoteReply answers RequestVote.
 type RequestVoteReply struct {
-	PreVote bool
-	Granted bool
+	PreVote bool // copied from the request: see pre_vote.go
+	Granted bool // the paper's voteGranted
 }
 
 // AppendEntries replicates log entries. Without entries it is a heartbeat (§5.2, §5.3).
@@ -52,28 +58,28 @@ type AppendEntries struct {
 	Entries []Entry
 	// LeaderCommit is the leader's commitIndex.
 	LeaderCommit Index
-	// Round is the number of the leader's latest round of messages in its term. The
-	// reply repeats it. This proves that the follower still accepted this leader after
-	// the round began: see confirm.go.
+
+	// Round numbers the leader's latest round of messages. The reply repeats it, which
+	// proves that the follower accepted this leader after the round began: see confirm.go.
 	Round uint64
 	// Match is the last entry that the receiver has acknowledged in this term, as far
 	// as the leader knows, or zero. A receiver without this entry has lost it: see
-	// recovering.go. If Prev is before Match, the message also announces that all members
-	// have stored Prev: see stored_by_all.go.
+	// recovering.go.
 	Match EntryID
 }
 
-// AppendEntriesReply answers AppendEntries.
+// AppendEntriesReply answers AppendEntries. The paper's reply has only Success, because the caller
+// of an RPC knows what it has sent. Here, MatchIndex or RejectedPrev tells the leader.
 type AppendEntriesReply struct {
 	// Success means that the receiver has the entry Prev. Its log is then equal to the
 	// leader's, and durable, up to MatchIndex.
 	Success    bool
 	MatchIndex Index
-	// Round is copied from the AppendEntries.
-	Round uint64
 
+	// Round is copied from the AppendEntries: see confirm.go.
+	Round uint64
 	// MatchLost means that the receiver has lost the entry Match, which it had
-	// acknowledged.
+	// acknowledged: see recovering.go.
 	MatchLost bool
 	// Room is how much more the receiver can store: see room.go.
 	Room Room
@@ -82,10 +88,19 @@ type AppendEntriesReply struct {
 	// recognizes a late rejection.
 	RejectedPrev Index
 	// Hint, in a rejection, is the last entry of the receiver's log that can still
-	// agree with the leader's log: see Core.nextAfterRejection. After a success, the core
-	// ignores it, and hosts may use it: see raft/node/followers.go.
+	// agree with the leader's log: see Core.nextAfterRejection.
 	Hint EntryID
 }
+
+// InstallSnapshot replaces a follower's state when the leader no longer has the log
+// entries that the follower needs (§7). In the paper, each message carries a chunk of
+// the state. Here, the hosts transfer the chunks, and this message reaches the
+// receiver's core when all have arrived.
+type InstallSnapshot struct {
+	Snapshot Snapshot
+}
+
+// The remaining messages are from the thesis.
 
 // ReadIndex asks the leader, on behalf of a follower, for an index at which a
 // linearizable read can be served (thesis 6.4).
@@ -104,14 +119,6 @@ type ReadIndexReply struct {
 	Index Index
 }
 
-// InstallSnapshot replaces a follower's state when the leader no longer has the log
-// entries that the follower needs (§7). In the paper, each message carries a chunk of
-// the state. Here, the hosts transfer the chunks, and this message reaches the
-// receiver's core when all have arrived.
-type InstallSnapshot struct {
-	Snapshot Snapshot
-}
-
 // TimeoutNow tells a follower to start an election at once, because the leader
 // transfers its leadership to it (thesis 3.10).
 type TimeoutNow struct{}
@@ -122,68 +129,5 @@ func (*AppendEntries) kind() messageKind      { return kindAppendEntries }
 func (*AppendEntriesReply) kind() messageKind { return kindAppendEntriesReply }
 func (*ReadIndex) kind() messageKind          { return kindReadIndex }
 func (*ReadIndexReply) kind() messageKind     { return kindReadIndexReply }
-
-func (*InstallSnapshot) kind() messageKind { return kindInstallSnapshot }
-func (*TimeoutNow) kind() messageKind      { return kindTimeoutNow }
-
-func (m Message) String() string {
-	return fmt.Sprintf("%s->%s t%d %s", m.From, m.To, m.Term, m.Body)
-}
-
-func (b *RequestVote) String() string {
-	name := "RequestVote"
-	if b.PreVote {
-		name = "PreVote"
-	}
-	if b.Transfer {
-		name += " (transfer)"
-	}
-	return fmt.Sprintf("%s last=%s", name, b.LastLog)
-}
-
-func (b *RequestVoteReply) String() string {
-	name, result := "RequestVoteReply", "refused"
-	if b.PreVote {
-		name = "PreVoteReply"
-	}
-	if b.Granted {
-		result = "granted"
-	}
-	return name + " " + result
-}
-
-func (b *AppendEntries) String() string {
-	entries := "heartbeat"
-	if n := len(b.Entries); n == 1 {
-		entries = "[" + b.Entries[0].ID().String() + "]"
-	} else if n > 1 {
-		entries = fmt.Sprintf("[%s..%s]", b.Entries[0].ID(), b.Entries[n-1].ID())
-	}
-	return fmt.Sprintf("AppendEntries prev=%s %s commit=%d round=%d", b.Prev, entries, b.LeaderCommit, b.Round)
-}
-
-func (b *AppendEntriesReply) String() string {
-	s := fmt.Sprintf("AppendEntriesReply rejected prev=%d hint=%s round=%d", b.RejectedPrev, b.Hint, b.Round)
-	if b.Success {
-		s = fmt.Sprintf("AppendEntriesReply ok match=%d round=%d", b.MatchIndex, b.Round)
-	}
-	if b.MatchLost {
-		s += " lost"
-	}
-	if b.Room != RoomForAll {
-		s += " " + b.Room.String()
-	}
-	return s
-}
-
-func (b *ReadIndex) String() string { return fmt.Sprintf("ReadIndex id=%d", b.ID) }
-
-func (b *ReadIndexReply) String() string {
-	return fmt.Sprintf("ReadIndexReply id=%d index=%d", b.ID, b.Index)
-}
-
-func (b *InstallSnapshot) String() string { return "InstallSnapshot " + b.Snapshot.String() }
-func (*TimeoutNow) String() string        { return "TimeoutNow" }
-
-// String returns the entry ID as index/term, for example 5/t2.
-func (id EntryID) String() string { return fmt.Sprintf("%d/t%d", id.Index, id.Term) }
+func (*InstallSnapshot) kind() messageKind    { return kindInstallSnapshot }
+func (*TimeoutNow) kind() messageKind         { return kindTimeoutNow }

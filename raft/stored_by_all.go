@@ -6,15 +6,7 @@ package raft
 // members have on disk is of no use to any of them, so compaction can delete it early. The
 // leader knows these entries from matchIndex. The followers must know them too, because
 // each server compacts its own log, and any voter may become the next leader.
-//
-// The leader sends the index in the field Prev of an AppendEntries without entries. Such
-// a message differs from a heartbeat in one way: Prev is before Match, the last entry
-// that the receiver has acknowledged. In a heartbeat, Prev is the last entry that was
-// sent, so it is never before Match. Example: if the followers have acknowledged entries
-// 90 and 95, both get Prev 89, one of them with Match 90 and the other with Match 95.
-//
-// A field of its own would be clearer, but servers without it could not read the message.
-// To them, this is a heartbeat that a slow network has delayed.
+// The leader announces them in an AppendEntries: see piggyback.go.
 
 // StoredByAll returns an index up to which all members have the log on disk, as far as
 // this server knows. These entries are committed.
@@ -37,21 +29,19 @@ func (c *Core) AnnounceStored() {
 	if c.role != Leader || last == 0 {
 		return
 	}
-	prev := EntryID{Index: last - 1}
+	stored := EntryID{Index: last - 1} // the highest that setStoredByAll accepts for every member
 	var ok bool
-	if prev.Term, ok = c.log.term(prev.Index); !ok {
+	if stored.Term, ok = c.log.term(stored.Index); !ok {
 		return // already deleted, so the followers have been told
 	}
 	for _, id := range c.members {
-		c.send(id, &AppendEntries{
-			Prev: prev, LeaderCommit: c.commitIndex, Round: c.round, Match: c.acknowledgedBy(c.peers[id]),
-		})
+		request := &AppendEntries{LeaderCommit: c.commitIndex, Round: c.round, Match: c.acknowledgedBy(c.peers[id])}
+		request.setStoredByAll(stored)
+		c.send(id, request)
 	}
 }
 
 // noteStored records what AnnounceStored has sent.
 func (c *Core) noteStored(request *AppendEntries) {
-	if request.Prev.Index < request.Match.Index { // rule:snap.stored balsa
-		c.storedByAll = max(c.storedByAll, request.Prev.Index)
-	}
+	c.storedByAll = max(c.storedByAll, request.storedByAll())
 }

@@ -10,10 +10,8 @@ import (
 //
 // Raft's leader knows only what its followers have stored. But a server with the whole log may still need
 // minutes to apply it, for example after a restart, and as a leader it would answer no client until then.
-// So each successful AppendEntriesReply also carries the next entry that its sender will apply.
-//
-// The number is in Hint.Index, which the core uses only in a rejection. A field of its own would be
-// clearer, but older servers could not read the message. They ignore the number, and send zero.
+// So each successful AppendEntriesReply also carries the next entry that its sender will apply: see
+// raft/piggyback.go. Older servers do not report it.
 
 // follower is the content of a follower's last reply.
 type follower struct {
@@ -33,8 +31,8 @@ type followers struct {
 // reportApplied completes the replies among the messages that this node sends.
 func (l *loop) reportApplied(messages []raft.Message) {
 	for _, m := range messages {
-		if reply, ok := m.Body.(*raft.AppendEntriesReply); ok && reply.Success {
-			reply.Hint.Index = l.applied() + 1
+		if reply, ok := m.Body.(*raft.AppendEntriesReply); ok {
+			reply.SetNextToApply(l.applied() + 1)
 		}
 	}
 }
@@ -55,7 +53,7 @@ func (l *loop) noteApplied(m raft.Message) {
 	f := follower{at: l.now, room: reply.Room}
 	if reply.Success {
 		// A restart can lower nextToApply, so only the last reply counts.
-		f.match, f.nextToApply = max(reply.MatchIndex, l.followers.last[m.From].match), reply.Hint.Index
+		f.match, f.nextToApply = max(reply.MatchIndex, l.followers.last[m.From].match), reply.NextToApply()
 	}
 	l.followers.last[m.From] = f
 }
