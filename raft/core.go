@@ -12,8 +12,7 @@ import (
 // Pitfall 7 cannot happen here: the core never blocks and runs on one goroutine, so a
 // condition that it has checked still holds when it acts on it.
 //
-// The fields are those of the paper's Figure 2, in the same order, followed by those of
-// the extensions.
+// The fields of the paper's Figure 2 come first, and those of the extensions last.
 type Core struct {
 	cfg Config
 	id  NodeID
@@ -24,11 +23,6 @@ type Core struct {
 	currentTerm Term
 	votedFor    NodeID
 	log         raftLog
-	// recoverTo is the last entry of the log as it was before this server's disk lost
-	// the end of it. It is zero if nothing is missing: see recovering.go.
-	recoverTo EntryID
-	// room is how much more this server can store: see room.go.
-	room Room
 
 	// Volatile state on all servers.
 	commitIndex Index // only commitTo changes it
@@ -37,14 +31,34 @@ type Core struct {
 
 	// Volatile state on leaders: nextIndex and matchIndex of every other member.
 	peers map[NodeID]*progress
-	// The leadership transfer in progress, and the check of the leader's own disk.
-	transfer  transfer
-	diskCheck diskCheck
 
 	role   Role
 	leader NodeID // the leader of currentTerm, or None if unknown
 	// votesReceived holds the replies to this server's requests for votes.
 	votesReceived map[NodeID]bool
+
+	// Values derived from the configuration in force, which is the latest one in the
+	// log.
+	quorum  quorum
+	members []NodeID // all members except this server, in ascending order
+	isVoter bool     // whether this server is a voter in it
+
+	// Time, in ticks.
+	now              uint64
+	electionElapsed  int
+	electionTimeout  int
+	heartbeatElapsed int
+
+	// A leader's latest round of messages, and the reads that wait for one.
+	round uint64
+	reads leaderReads
+
+	// Parts of the next Output.
+	out            Output
+	hardStateDirty bool // currentTerm or votedFor has to be written
+	lastWrite      WriteID
+	durableTerm    Term // the latest term on disk
+
 	// verifiedIndex is the last entry up to which this log is known to equal the log of
 	// the leader of currentTerm: see verified.go.
 	verifiedIndex Index
@@ -60,28 +74,13 @@ type Core struct {
 	// installSubmitted reports whether the host is already installing it.
 	installing       *Snapshot
 	installSubmitted bool
-
-	// Values derived from the configuration in force, which is the latest one in the
-	// log.
-	quorum  quorum
-	members []NodeID // all members except this server, in ascending order
-	isVoter bool     // whether this server is a voter in it
-
-	// Time, in ticks.
-	now              uint64
-	electionElapsed  int
-	electionTimeout  int
-	heartbeatElapsed int
-
-	round          uint64 // of a leader: the number of its latest round of messages
-	reads          leaderReads
-	forwardedReads []forwardedRead
-
-	// Parts of the next Output.
-	out            Output
-	hardStateDirty bool
-	lastWrite      WriteID
-	durableTerm    Term
+	// recoverTo is the last entry of the log as it was before this server's disk lost
+	// the end of it. It is zero if nothing is missing: see recovering.go.
+	recoverTo      EntryID
+	room           Room            // room.go
+	transfer       transfer        // transfer.go
+	diskCheck      diskCheck       // own_disk.go
+	forwardedReads []forwardedRead // follower_reads.go
 }
 
 // New returns the core of a server that starts or restarts, with the state found on its
@@ -113,13 +112,13 @@ func New(cfg Config, state InitialState) (*Core, error) {
 		votedFor:    state.HardState.VotedFor,
 		durableTerm: state.HardState.CurrentTerm,
 		log:         log,
+		recoverTo:   lost,
 		// Applied entries were committed. Later entries may be committed, too; the
 		// leader will report that. So commitIndex need not be stored (Figure 2).
 		commitIndex: applied.Index,
 		lastApplied: applied.Index,
 		applying:    applied.Index,
 	}
-	c.recoverTo = lost
 	if id := moreUpToDate(c.log.lastID(), lost); id.Term > c.currentTerm {
 		return nil, fmt.Errorf("%w: the log ends with %s, but the current term is %d", ErrCorrupt, id, c.currentTerm)
 	}
@@ -212,9 +211,7 @@ func (c *Core) replyToOldTerm(m Message) {
 	case *AppendEntries: // rule:term.reject §5.1
 		c.send(m.From, &AppendEntriesReply{})
 	case *RequestVote: // rule:vote.reject §5.1
-		refusal := &RequestVoteReply{}
-		refusal.PreVote = body.PreVote // pre_vote.go
-		c.send(m.From, refusal)
+		c.send(m.From, &RequestVoteReply{PreVote: body.PreVote})
 	case *InstallSnapshot: // it holds only committed entries, whatever its term
 		c.receiveSnapshot(body.Snapshot)
 	default: // rule:reply.term §5.1

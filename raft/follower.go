@@ -19,8 +19,7 @@ func (c *Core) handleAppendEntries(m Message, request *AppendEntries) {
 	// Step 5: commit what the leader has committed, up to the last entry of the
 	// message. Later entries of this log may still conflict with the leader's.
 	lastNew := request.Prev.Index + Index(len(request.Entries))
-	verified := lastNew
-	verified = c.noteVerified(verified)             // verified.go
+	verified := c.noteVerified(lastNew)             // verified.go
 	c.commitTo(min(request.LeaderCommit, verified)) // rule:append.commit §5.3
 
 	c.accept(m.From, reply, lastNew, appended)
@@ -48,10 +47,9 @@ func (c *Core) accept(leader NodeID, reply *AppendEntriesReply, lastNew Index, a
 
 // answer sends the reply to an AppendEntries. The reply waits for the disk if it
 // acknowledges new entries, or if it reports lost entries, which the disk must record
-// first.
+// first (recovering.go).
 func (c *Core) answer(leader NodeID, reply *AppendEntriesReply, afterWrite bool) {
-	afterWrite = afterWrite || reply.MatchLost // recovering.go
-	if afterWrite {
+	if afterWrite || reply.MatchLost {
 		c.sendAfterWrite(leader, c.currentTerm, reply)
 	} else {
 		c.send(leader, reply)

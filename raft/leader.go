@@ -122,9 +122,9 @@ func (c *Core) lastIndexFor(id NodeID) Index {
 // last entry that was sent. If it was lost, the follower rejects the heartbeat, and the
 // leader sends the entry again.
 func (c *Core) sendAppendEntries(to NodeID, p *progress, entries []Entry) {
-	prev := EntryID{Index: p.next - 1}
-	prev.Term, _ = c.log.term(prev.Index)
-	if prev.Index < c.log.start.Index {
+	prevTerm, inLog := c.log.term(p.next - 1)
+	prev := EntryID{Term: prevTerm, Index: p.next - 1}
+	if !inLog {
 		p.becomeNeedsSnapshot()
 	}
 	if p.state == needsSnapshot {

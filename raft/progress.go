@@ -90,10 +90,7 @@ func (p *progress) acknowledged(i, logStart Index) {
 	p.match = max(p.match, i) // rule:match.monotonic §5.3
 	p.next = max(p.next, p.match+1)
 	p.flow.acknowledged(p.match)
-	if p.state == probing {
-		p.becomeReplicating()
-	}
-	if p.state == needsSnapshot && p.match >= logStart {
+	if p.state == probing || p.state == needsSnapshot && p.match >= logStart {
 		p.becomeReplicating()
 	}
 }

@@ -83,6 +83,30 @@ func TestSolutionsOfReleasesAreCarriedOver(t *testing.T) {
 	}
 }
 
+// Readers find other repairs than ours, which use other variables.
+func TestOtherRepairsOfReleasesStillPass(t *testing.T) {
+	level.CI(t)
+	const commit = "c.commitTo(min(request.LeaderCommit, verified))"
+	solution, err := exec.Command("git", "show", "8c431278:raft/follower.go").Output()
+	if err != nil {
+		t.Skipf("needs commit 8c431278 in the git history: %v", err)
+	}
+	before, after, found := strings.Cut(string(solution), commit)
+	if !found {
+		t.Fatalf("the release lacks %s", commit)
+	}
+	for _, repair := range []string{
+		"c.commitTo(min(request.LeaderCommit, lastNew))",
+		"if request.LeaderCommit > c.commitIndex {\nc.commitTo(min(verified, request.LeaderCommit))\n}",
+	} {
+		f := startSolved(t, "append.commit")
+		writeFile(t, f.path(f.Mutant.File), before+repair+after)
+		if out, err := output(f, check); err != nil {
+			t.Errorf("%s: %v\n%s", repair, err, out)
+		}
+	}
+}
+
 func TestEditThatCannotBeCarriedOverIsKept(t *testing.T) {
 	level.CI(t)
 	const bug, fix = "c.leader == None", "c.votedFor == None"

@@ -40,7 +40,7 @@ var electionMutants = []Mutant{
 	{
 		Name: "old-term-vote-request-not-answered", Rule: "vote.reject",
 		File:     "raft/core.go",
-		Old:      `		c.send(m.From, refusal)`,
+		Old:      `		c.send(m.From, &RequestVoteReply{PreVote: body.PreVote})`,
 		New:      ``,
 		Why:      "A server does not answer RequestVote from an older term, so the candidate never learns the newer term and cannot win in it.",
 		KilledBy: tested("raft", "TestOldRequestIsAnsweredWithCurrentTerm", "RequestVote of term 2 is not answered"),

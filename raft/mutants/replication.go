@@ -89,9 +89,11 @@ var logMutants = []Mutant{
 	},
 	{
 		Name: "follower-commits-unverified-entries", Rule: "append.commit", Source: "M18",
-		File:     "raft/follower.go",
-		Old:      `	c.commitTo(min(request.LeaderCommit, verified)) // rule:append.commit`,
-		New:      `	c.commitTo(min(request.LeaderCommit, c.log.last)) // rule:append.commit`,
+		File: "raft/follower.go",
+		Old: `	verified := c.noteVerified(lastNew)             // verified.go
+	c.commitTo(min(request.LeaderCommit, verified)) // rule:append.commit`,
+		New: `	c.noteVerified(lastNew) // verified.go
+	c.commitTo(min(request.LeaderCommit, c.log.last)) // rule:append.commit`,
 		Why:      "A follower commits entries after those that the message has verified; they may come from a deposed leader.",
 		Lab:      "append.commit/8",
 		KilledBy: and(replayed("append.commit", "State Machine Safety"), simulated(safety+"|Assertion", 20, "any")),
