@@ -64,14 +64,17 @@ func (l *logLines) await(t *testing.T, text string) {
 	})
 }
 
-// Node 2 is of fe347baa, the first release with replicas. It does not report what it has applied.
-func TestSlowMachinesInClusterWithOldReplica(t *testing.T) {
-	level.CI(t)
-	t.Parallel()
+// mixedReplicas is a cluster of today's nodes 1 and 3, and node 2 of a release. Node 1 leads.
+type mixedReplicas struct {
+	first, third *cluster.Replica
+	logs         map[raft.NodeID]*logLines
+	old          *testcluster.Process
+	oldAddress   string
+}
+
+func startMixedReplicas(ctx context.Context, t *testing.T, r release) mixedReplicas {
 	program := filepath.Join(t.TempDir(), platform.Program("counter"))
-	mustRun(t, releases[2].source(t), "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, "./docs/example/counter")
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
+	mustRun(t, r.source(t), "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, "./docs/example/counter")
 	a, logs := testcluster.FreeAddresses(t, 7), map[raft.NodeID]*logLines{1: {}, 3: {}}
 	start := func(id raft.NodeID, c counters, rpc, gossip string, seeds ...string) *cluster.Replica {
 		cfg := cluster.Config{ID: id, DataDir: t.TempDir(), RPCAddr: rpc, GossipAddr: gossip, Seeds: seeds, Logger: slog.New(slog.NewTextHandler(logs[id], nil))}
@@ -82,8 +85,27 @@ func TestSlowMachinesInClusterWithOldReplica(t *testing.T) {
 		return r
 	}
 	first, third, old := start(1, counters{"/a": 100}, a[0], a[1]), start(3, counters{}, a[2], a[3], a[1]), a[4]
-	testcluster.Start(t, exec.Command(program, "-id", "2", "-dir", t.TempDir(), "-http", old, "-rpc", a[5], "-gossip", a[6], "-seed", a[1]))
+	process := testcluster.Start(t, exec.Command(program, "-id", "2", "-dir", t.TempDir(), "-http", old, "-rpc", a[5], "-gossip", a[6], "-seed", a[1]))
 	logs[3].await(t, `voters="[n1 n2 n3]" old_voters=[]`)
+	return mixedReplicas{first, third, logs, process, old}
+}
+
+// blockAndWrite blocks the machine of a replica until ctx ends, and leaves a command for it to apply.
+func blockAndWrite(ctx context.Context, r *cluster.Replica) {
+	blocked := make(chan struct{})
+	go r.Read(ctx, func() { close(blocked); <-ctx.Done() })
+	<-blocked
+	go r.Propose(ctx, []byte("/b 1"))
+}
+
+// Node 2 is of fe347baa, the first release with replicas. It does not report what it has applied.
+func TestSlowMachinesInClusterWithOldReplica(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	c := startMixedReplicas(ctx, t, releases[2])
+	first, third, logs, old := c.first, c.third, c.logs, c.oldAddress
 
 	// The old node has the initial state, and understands the reply for an empty result.
 	if got := send(t, old, "GET /a", "").body; got != "100\n" {
@@ -93,13 +115,6 @@ func TestSlowMachinesInClusterWithOldReplica(t *testing.T) {
 		t.Fatalf("an empty result reaches the old node as %+v", got)
 	}
 
-	// blockAndWrite blocks the machine of a leader until ctx ends, and leaves a command for it to apply.
-	blockAndWrite := func(ctx context.Context, r *cluster.Replica) {
-		blocked := make(chan struct{})
-		go r.Read(ctx, func() { close(blocked); <-ctx.Done() })
-		<-blocked
-		go r.Propose(ctx, []byte("/b 1"))
-	}
 	blocking, unblock := context.WithCancel(ctx)
 	defer unblock()
 	blockAndWrite(blocking, first)

@@ -1,0 +1,75 @@
+//go:build unix
+
+package compat
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
+	"balsa/raft/node"
+)
+
+// The numbers of raft/piggyback.go cross between today's nodes and those of a release, in both directions.
+
+// Without the leader's announcement, a follower would keep node.DefaultTailBytes of its log.
+func TestFollowersOfOtherVersionCompactEarly(t *testing.T) {
+	level.CI(t)
+	nodes := testcluster.New(t, 3)
+	nodes[0].Program = newestRelease().program(t)
+	testcluster.Bootstrap(nodes)
+	waitUntilReady(t, nodes...)
+	for _, leader := range nodes[:2] {
+		eventually(t, "leadership has moved", func() error {
+			r := send(t, leader.API, "POST /api/leader", fmt.Sprintf(`{"to":%d}`, leader.ID))
+			if statusOf(t, leader).LeaderID != uint64(leader.ID) {
+				return fmt.Errorf("node %d does not lead: %s", leader.ID, r.body)
+			}
+			return nil
+		})
+		last := statusOf(t, leader).LastIndex
+		keepsLog := func(n *testcluster.Node) bool { return statusOf(t, n).FirstIndex <= last }
+		for range node.DefaultTailBytes >> 20 * 3 / 4 { // enough to make the state flush
+			send(t, leader.API, "PUT /api/kv/filler", strings.Repeat("x", 1<<20))
+		}
+		// A node compacts only when it applies entries.
+		for written := 0; slices.ContainsFunc(nodes, keepsLog); written++ {
+			if written == node.DefaultTailEntries/4 {
+				t.Fatalf("node %d leads, and a node still has entry %d", leader.ID, last)
+			}
+			send(t, leader.API, "PUT /api/kv/filler", "x")
+		}
+		compareStates(t, nodes)
+	}
+}
+
+func TestLeaderKnowsWhatFollowerOfOtherVersionHasApplied(t *testing.T) {
+	level.CI(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	c := startMixedReplicas(ctx, t, newestRelease())
+
+	// A leader whose machine is stuck steps down only for a follower that is known to be ahead.
+	blocking, unblockThird := context.WithCancel(ctx)
+	defer unblockThird()
+	blockAndWrite(blocking, c.third)
+	blockAndWrite(ctx, c.first)
+	c.logs[1].await(t, "transferring leadership")
+	add(t, c.oldAddress, 101)
+
+	// If the old leader knew only the logs, it would prefer the lower ID.
+	unblockThird()
+	for range 3 { // so that a reply reports what node 3 has applied
+		_, err := c.third.Propose(ctx, []byte("/b 1"))
+		check(t, err)
+	}
+	c.old.Terminate()
+	if log := c.old.Output().String(); !strings.Contains(log, "transferred leadership to node 3") {
+		t.Errorf("the old leader has not chosen node 3:\n%s", log)
+	}
+}
