@@ -1,5 +1,12 @@
 // Package api implements the HTTP API of a node: JSON endpoints, raw-byte
 // endpoints, and an OpenAPI document generated from the request and response types.
+// A server needs two calls:
+//
+//   - [New] returns the handler for all routes. Its [Config] has the [Store] that reads and
+//     writes keys, and the [Cluster] that manages the members.
+//   - [Serve] runs that handler on a listener, until its context ends.
+//
+// To send requests to a node, use package [balsa/api/client].
 //
 // # Endpoints
 //
@@ -143,42 +150,9 @@
 // The one exception are requests that net/http rejects before any handler runs, such as
 // a malformed request line: they get one line of plain text.
 //
-// # Reading order
+// # Files
 //
-//	store.go       the interfaces that a node implements for this package
-//	handler.go     Config, and New, which assembles the handler
-//	middleware.go  the steps and checks that all requests share; recorder.go begins and finishes them
-//	operations.go  the adapter between huma and chi, and the checks of each operation
-//	direct.go      requests for keys and values, which do not pass through huma
-//	timeouts.go    the time limits of the node and of the client
-//	text.go        write, read, consistent_read: JSON
-//	decode.go      strict JSON decoding; decoders.go lets long bodies take turns
-//	params.go      rejection of undeclared parameters
-//	raw.go         get, put, delete: bytes
-//	list.go        lists of keys
-//	batch.go       many operations in one request
-//	txn.go         transactions
-//	watch.go       watches: parameters; events.go sends the changes, current.go proves that there are none,
-//	               event_source.go serves browsers, and catch_up.go lets watches that are behind take turns
-//	identity.go    refuses requests for another cluster
-//	etag.go        revisions as entity tags, conditional writes
-//	sessions.go    sessions, and the Idempotency-Key of a write
-//	members.go     membership changes and leadership transfer
-//	cluster.go     cluster status and overview, health and readiness, log level
-//	backup.go      backups
-//	rights.go      the right that each route needs, and its check; limited.go checks prefixes and sessions
-//	origins.go     web pages of other origins (CORS)
-//	problems.go    conversion of errors to responses
-//	memory.go      the memory for bodies that clients send and receive
-//	bodies.go      request bodies: their limits, and the rest that a handler does not read
-//	json_stream.go JSON with values, in parts
-//	spec.go        the OpenAPI document
-//	ui.go          Swagger UI; dashboard.go serves /ui, and files.go limits the memory for both
-//	serve.go       the HTTP server, with its limits and shutdown
-//	connections.go the limit of connections, and those for health checks
-//	headers.go     the limits of headers, and the memory for large ones; trailers.go discards trailers
-//	secure.go      TLS, and a limit for connections without an authenticated client
+// README.md lists the files in reading order.
 //
-// Package wire has the JSON types and the table of problems; package client is the Go
-// client.
+// Package wire has the JSON types and the table of problems.
 package api

@@ -43,24 +43,9 @@
 //	new, old    every node encrypts with the new key, and can still decrypt the old one
 //	new         no node accepts the old key
 //
-// # Reading order
+// # Files
 //
-//	config.go     the configuration, and which addresses are rejected
-//	meta.go       what a node announces about itself, and its encoding
-//	generation.go the restart counter
-//	member.go     one run of a node in the table
-//	view.go       the table, filled by memberlist's callbacks
-//	claims.go     which run counts if several have the same ID
-//	seniority.go  which one continues if two use copies of a data directory; seniority_log.go compares their logs
-//	leave.go      how a node that left is told from one that died
-//	conflict.go   duplicate IDs, copied data directories, other clusters
-//	delegate.go   memberlist's callbacks
-//	keys.go       the keys, and how nodes with different keys notice it
-//	transport.go  the messages that memberlist never sees
-//	stream.go     the same for connections
-//	gossip.go     starting, querying, leaving, stopping
-//	rejoin.go     the loop that contacts seeds and dead nodes
-//	report.go     the log lines, one for each change
+// README.md lists the files in reading order.
 //
 // # Pitfalls of memberlist
 //

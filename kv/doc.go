@@ -1,5 +1,11 @@
 // Package kv implements the replicated key-value store. [State] is the state machine,
 // which applies committed log entries; [Store] serves the requests of clients.
+// These calls matter most:
+//
+//   - [OpenState] opens the state, and [NewStore] connects it to a Raft node.
+//   - [Store.Put], [Store.Delete] and [Store.CompareAndSet] write through the log.
+//   - [Store.LinearizableGet] reads the latest value, and [Store.Get] a possibly stale one.
+//   - [State.Apply] executes the committed commands. The node calls it.
 //
 // State keeps the keys in a Pebble database. The applier of the node passes it
 // committed entries in log order. It is deterministic (§2, "replicated state
@@ -103,50 +109,9 @@
 // recovered after the loss of a majority. In both cases, clients may know revisions and
 // sessions that the state has never seen.
 //
-// # Reading order
+// # Files
 //
-//	command.go          commands and their binary encoding
-//	version.go          which commands the members know
-//	outcome.go          results of commands and their binary encoding
-//	record.go           Pebble keys and values: prefixes and checksums
-//	state.go            opening and closing the state store
-//	flusher.go          flushing it, and what is on disk
-//	apply.go            the state machine: applies entries as one Pebble batch
-//	batch_length.go     how many entries fit into such a batch
-//	transaction.go      comparing and writing several keys at once
-//	session.go          sessions, which detect repeated requests
-//	expiry.go           sessions with a lifetime, and the keys that belong to them
-//	deletion.go         deleting the keys of sessions that have ended, in turns
-//	overdue.go          deleting such a key at once if a client needs it
-//	read.go             local reads
-//	complete.go         whether a new server has received its whole state
-//	chunk.go            the encoding of a snapshot chunk
-//	source.go           taking a snapshot and reading it in chunks
-//	receive.go          storing an incoming snapshot, resuming after a restart
-//	progress.go         the file that records how much of it has arrived
-//	sink.go             checking chunks and writing them to tables
-//	install.go          replacing the state with a snapshot
-//	backup.go           writing a backup and reading it
-//	restore.go          verifying a backup and restoring it
-//	new_cluster.go      the state of a recovered or restored cluster
-//	failure.go          handling disk failures
-//	damage.go           finding damaged files at the start
-//	values.go           large values, in blob files; blob_files.go finds their errors
-//	free_space.go       freeing the space of deleted keys while the disk is full
-//	count.go            counting keys
-//	store.go            the client API: writes and reads
-//	batch.go            the client API for many writes at once
-//	submit.go           the way of commands to the leader: attempts and retries
-//	list.go             the client API for lists of keys
-//	watch.go            the client API for watches; see also package changes
-//	in_session.go       the client API for sessions
-//	clock.go            the replicated clock
-//	forward.go          forwarding commands to the leader
-//	limiter.go          the limit on waiting requests
-//	reserve.go          space beyond that limit for sessions and locks
-//	closing.go          a close waits for the last keys of a small session
-//	compactions.go      data waits while Pebble is behind, and locks do not
-//	errors.go           the errors that a request can return
+// README.md lists the files in reading order.
 //
 // # Limitations
 //

@@ -43,30 +43,7 @@
 //
 // Package safeguards runs one table of faults against both the store and a program that embeds balsa.
 //
-// # Reading order
+// # Files
 //
-//	testcluster/              starts and stops the processes
-//	process_test.go           one node and its client; pause_unix_test.go pauses it
-//	cluster_test.go           several nodes
-//	security_test.go          certificates, gossip key and token
-//	nemesis_test.go           the definition of a nemesis
-//	suite_test.go             a run from start to end
-//	write_log_test.go         check that no acknowledged write is lost
-//	kill_test.go              nemeses: crashes and pauses
-//	members_test.go           nemeses: membership changes
-//	links_test.go             the network between the nodes, as proxies (proxies_test.go)
-//	                          or network namespaces (namespaces_linux_test.go)
-//	partition_test.go         nemeses: partitions and bad links
-//	packets_linux_test.go     nemeses: lost packets
-//	disk_volume_test.go       the file system of a node
-//	disk_test.go              nemeses: disk failures
-//	slow_disk_test.go         nemeses: disks that are slow or hang
-//	disk_damage_test.go       nemeses: lost and corrupt data
-//	clock_test.go             nemeses: clocks
-//	foreign_test.go           nemeses: processes outside the cluster, and what they send to the
-//	                          api, rpc and gossip ports (foreign_api_test.go, ...)
-//	planted_test.go           bugs that the suite must detect
-//	failover_test.go          time without writes when the leader fails
-//	large_writes_test.go      large values over slow links
-//	overview_test.go          the overview for operators during faults
+// README.md lists the files in reading order.
 package linearizability

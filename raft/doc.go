@@ -1,12 +1,19 @@
 // Package raft implements the Raft consensus algorithm as a deterministic state
-// machine, [Core]. A core starts no goroutines and has no clock, disk, network or
-// random source of its own.
+// machine, [Core]. The program that drives a core, its host, needs only a few calls:
 //
-// The code that drives a core and performs its I/O is called the host. Package node is
-// the host in a real server; packages sim and modelcheck are hosts for testing. Package
-// mutants checks the tests: it plants one bug per rule, and a test must fail.
+//   - [New] creates the core from the state on disk.
+//   - [Core.Tick] reports that time has passed, and [Core.Step] that a message has arrived.
+//   - [Core.Propose] begins a write, and [Core.ReadIndex] a linearizable read.
+//   - [Core.TakeOutput] returns the resulting work: what to store, send and apply.
+//   - [Core.Written] and [Core.Applied] report that this work is done.
 //
-// The book in docs/book explains why the algorithm is correct, with this code.
+// A core starts no goroutines and has no clock, disk, network or random source of its
+// own. The smallest host is in example_test.go. Package node is the host in a real
+// server; packages sim and modelcheck are hosts for testing. Package mutants checks the
+// tests: it plants one bug per rule, and a test must fail.
+//
+// README.md lists the files in reading order, and docs/book/in-one-piece.md follows an
+// election, a write and a read through them.
 //
 // # Raft in one page
 //
@@ -44,61 +51,7 @@
 //   - The tail marker is a small file next to the log that records the last entry of
 //     the log. It reveals that a disk has lost the end of the log: see recovering.go.
 //
-// # Reading order
-//
-// The data types:
-//
-//	types.go          node IDs, terms, indexes, roles, and the HardState on disk
-//	entry.go          a log entry and its binary encoding
-//	message.go        the messages between servers
-//	configuration.go  the members of the cluster: voters and learners
-//	output.go         the work that a core requests from its host
-//	config.go         timeouts and limits
-//
-// The algorithm, in the order of the paper:
-//
-//	core.go            the state of Figure 2, and Step, which compares terms
-//	election.go        elections and votes (§5.2, §5.4.1)
-//	follower.go        receiving AppendEntries (§5.3)
-//	leader.go          sending AppendEntries, and committing (§5.3, §5.4.2)
-//	quorum.go          majorities, and the two majorities of a joint configuration
-//	progress.go        nextIndex and matchIndex of each follower
-//	log.go             the log, and how much of it is durable (thesis 10.2.1)
-//	change.go          membership changes (§6, thesis ch. 4)
-//	snapshot.go        compaction, and installing snapshots (§7)
-//	read.go            linearizable reads without a log entry (§8, thesis 6.4)
-//	confirm.go         how a leader checks that it still leads (thesis 6.2, 6.4)
-//
-// The extensions. The files above reach them through named calls, which you can skip on a
-// first reading:
-//
-//	extra_fields.go    the fields of AppendEntries and its reply that the paper lacks
-//	verified.go        how far a follower has compared its log with the leader's
-//	pre_vote.go        servers that cannot win do not depose a leader (thesis 4.2.3, 9.6)
-//	transfer.go        leadership transfer (thesis 3.10)
-//	follower_reads.go  linearizable reads on followers (thesis 6.4)
-//	read_rounds.go     confirming reads with fewer messages
-//	flow_control.go    when a leader sends, and how much (thesis 10.2.2)
-//	old_entries.go     sending entries that are no longer in memory
-//	memory.go          which entries stay in memory
-//	stored_by_all.go   which entries no follower will need
-//	connection.go      what broken and slow connections change
-//	own_disk.go        servers whose disk is slow
-//	room.go            servers whose disk is full
-//	recovering.go      servers whose disk has lost the end of the log
-//	instance.go        servers whose disk was replaced (thesis 3.8)
-//
-// The interface to the host, and support for tests:
-//
-//	host.go            TakeOutput, and the host's reports of completed work
-//	quiet.go           how long a host can sleep
-//	guard.go           refusing messages of processes that do not follow Raft
-//	diverged.go        detecting that committed entries conflict with the leader's log
-//	errors.go          errors that reach the clients
-//	encoding.go        the binary encoding of messages and snapshots
-//	invariants.go      conditions that always hold, checked by tests
-//	trace.go           an event for each state change, for logs and tests
-//	clone.go           copying and comparing cores, for the model checker
+// # Finding a rule
 //
 // To look up a line of the paper's Figure 2, see docs/book/figure-2.md. A line of code
 // that implements a rule is tagged with the rule's name, as in "rule:vote.once";

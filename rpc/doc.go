@@ -71,12 +71,7 @@
 //     requests are in flight.
 //   - Its accept loop ends at the first error, so this package has its own (accept.go).
 //
-// # Reading order
+// # Files
 //
-// Read config.go for what a host provides and transport.go for what it gets. Then
-// identity.go, refusal.go, handshake.go and tls.go; protocol.go, frame.go, body.go, conn.go and
-// codec.go; the sending side in sender.go, forward.go, snapshot.go and ask.go; the
-// receiving side in accept.go, service.go, open_calls.go and snapshot_server.go; and
-// disconnect.go for connections that a node ends deliberately. Helpers: peer.go, links.go,
-// inflight_limit.go, rejection_log.go, revision.go and stats.go.
+// README.md lists the files in reading order.
 package rpc

@@ -1,5 +1,13 @@
 // Package node runs a raft.Core with a real clock, log store, network and state
-// machine.
+// machine. These calls matter most:
+//
+//   - [Start] starts a node with a [LogStore], a [Transport] and a [StateMachine].
+//   - [Node.Propose] replicates a command, and returns the result of applying it.
+//   - [Node.ReadIndex] waits until a read of the state machine is linearizable.
+//   - [Node.Deliver] takes the messages that the transport has received.
+//   - [Node.Stop] stops the node.
+//
+// # Goroutines
 //
 // One goroutine, the loop, owns the core; no other goroutine touches it. The other
 // goroutines exchange data with the loop through queues:
@@ -26,17 +34,7 @@
 // raft/recovering.go) are durable. The marker writer syncs the marker after the log, while the
 // log writer already saves the next batch.
 //
-// Reading order:
-//
-//   - The main path: node.go (the API), inbox.go, loop.go, clock.go, pipeline.go (log writer,
-//     marker writer, applier, loader), view.go (state that can be read without asking the loop).
-//   - Messages that must not reach the core: refused.go, compare.go.
-//   - Requests that wait for a result: waiters.go and abandoned.go (proposals), reads.go,
-//     membership.go, transfer.go.
-//   - A state machine that is slow or stuck: slow_machine.go, followers.go.
-//   - Snapshots and compaction: snapshot.go (types), snapshot_send.go,
-//     snapshot_receive.go, compaction.go, log_size.go, preloaded.go.
-//   - A state machine with three methods: in_memory.go.
+// README.md lists the files in reading order.
 package node
 
 import (
