@@ -151,13 +151,14 @@ func testBookInBrowser(t *testing.T, dir string) {
 		}
 		next = browser.Evaluate[string](page, "document.querySelector('[rel=next]')?.href ?? ''")
 	}
-	if len(read) != 22 || read[1] != "00-ten-minutes" || read[8] != "summary" || read[9] != "small-server" || read[16] != "13-beyond-raft" {
+	if len(read) != 26 || read[1] != "00-ten-minutes" || read[8] != "summary" || read[9] != "in-one-piece" || read[10] != "small-server" || read[21] != "13-beyond-raft" {
 		t.Errorf("the links to the next page lead through %q", read)
 	}
 	// The figures get their buttons, and the drawings their size, after the browser has found the anchor.
 	page.Do(chromedp.Navigate(server.URL + "/site/book/whole.html#05-safety/the-argument"))
 	page.WaitFor("document.body.dataset.ready && [...document.images].every(i => i.complete)")
 	page.WaitFor("Math.abs(document.getElementById('05-safety/the-argument').getBoundingClientRect().top) < 50")
+	followName(t, page, server.URL+"/site/book/")
 	for _, file := range []string{"raft/core.go", "README.md"} {
 		page.Do(chromedp.Navigate(server.URL + "/site/book/files/" + file + ".html"))
 		page.CheckAccessibility(file)
@@ -165,6 +166,32 @@ func testBookInBrowser(t *testing.T, dir string) {
 	page.Do(chromedp.Navigate(server.URL + "/site/book/05-safety.html"))
 	page.Do(chromedp.Navigate(browser.Evaluate[string](page, figure8+".querySelector('figcaption a:last-of-type').href")))
 	page.WaitFor("document.querySelector('#heading.bad') && document.getElementById('count').textContent === '40 of 40'")
+}
+
+// followName clicks from an excerpt to a definition, on to a rule's passage, and back to the rule's line.
+func followName(t *testing.T, page *browser.Page, book string) {
+	for _, width := range []int64{390, 1280} {
+		page.Show(width, width == 390)
+		address := book + "in-one-piece.html"
+		for i, step := range []struct{ shows, click string }{
+			{"", "handleRequestVote"},
+			{"func (c *Core) handleRequestVote(", ":vote.once"},
+			{"In the code", "vote.once"},
+			{"c.votedFor == None", "None"},
+		} {
+			page.Do(chromedp.Navigate(address))
+			page.WaitFor("document.body.dataset.ready")
+			if i > 0 {
+				const target = "document.querySelector(':target').closest('code > span, p')"
+				page.WaitFor("(box => box.top >= 0 && box.bottom <= innerHeight)(" + target + ".getBoundingClientRect())")
+				if got := browser.Evaluate[string](page, target+".textContent"); !strings.Contains(got, step.shows) {
+					t.Errorf("%s shows %q, want %q", address, got, step.shows)
+				}
+			}
+			address = browser.Evaluate[string](page, fmt.Sprintf("[...document.querySelectorAll('.code a, .rules a')].find(a => a.text.endsWith(%q)).href", step.click))
+		}
+		page.CheckAccessibility("a marked line")
+	}
 }
 
 // illegibleTexts lists the texts of figures that are cut off, or that overlap.

@@ -3,10 +3,13 @@
 // The pages work without a network: each file of the repository that a page links to becomes
 // a page, too. A figure is the same SVG as in the Markdown, to which book.js adds buttons.
 //
-// Files: book.go (which pages there are), markdown.go (one page), numbers.go (its sections, figures and
-// mentions of chapters), code.go (a code block), excerpt.go (the code that a chapter quotes), highlight.go
-// (Go code), whole.go (all chapters on one page), site.go (links to the lab), page.html, book.css,
-// print.css and book.js.
+// Files:
+//
+//   - The site: book.go (which pages there are), navigation.go, whole.go (all chapters on one page), links.go,
+//     site.go (links to the lab), page.html, book.css, print.css and book.js.
+//   - A page of text: markdown.go, numbers.go (its sections, figures and mentions of chapters), code.go (a code
+//     block), excerpt.go (the code that a chapter quotes) and rules.go (links between a rule's text and its code).
+//   - A page of source: source.go, highlight.go, definitions.go (where names lead) and comments.go.
 package book
 
 import (
@@ -15,6 +18,7 @@ import (
 	"fmt"
 	"html/template"
 	"io/fs"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -24,7 +28,7 @@ import (
 
 const (
 	folder = "docs/book/"
-	// contents links to the chapters, in their order.
+	// contents lists the pages of the navigation, in their order.
 	contents = folder + "README.md"
 	// wholeFile stands for the page with all chapters, which has no Markdown of its own.
 	wholeFile = folder + "whole.md"
@@ -35,19 +39,40 @@ var assets embed.FS
 
 var layout = template.Must(template.ParseFS(assets, "page.html"))
 
+// sources is what all pages are made from.
+type sources struct {
+	repository fs.FS
+	// site is the address with which links to the lab begin.
+	site        string
+	definitions *definitions
+	rules       map[string]rule
+}
+
+func openSources(repository fs.FS) (*sources, error) {
+	site, err := SiteAddress(repository)
+	if err != nil {
+		return nil, fmt.Errorf("rendering the book: %w", err)
+	}
+	return &sources{repository, site, newDefinitions(repository), findRules(repository)}, nil
+}
+
 // page is a file of the repository, as HTML.
 type page struct {
-	file  string
-	Title string
-	Body  template.HTML
-	// site is the address with which its links to the lab begin.
-	site string
-	// links are the files that the page links to, in order.
-	links []string
+	*sources
+	file     string
+	Title    string
+	Body     template.HTML
+	IsSource bool
+	// links are the files that the page links to.
+	links map[string]bool
 }
 
 // Render returns the files of the book, by their paths in the lab's site.
 func Render(repository fs.FS) (map[string][]byte, error) {
+	s, err := openSources(repository)
+	if err != nil {
+		return nil, err
+	}
 	site := map[string][]byte{}
 	for _, name := range []string{"book.css", "print.css", "book.js"} {
 		content, err := assets.ReadFile(name)
@@ -59,30 +84,34 @@ func Render(repository fs.FS) (map[string][]byte, error) {
 	pages := map[string]*page{}
 	for queue := []string{contents}; len(queue) > 0; queue = queue[1:] {
 		file := queue[0]
-		var err error
 		switch {
 		case pages[file] != nil:
 		case isImage(file):
 			site[address(file)], err = fs.ReadFile(repository, file)
 		default:
-			if pages[file], err = read(repository, file); err == nil {
-				queue = append(queue, pages[file].links...)
+			if pages[file], err = s.read(file); err == nil {
+				queue = slices.AppendSeq(queue, maps.Keys(pages[file].links))
 			}
 		}
 		if err != nil {
 			return nil, fmt.Errorf("rendering the book: %w", err)
 		}
 	}
+	text, err := fs.ReadFile(repository, contents)
+	if err != nil {
+		return nil, fmt.Errorf("rendering the book: %w", err)
+	}
+	parts := partsOfContents(string(platform.PlainText(text)), pages)
 	chapters := []*page{pages[contents]}
-	for _, file := range pages[contents].links {
-		if strings.HasPrefix(file, folder) && !slices.Contains(chapters, pages[file]) {
-			chapters = append(chapters, pages[file])
+	for _, e := range entriesOf(parts) {
+		if e.page.isInBook() {
+			chapters = append(chapters, e.page)
 		}
 	}
 	pages[wholeFile] = wholeBook(chapters)
 	for file, p := range pages {
 		var out bytes.Buffer
-		if err := layout.Execute(&out, frame{p, chapters}); err != nil {
+		if err := layout.Execute(&out, frame{p, parts}); err != nil {
 			return nil, err
 		}
 		site[address(file)] = out.Bytes()
@@ -92,7 +121,11 @@ func Render(repository fs.FS) (map[string][]byte, error) {
 
 // Text returns the HTML of a chapter, without the page around it.
 func Text(repository fs.FS, name string) (string, error) {
-	p, err := read(repository, folder+name)
+	s, err := openSources(repository)
+	if err != nil {
+		return "", err
+	}
+	p, err := s.read(folder + name)
 	if err != nil {
 		return "", fmt.Errorf("rendering the book: %w", err)
 	}
@@ -100,20 +133,20 @@ func Text(repository fs.FS, name string) (string, error) {
 }
 
 // read returns the page for a file or a directory.
-func read(repository fs.FS, file string) (*page, error) {
-	p := &page{file: file, Title: file}
-	if entries, err := fs.ReadDir(repository, file); err == nil {
-		return p, p.renderMarkdown(repository, listing(file, entries))
+func (s *sources) read(file string) (*page, error) {
+	p := &page{sources: s, file: file, Title: file, links: map[string]bool{}}
+	if entries, err := fs.ReadDir(s.repository, file); err == nil {
+		return p, p.renderMarkdown(listing(file, entries))
 	}
-	text, err := fs.ReadFile(repository, file)
+	text, err := fs.ReadFile(s.repository, file)
 	if err != nil {
 		return nil, err
 	}
 	text = platform.PlainText(text)
 	if path.Ext(file) == ".md" {
-		return p, p.renderMarkdown(repository, text)
+		return p, p.renderMarkdown(text)
 	}
-	p.Body = template.HTML("<h1>" + template.HTMLEscapeString(file) + "</h1>" + scrollable(highlight(text, path.Ext(file) == ".go")))
+	p.renderSource(string(text))
 	return p, nil
 }
 
@@ -145,29 +178,3 @@ func address(file string) string {
 
 // Root leads from the page to the top of the site, which any web server may serve at any path.
 func (p *page) Root() string { return strings.Repeat("../", strings.Count(address(p.file), "/")) }
-
-// frame is a page with its navigation.
-type frame struct {
-	*page
-	Chapters []*page
-}
-
-// Link returns the address of a chapter.
-func (f frame) Link(to *page) string {
-	if f.file == wholeFile {
-		return "#" + to.name()
-	}
-	return f.Root() + address(to.file)
-}
-
-// Is reports whether a chapter is this page.
-func (f frame) Is(chapter *page) bool { return chapter == f.page }
-
-// Neighbour returns the chapter before (-1) or after (1) this page, or nil.
-func (f frame) Neighbour(distance int) *page {
-	i := slices.Index(f.Chapters, f.page)
-	if i < 0 || i+distance < 0 || i+distance >= len(f.Chapters) {
-		return nil
-	}
-	return f.Chapters[i+distance]
-}

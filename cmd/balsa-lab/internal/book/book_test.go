@@ -11,7 +11,8 @@ import (
 // smallBook is published at an address, which the site must not depend on.
 var smallBook = fstest.MapFS{
 	addressFile: {Data: []byte("https://example.com/balsa/\n")},
-	contents:    {Data: []byte("# Contents\n\n[1](01-one.md), [2](02-two.md), [A](more.md)\n")},
+	contents: {Data: []byte("# Contents\n\n" +
+		"## Step 1: Begin\n\n| Page |\n|---|\n| [1. One](01-one.md) |\n| [2. Two](02-two.md) |\n\n## Later\n\n| Page |\n|---|\n| [A](more.md) |\n")},
 	folder + "01-one.md": {Data: []byte("# 1. One\n\n## First\n\nSee chapter\n2, chapters 1 and 2, chapter 7, `chapter 2` and [all of chapter 2](02-two.md#summary).\n\n" +
 		"### Detail\n\n![A drawing.](drawings/a.svg)\n\n*Its caption.*\n\n## Summary\n\n" +
 		"[A run](../../raft/testdata/scripts/election), [a step](https://example.com/balsa/#election/3), [a file](../../.ci/run).\n")},
@@ -38,7 +39,10 @@ func TestPagesHaveNumbersAndLinks(t *testing.T) {
 			`, chapter 7, <code>chapter 2</code> and <a href="../book/02-two.html#summary">all of chapter 2</a>`,
 			`<a href="../#election">A run</a>, <a href="../#election/3">a step</a>, <a href="../book/files/dot-ci/run.html">`,
 		},
-		"book/more.html": {`<span class="number">A.1</span> Only`},
+		"book/more.html": {
+			`<span class="number">A.1</span> Only`, `<a rel="prev" href="../book/02-two.html">`,
+			`<a href="../book/index.html#step-1-begin"><b>1</b> Begin</a>`, `<details open><summary>Later</summary>`,
+		},
 		"book/whole.html": {
 			`<section id="02-two">`, `<h2 id="01-one/summary"><a href="#01-one/summary">`, `<h2 id="02-two/summary">`,
 			`<a href="#02-two/summary">all of chapter 2</a>`, `<a href="#02-two">2. Two</a>`, `<a href="../#election">`,
@@ -65,10 +69,7 @@ func TestReleasedAnchorsRemain(t *testing.T) {
 		t.Fatalf("found %d released pages", len(pages))
 	}
 	for _, m := range pages {
-		html, err := Text(os.DirFS(root), m[1])
-		if err != nil {
-			t.Error(err)
-		}
+		html := string(realSite(t)[address(folder+m[1])])
 		for anchor := range strings.FieldsSeq(m[2]) {
 			if !strings.Contains(html, ` id="`+anchor+`"`) {
 				t.Errorf("%s no longer has the anchor #%s", m[1], anchor)

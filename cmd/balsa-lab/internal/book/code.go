@@ -1,7 +1,6 @@
 package book
 
 import (
-	"bytes"
 	"fmt"
 	"html/template"
 	"io/fs"
@@ -31,47 +30,52 @@ func (codeRenderer) RegisterFuncs(r renderer.NodeRendererFuncRegisterer) {
 	})
 }
 
-// foldsOf returns the folds of the excerpts in a page, by their code. An excerpt has none if the
-// reader has edited its source.
-func foldsOf(repository fs.FS, source []byte) map[string][]fold {
-	all := map[string][]fold{}
+// excerptsOf returns the excerpts of a page, by their code. If the reader has edited the source, that
+// differs from the code in the page, which then gets no links and no folds.
+func excerptsOf(repository fs.FS, source []byte) map[string]quoted {
+	all := map[string]quoted{}
 	for _, m := range quotation.FindAllStringSubmatch(string(source), -1) {
-		if m[5] == "" {
-			continue
-		}
-		if code, folds, err := quote(repository, m); err == nil {
-			all[code+"\n"] = folds
+		if q, err := quote(repository, m); err == nil {
+			all[q.code+"\n"] = q
 		}
 	}
 	return all
 }
 
 // renderCode returns a code block, in which the comment of each fold opens to show its lines.
-func (p *page) renderCode(repository fs.FS, code []byte, isGo bool, folds []fold) string {
+func (p *page) renderCode(code string, isGo bool, q quoted) string {
+	if !isGo {
+		return scrollable(preformatted(template.HTMLEscapeString(code)))
+	}
 	var out strings.Builder
-	var before []byte
-	for line := range bytes.Lines(code) {
-		if len(folds) == 0 || string(bytes.TrimSpace(line)) != folds[0].comment() {
-			before = append(before, line...)
+	if name := declared(code); name != "" {
+		fmt.Fprintf(&out, `<span id="%s"></span>`, name)
+	}
+	before, folds := "", q.folds
+	for line := range strings.Lines(p.highlight(code, q.origin)) {
+		if len(folds) == 0 || strings.TrimSpace(line) != withClass("comment", folds[0].comment()) {
+			before += line
 			continue
 		}
-		indent := strings.Repeat("\t", bytes.Count(line, []byte("\t")))
-		fmt.Fprintf(&out, `%s<details><summary><code>%s<span class="comment">%s</span></code></summary>%s%s</details>`,
-			highlight(before, isGo), indent, folds[0].comment(), highlight([]byte(folds[0].lines), isGo), p.chapterLinks(repository, folds[0]))
-		before, folds = nil, folds[1:]
+		f := folds[0]
+		fmt.Fprintf(&out, `%s<details><summary><code>%s</code></summary>%s%s</details>`, preformatted(before),
+			strings.TrimSuffix(line, "\n"), preformatted(p.highlight(f.lines, span(q.file, f.first, f.lines))), p.chapterLinks(f))
+		before, folds = "", folds[1:]
 	}
-	return scrollable(out.String() + highlight(before, isGo))
+	return scrollable(out.String() + preformatted(before))
 }
 
+func preformatted(html string) string { return "<pre><code>" + html + "</code></pre>" }
+
 // chapterLinks returns a paragraph that names the chapters which explain a fold, or "".
-func (p *page) chapterLinks(repository fs.FS, f fold) string {
+func (p *page) chapterLinks(f fold) string {
 	var links []string
 	for _, number := range f.chapters {
-		if file := chapterFile(repository, strconv.Itoa(number)); file != "" {
-			text, _ := fs.ReadFile(repository, file)
+		if file := chapterFile(p.repository, strconv.Itoa(number)); file != "" {
+			text, _ := fs.ReadFile(p.repository, file)
 			heading, _, _ := strings.Cut(string(text), "\n")
 			_, title, _ := strings.Cut(strings.TrimSpace(heading), ". ")
-			links = append(links, fmt.Sprintf(`<a href="%s">chapter %d (%s)</a>`, p.follow(repository, path.Base(file)), number, template.HTMLEscapeString(title)))
+			links = append(links, fmt.Sprintf(`<a href="%s">chapter %d (%s)</a>`, p.follow(path.Base(file)), number, template.HTMLEscapeString(title)))
 		}
 	}
 	if len(links) == 0 {

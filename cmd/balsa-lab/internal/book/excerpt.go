@@ -29,51 +29,61 @@ var indentation = regexp.MustCompile(`(?m)^\t(\t*)`)
 // fold is what a comment such as "// ... chapter 6" stands for.
 type fold struct {
 	lines    string
+	first    int // the number of the first of them in the file
 	chapters []int
 }
 
+// quoted is an excerpt. Its origin has 0 for the comment of a fold.
+type quoted struct {
+	code string
+	origin
+	folds []fold
+}
+
 // quote returns the excerpt for a match of quotation.
-func quote(repository fs.FS, match []string) (code string, folds []fold, err error) {
+func quote(repository fs.FS, match []string) (quoted, error) {
 	source, err := fs.ReadFile(repository, match[2])
 	if err != nil {
-		return "", nil, err
+		return quoted{}, err
 	}
-	return excerpt(string(source), match[3], match[4], strings.FieldsFunc(match[5], func(r rune) bool { return r == ',' }))
+	q, err := excerpt(string(source), match[3], match[4], strings.FieldsFunc(match[5], func(r rune) bool { return r == ',' }))
+	q.file = match[2]
+	return q, err
 }
 
 // excerpt returns the source of a function or type, without its doc comment and its tracing.
 // Methods are named like "Core.Step". A comment replaces the statements and fields that mention
 // one of the words, and lists the chapters that follow these words after a colon. Unless part is
 // empty, the excerpt has only that part of a function.
-func excerpt(source, name, part string, words []string) (string, []fold, error) {
+func excerpt(source, name, part string, words []string) (quoted, error) {
 	source = strings.ReplaceAll(source, "\r\n", "\n")
 	set := token.NewFileSet()
 	parsed, err := parser.ParseFile(set, "", source, parser.SkipObjectResolution)
 	if err != nil {
-		return "", nil, err
+		return quoted{}, err
 	}
 	i := slices.IndexFunc(parsed.Decls, func(d ast.Decl) bool { return declaredName(d) == name })
 	if i < 0 {
-		return "", nil, fmt.Errorf("there is no function or type %s", name)
+		return quoted{}, fmt.Errorf("there is no function or type %s", name)
 	}
 	l := shortened{set: set, declaration: parsed.Decls[i], lines: strings.Split(source, "\n"), folded: map[int]int{}, traces: map[int]bool{}}
 	l.first, l.last = l.line(l.declaration.Pos()), l.line(l.declaration.End())
 	if part != "" && !l.narrow(part) {
-		return "", nil, fmt.Errorf("%s has no statements that mention %s, in this order", name, part)
+		return quoted{}, fmt.Errorf("%s has no statements that mention %s, in this order", name, part)
 	}
 	l.findTraces()
 	for _, f := range words {
 		word, number, hasChapter := strings.Cut(f, ":")
 		chapter, err := strconv.Atoi(number)
 		if hasChapter && err != nil {
-			return "", nil, fmt.Errorf("%s: want the number of a chapter after the colon", f)
+			return quoted{}, fmt.Errorf("%s: want the number of a chapter after the colon", f)
 		}
 		if !l.fold(word, chapter) {
-			return "", nil, fmt.Errorf("no statement of %s mentions %s", name, word)
+			return quoted{}, fmt.Errorf("no statement of %s mentions %s", name, word)
 		}
 	}
 	l.foldEmptied()
-	text, folds := l.text()
+	text, numbers, folds := l.text()
 	code, err := format.Source([]byte(text)) // aligns the comments again
 	if part != "" {                          // the statements are no longer inside a function
 		code = indentation.ReplaceAll(code, []byte("$1"))
@@ -81,7 +91,7 @@ func excerpt(source, name, part string, words []string) (string, []fold, error) 
 			folds[i].lines = indentation.ReplaceAllString(folds[i].lines, "$1")
 		}
 	}
-	return string(code), folds, err
+	return quoted{string(code), origin{lines: numbers}, folds}, err
 }
 
 // shortened is a declaration that is being shortened.
@@ -177,8 +187,9 @@ func (l *shortened) foldLines(part ast.Node, chapter int) {
 	}
 }
 
-// text returns the lines that remain, and the folds. Folds with only empty lines between them share a comment.
-func (l *shortened) text() (text string, folds []fold) {
+// text returns the lines that remain, their numbers as in origin, and the folds. Folds with only empty lines
+// between them share a comment.
+func (l *shortened) text() (text string, numbers []int, folds []fold) {
 	var kept []string
 	comment := -1 // the position in kept of the comment that the next fold would share
 	first := 0    // the first line that this comment stands for
@@ -188,7 +199,8 @@ func (l *shortened) text() (text string, folds []fold) {
 		case folded:
 			if comment < 0 {
 				comment, first = len(kept), n
-				kept, folds = append(kept, l.lines[n]), append(folds, fold{})
+				kept, folds = append(kept, l.lines[n]), append(folds, fold{first: n + 1})
+				numbers = append(numbers, 0)
 			}
 			f := &folds[len(folds)-1]
 			f.lines = strings.Join(l.lines[first:n+1], "\n") + "\n"
@@ -202,9 +214,10 @@ func (l *shortened) text() (text string, folds []fold) {
 			kept = append(kept, "")
 		default:
 			kept, comment = append(kept, l.lines[n]), -1
+			numbers = append(numbers, n+1)
 		}
 	}
-	return strings.Join(kept, "\n"), folds
+	return strings.Join(kept, "\n"), numbers, folds
 }
 
 func (f fold) comment() string {

@@ -35,7 +35,7 @@ func TestQuotedFunctionsAreThoseOfTheSource(t *testing.T) {
 		}
 		page := quotation.ReplaceAllStringFunc(old, func(match string) string {
 			m := quotation.FindStringSubmatch(match)
-			code, _, err := quote(repository, m)
+			q, err := quote(repository, m)
 			if err != nil {
 				t.Fatalf("%s: %s: %v", file, m[2], err)
 			}
@@ -46,7 +46,7 @@ func TestQuotedFunctionsAreThoseOfTheSource(t *testing.T) {
 			case m[5] != "":
 				caption += ", shortened"
 			}
-			current := fmt.Sprintf("%s%s:\n```go\n%s\n```\n", m[1], caption, code)
+			current := fmt.Sprintf("%s%s:\n```go\n%s\n```\n", m[1], caption, q.code)
 			if current != match && !*update {
 				t.Errorf("%s: the excerpt of %s is out of date: run go generate -skip matrix ./docs, and check the text around it", file, m[3])
 			}
@@ -90,10 +90,10 @@ func (c *core) f() {
 		fuller()
 	}
 }`
-	if got, _, err := excerpt(source, "core.f", "", []string{"full", "room", "trace"}); got != want || err != nil {
-		t.Errorf("got %v and\n%s\nwant\n%s", err, got, want)
+	if got, err := excerpt(source, "core.f", "", []string{"full", "room", "trace"}); got.code != want || err != nil {
+		t.Errorf("got %v and\n%s\nwant\n%s", err, got.code, want)
 	}
-	if _, _, err := excerpt(source, "core.f", "", []string{"missing"}); err == nil {
+	if _, err := excerpt(source, "core.f", "", []string{"missing"}); err == nil {
 		t.Error("a name that matches nothing is accepted")
 	}
 }
@@ -124,15 +124,15 @@ func (c *core) f() {
 		{"core", "room:11 round:6", "type core struct {\n\tid int\n\t// ... chapters 6, 11\n\tnow int\n}"},
 		{"core.f", "nextRound:6", "func (c *core) f() {\n\t// ... chapter 6\n\tif c.full() {\n\t\tc.trace(full)\n\t}\n}"},
 	} {
-		if got, _, err := excerpt(source, test.name, "", strings.Fields(test.fold)); got != test.want || err != nil {
-			t.Errorf("got %v and\n%s\nwant\n%s", err, got, test.want)
+		if got, err := excerpt(source, test.name, "", strings.Fields(test.fold)); got.code != test.want || err != nil {
+			t.Errorf("got %v and\n%s\nwant\n%s", err, got.code, test.want)
 		}
 	}
-	want := []fold{{"\t// A comment belongs to its field.\n\tround int\n\n\troom int\n", []int{6, 11}}}
-	if _, got, _ := excerpt(source, "core", "", []string{"room:11", "round:6"}); !reflect.DeepEqual(got, want) {
-		t.Errorf("the folds are %+v, want %+v", got, want)
+	want := []fold{{"\t// A comment belongs to its field.\n\tround int\n\n\troom int\n", 5, []int{6, 11}}}
+	if got, _ := excerpt(source, "core", "", []string{"room:11", "round:6"}); !reflect.DeepEqual(got.folds, want) {
+		t.Errorf("the folds are %+v, want %+v", got.folds, want)
 	}
-	if _, _, err := excerpt(source, "core", "", []string{"room:later"}); err == nil {
+	if _, err := excerpt(source, "core", "", []string{"room:later"}); err == nil {
 		t.Error("a chapter that is no number is accepted")
 	}
 }
@@ -150,18 +150,18 @@ func f() {
 	after()
 }
 `
-	got, folds, err := excerpt(source, "f", "count..commit", []string{"later:6"})
-	if want := "if leads {\n\tcount()\n\t// ... chapter 6\n}\ncommit()"; got != want || err != nil {
-		t.Errorf("got %v and\n%s\nwant\n%s", err, got, want)
+	got, err := excerpt(source, "f", "count..commit", []string{"later:6"})
+	if want := "if leads {\n\tcount()\n\t// ... chapter 6\n}\ncommit()"; got.code != want || err != nil {
+		t.Errorf("got %v and\n%s\nwant\n%s", err, got.code, want)
 	}
-	if want := []fold{{"\tlater()\n", []int{6}}}; !reflect.DeepEqual(folds, want) {
-		t.Errorf("the folds are %+v, want %+v", folds, want)
+	if want := []fold{{"\tlater()\n", 7, []int{6}}}; !reflect.DeepEqual(got.folds, want) {
+		t.Errorf("the folds are %+v, want %+v", got.folds, want)
 	}
-	if got, _, err := excerpt(source, "f", "commit", nil); got != "commit()" || err != nil {
-		t.Errorf("got %v and %q, want the one statement", err, got)
+	if got, err := excerpt(source, "f", "commit", nil); got.code != "commit()" || err != nil {
+		t.Errorf("got %v and %q, want the one statement", err, got.code)
 	}
 	for _, part := range []string{"missing", "commit..count"} {
-		if _, _, err := excerpt(source, "f", part, nil); err == nil {
+		if _, err := excerpt(source, "f", part, nil); err == nil {
 			t.Errorf("the part %s is accepted", part)
 		}
 	}
@@ -174,15 +174,16 @@ func TestFoldsOpenOnlyIfExcerptIsCurrent(t *testing.T) {
 		repository := fstest.MapFS{
 			"p.go":                 {Data: []byte("package p\n\nfunc f() {\n\t" + call + "\n\tlater(a < b)\n}\n")},
 			folder + "06-reads.md": {Data: []byte("# 6. Reads\n")},
+			contents:               {Data: []byte(chapter)},
 			addressFile:            {Data: []byte("http://127.0.0.1:2014/\n")},
 		}
-		p := page{file: contents}
-		if err := p.renderMarkdown(repository, []byte(chapter)); err != nil {
+		body, err := Text(repository, "README.md")
+		if err != nil {
 			t.Fatal(err)
 		}
 		for _, text := range []string{"<details", "later(a &lt; b)", `<a href="../book/06-reads.html">chapter 6 (Reads)</a>`} {
-			if strings.Contains(string(p.Body), text) != opens {
-				t.Errorf("with %s in the source, the page should contain %s: %t\n%s", call, text, opens, p.Body)
+			if strings.Contains(body, text) != opens {
+				t.Errorf("with %s in the source, the page should contain %s: %t\n%s", call, text, opens, body)
 			}
 		}
 	}

@@ -4,59 +4,91 @@ import (
 	"fmt"
 	"go/scanner"
 	"go/token"
-	"html/template"
-	"regexp"
+	"html"
 	"strings"
 )
 
-var declaration = regexp.MustCompile(`^(?:func(?: \((?:\w+ )?\*?(\w+)[^)]*\))?|type) (\w+)`)
-
-// declared returns the name of the function or type with which text begins, or "". Methods are
-// named like "Core.Step".
-func declared(text []byte) string {
-	m := declaration.FindSubmatch(text)
-	if m == nil {
-		return ""
-	}
-	return strings.TrimPrefix(string(m[1])+"."+string(m[2]), ".")
+// origin is the place in the repository that some Go code comes from. It is zero if there is none.
+type origin struct {
+	file string
+	// lines has the number in the file of each line of the code that is not empty.
+	lines []int
 }
 
-// highlight returns text as HTML. If it is Go, keywords, comments and literals have classes,
-// and the name of each function and type is an anchor.
-func highlight(text []byte, isGo bool) string {
-	var out strings.Builder
-	out.WriteString("<pre><code>")
-	written := 0
-	if isGo {
-		var s scanner.Scanner
-		file := token.NewFileSet().AddFile("", -1, len(text))
-		s.Init(file, text, nil, scanner.ScanComments)
-		for position, kind, literal := s.Scan(); kind != token.EOF; position, kind, literal = s.Scan() {
-			class, begin := classOf(kind), file.Offset(position)
-			if class == "" {
-				continue
-			}
-			anchor := ""
-			if name := declared(text[begin:]); name != "" && file.Position(position).Column == 1 {
-				anchor = fmt.Sprintf(` id="%s"`, name)
-			}
-			template.HTMLEscape(&out, text[written:begin])
-			written = begin + len(literal)
-			fmt.Fprintf(&out, `<span class="%s"%s>%s</span>`, class, anchor, template.HTMLEscapeString(string(text[begin:written])))
+// span returns the origin of text that stands in a file from line first on.
+func span(file string, first int, text string) origin {
+	from := origin{file: file}
+	for i, line := range strings.Split(text, "\n") {
+		if line != "" {
+			from.lines = append(from.lines, first+i)
 		}
 	}
-	template.HTMLEscape(&out, text[written:])
-	return out.String() + "</code></pre>"
+	return from
 }
 
-func classOf(kind token.Token) string {
-	switch {
-	case kind.IsKeyword():
-		return "keyword"
-	case kind == token.COMMENT:
-		return "comment"
-	case kind.IsLiteral() && kind != token.IDENT:
-		return "literal"
+// highlight returns Go code as HTML with the same lines. Keywords, comments and literals have
+// classes, and names lead to their definitions. No element crosses the end of a line.
+func (p *page) highlight(code string, from origin) string {
+	var out strings.Builder
+	var s scanner.Scanner
+	file := token.NewFileSet().AddFile("", -1, len(code))
+	s.Init(file, []byte(code), nil, scanner.ScanComments)
+	names, written := p.namesIn(code, from), 0
+	for position, kind, text := s.Scan(); kind != token.EOF; position, kind, text = s.Scan() {
+		var element string
+		switch line := file.PositionFor(position, false).Line; {
+		case kind == token.IDENT && len(names[line]) > 0:
+			element, names[line] = p.linkName(text, names[line][0]), names[line][1:]
+		case kind.IsKeyword():
+			element = withClass("keyword", text)
+		case kind == token.COMMENT:
+			element = withClass("comment", p.linkComment(text, from.file))
+		case kind.IsLiteral() && kind != token.IDENT:
+			element = withClass("literal", html.EscapeString(text))
+		default:
+			continue
+		}
+		out.WriteString(html.EscapeString(code[written:file.Offset(position)]))
+		out.WriteString(element)
+		written = file.Offset(position) + len(text)
 	}
-	return ""
+	return out.String() + html.EscapeString(code[written:])
+}
+
+// namesIn is checkedFile.names with the line numbers of the code.
+func (p *page) namesIn(code string, from origin) map[int][]definition {
+	lines := span("", 1, code).lines
+	if from.file == "" || len(lines) != len(from.lines) { // formatting splits lines that a reader has joined
+		return nil
+	}
+	names, inFile := map[int][]definition{}, p.definitions.of(from.file).names
+	for i, line := range lines {
+		names[line] = inFile[from.lines[i]]
+	}
+	return names
+}
+
+func (p *page) linkName(name string, to definition) string {
+	switch {
+	case to.url != "":
+		return link(to.url, name)
+	case to.isLocal && to.file == p.file:
+		return fmt.Sprintf(`<a class="local" tabindex="-1" href="#%s">%s</a>`, lineAnchor(to.line), name)
+	case to.isLocal || to.file == "":
+		return name
+	}
+	return link(p.linkTo(to.file, lineAnchor(to.line)), name)
+}
+
+// link returns the HTML of a link, or only its content if there is no address.
+func link(address, content string) string {
+	if address == "" {
+		return content
+	}
+	return `<a href="` + html.EscapeString(address) + `">` + content + "</a>"
+}
+
+func withClass(class, content string) string {
+	begin := `<span class="` + class + `">`
+	return begin + strings.ReplaceAll(content, "\n", "</span>\n"+begin) + "</span>"
 }

@@ -67,17 +67,17 @@ func (p *page) numberFigures(html string) string {
 }
 
 // linkChapters turns each mention of a chapter into a link.
-func (p *page) linkChapters(repository fs.FS, html string) string {
+func (p *page) linkChapters(html string) string {
 	return chapterMention.ReplaceAllStringFunc(html, func(match string) string {
 		if strings.HasPrefix(match, "<") {
 			return match
 		}
 		return mentionedChapter.ReplaceAllStringFunc(match, func(words string) string {
-			file := chapterFile(repository, mentionedChapter.FindStringSubmatch(words)[1])
+			file := chapterFile(p.repository, mentionedChapter.FindStringSubmatch(words)[1])
 			if file == "" {
 				return words
 			}
-			return fmt.Sprintf(`<a class="mention" href="%s">%s</a>`, p.follow(repository, path.Base(file)), words)
+			return fmt.Sprintf(`<a class="mention" href="%s">%s</a>`, p.follow(path.Base(file)), words)
 		})
 	})
 }
