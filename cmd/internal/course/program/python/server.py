@@ -80,7 +80,8 @@ class Server:
             the change, before the method returns. A crash loses everything else.
         reset_election_timer()
             Call it for an AppendEntries of the current leader, even one that you reject, and when
-            you grant a vote, but not when you refuse one.
+            you grant a vote, but not when you refuse one. When a leader steps down, the host
+            starts its timer for you.
         answer_read(id, index)
             Lets the host answer a read as soon as it has applied the entry at the index.
     """
