@@ -43,3 +43,21 @@ func TestChaptersAreListedAndNameRealExercises(t *testing.T) {
 		}
 	}
 }
+
+var (
+	inlineCode = regexp.MustCompile("`[^`]*`")
+	// sectionSign matches a citation such as §5.2, and the word "paper" if that comes just before it.
+	sectionSign = regexp.MustCompile(`(\b[Pp]aper(?:['’]s)?\s+)?§\S*`)
+)
+
+// The site numbers the book's own sections, so a bare §5.4 could mean either the book or the paper.
+func TestCitationsNameThePaper(t *testing.T) {
+	for _, file := range bookPages(t) {
+		text := inlineCode.ReplaceAllString(prose(t, file), "code")
+		for _, m := range sectionSign.FindAllStringSubmatch(text, -1) {
+			if m[1] == "" {
+				t.Errorf(`%s: %q could be a section of the book: put "paper" or "the paper's" before it`, file, m[0])
+			}
+		}
+	}
+}
