@@ -37,7 +37,7 @@ func TestExercisesAreComplete(t *testing.T) {
 			t.Error(err)
 			continue
 		}
-		if f.Mutant.Rule != e.Rule || filepath.Dir(f.Mutant.File) != "raft" || e.Title == "" || e.Report == "" || e.How == "" {
+		if f.Mutant.Rule != e.Rule || filepath.Dir(f.Mutant.File) != "raft" || e.Title == "" || e.Report == "" || e.How == "" || len(e.Read) == 0 {
 			t.Errorf("%s is incomplete, or its mutant breaks another rule or package", e.Rule)
 		}
 		if f.Scenario() == "" && e.Rule != "elect.announce" { // no run shows it: it only costs time
@@ -62,6 +62,24 @@ func TestExercisesAreComplete(t *testing.T) {
 		}
 		if e.Spoiler != "" && (!strings.Contains(comments, e.Spoiler) || strings.Contains(words(broken), e.Spoiler)) {
 			t.Errorf("%s: %q is not in package raft any more, or still in the copy", e.Rule, e.Spoiler)
+		}
+	}
+}
+
+func TestStartSaysWhatToRead(t *testing.T) {
+	dir := t.TempDir()
+	var out strings.Builder
+	if err := run(&out, root, []string{"start", "append.backup", "--dir", dir}); err != nil {
+		t.Fatal(err)
+	}
+	readme, err := os.ReadFile(filepath.Join(dir, "append.backup", "README.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const probing = "docs/book/faster.md#not-waiting-for-replies"
+	for _, text := range []string{out.String(), string(readme)} {
+		if !strings.Contains(text, probing) {
+			t.Errorf("want %s in:\n%s", probing, text)
 		}
 	}
 }

@@ -6,6 +6,9 @@ type exercise struct {
 	Rule string
 	// Mutant is the name of the bug.
 	Mutant string
+	// Read lists the sections of the book that explain the rule and the code around the bug.
+	// The tests in docs/internal check that they exist, and copy them to docs/course/exercises.md.
+	Read []string
 	// Title and Report describe the symptom, not the cause. The report also contains the
 	// purpose of the rule.
 	Title, Report string
@@ -24,6 +27,7 @@ type exercise struct {
 var exercises = []exercise{
 	{
 		Rule: "append.heartbeat", Mutant: "no-heartbeats",
+		Read:    []string{"docs/book/02-elections.md#counting-the-votes"},
 		Title:   "An idle cluster elects one leader after another",
 		Outcome: "The followers start elections, although n1 leads.",
 		Report: "As long as clients write, everything is fine. At night, when no requests arrive, the followers " +
@@ -33,6 +37,7 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "timer.reset", Mutant: "heartbeats-do-not-reset-election-timer",
+		Read:    []string{"docs/book/02-elections.md#when-to-reset-the-timer"},
 		Title:   "Followers start elections although they hear from the leader",
 		Outcome: "n2 has started an election, although the heartbeats of n1 arrive.",
 		Report: "The leader sends its heartbeats on time, and they arrive. The followers start elections nevertheless. " +
@@ -42,6 +47,10 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "term.adopt", Mutant: "vote-kept-in-next-term",
+		Read: []string{
+			"docs/book/02-elections.md#compare-the-terms-first",
+			"docs/book/02-elections.md#votes",
+		},
 		Title:   "Some servers can never be elected",
 		Outcome: "n2 and n3 are up, but neither can win.",
 		Report: "Each new term is a new election with new votes. In this cluster, however, a server keeps voting for the same candidate. " +
@@ -51,6 +60,7 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "term.reject", Mutant: "append-of-old-term-accepted",
+		Read:    []string{"docs/book/02-elections.md#compare-the-terms-first"},
 		Title:   "A deposed leader still gives orders",
 		Outcome: "n1 gives orders again, and the others stop themselves.",
 		Report: "A leader was cut off for a while, and the others have elected a new one. When the connection returns, " +
@@ -60,6 +70,7 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "term.monotonic", Mutant: "term-decreases",
+		Read:  []string{"docs/book/02-elections.md#compare-the-terms-first"},
 		Title: "A server returns to an earlier term",
 		Report: "A server was in term 3, and then in term 2 again. There it had already voted, but it no longer knows. " +
 			"Terms are Raft's clock: everything relies on this clock not running backwards.",
@@ -68,6 +79,10 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "elect.start", Mutant: "candidate-does-not-vote-for-itself",
+		Read: []string{
+			"docs/book/02-elections.md#starting-an-election",
+			"docs/book/02-elections.md#votes",
+		},
 		Title: "A candidate helps its rival",
 		Report: "Two servers start an election at the same time. One of them gets two votes of three and wins. So does the other one. " +
 			"A server should have one vote in each term, even if it is a candidate itself.",
@@ -77,6 +92,10 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "elect.retry", Mutant: "candidate-waits-forever",
+		Read: []string{
+			"docs/book/02-elections.md#when-no-candidate-wins",
+			"docs/book/08-timing.md#the-server-that-comes-back",
+		},
 		Title:   "After a split vote, there is no leader",
 		Outcome: "All servers are candidates, but none of them tries again.",
 		Report: "Sometimes two candidates get the same number of votes, and neither wins. This should only cost some time. " +
@@ -85,6 +104,10 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "elect.majority", Mutant: "half-is-a-majority",
+		Read: []string{
+			"docs/book/01-replicated-logs.md#when-to-say-ok",
+			"docs/book/02-elections.md#counting-the-votes",
+		},
 		Title: "Two servers, two leaders",
 		Report: "The connection between the two servers of a small cluster is lost. Both become leader. " +
 			"The number of votes that a candidate needs should make this impossible, because any two majorities have a server in common.",
@@ -93,6 +116,7 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "vote.once", Mutant: "votes-for-every-candidate",
+		Read:  []string{"docs/book/02-elections.md#votes"},
 		Title: "A server votes for two candidates",
 		Report: "There are three votes and two candidates, and both of them win. One server has voted twice in the same term. " +
 			"Two leaders in one term put different entries into the same place of the log.",
@@ -100,6 +124,10 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "elect.yield", Mutant: "vote-cleared-on-step-down",
+		Read: []string{
+			"docs/book/02-elections.md#counting-the-votes",
+			"docs/book/02-elections.md#why-a-term-has-at-most-one-leader",
+		},
 		Title: "A candidate gives up and votes again",
 		Report: "A candidate hears from the leader of its term, becomes a follower, and is then willing to vote for a third server in the same term. " +
 			"Giving up is right. Voting again is not.",
@@ -109,6 +137,10 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "elect.announce", Mutant: "new-leader-waits-for-heartbeat",
+		Read: []string{
+			"docs/book/02-elections.md#counting-the-votes",
+			"docs/book/faster.md#not-waiting-for-replies",
+		},
 		Title: "A new leader keeps its victory to itself",
 		Report: "A server wins an election. The other candidates find out much later, and some start another election in the meantime. " +
 			"No data is lost, but the cluster needs longer than necessary to serve its clients.",
@@ -117,6 +149,10 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "term.persist", Mutant: "term-sent-before-durable",
+		Read: []string{
+			"docs/book/04-crashes.md#store-first-then-speak",
+			"docs/book/11-one-write.md#waiting-without-standing-still",
+		},
 		Title: "After a power failure, a server is in an earlier term",
 		Report: "A server sent messages in term 2. Then the power failed, and now it believes that it is in term 1. " +
 			"Other servers have seen these messages and rely on them.",
@@ -125,6 +161,10 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "vote.persist", Mutant: "vote-sent-before-durable",
+		Read: []string{
+			"docs/book/04-crashes.md#store-first-then-speak",
+			"docs/book/11-one-write.md#waiting-without-standing-still",
+		},
 		Title:   "After a power failure, a server votes again",
 		Report:  "A server gives its vote to a candidate. Then the power fails. After the restart, the server remembers the term but not the vote, and votes for another candidate.",
 		How:     "The vote is on its way to the candidate before it is on disk. There is a way to send a message that waits for the write: see how startElection sends the candidate's own vote.",
@@ -132,6 +172,7 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "append.consistency", Mutant: "previous-term-is-not-compared",
+		Read:  []string{"docs/book/03-replication.md#the-consistency-check"},
 		Title: "Two logs differ in the middle",
 		Report: "Two servers have the same last entry, but different entries before it. " +
 			"With each message, a follower should check that its log is equal to the leader's up to that point.",
@@ -139,6 +180,7 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "append.truncate", Mutant: "every-append-truncates-log",
+		Read:  []string{"docs/book/03-replication.md#remove-only-what-conflicts"},
 		Title: "A late message makes entries disappear",
 		Report: "A follower has acknowledged three entries. Then an older message arrives late, which contains only the first of them. Now the follower has one entry. " +
 			"An entry may be removed only if the leader has a different one in its place.",
@@ -147,6 +189,7 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "append.new", Mutant: "existing-entries-appended-again",
+		Read:  []string{"docs/book/03-replication.md#remove-only-what-conflicts"},
 		Title: "A repeated message makes entries disappear",
 		Report: "The network delivers a message twice. The second time, the follower replaces entries that it has already acknowledged, and loses those after them. " +
 			"Messages may arrive any number of times: the second time, nothing should change.",
@@ -155,6 +198,11 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "append.backup", Mutant: "next-index-never-decreases",
+		Read: []string{
+			"docs/book/03-replication.md#repairing-a-log",
+			"docs/book/faster.md#stepping-back-by-whole-terms",
+			"docs/book/faster.md#not-waiting-for-replies",
+		},
 		Title:   "A follower that is behind never catches up",
 		Outcome: "n3 is back, but it still lacks the entries after number 2.",
 		Report: "A server returns after a while. The leader sends it the newest entries, and it refuses them, because it lacks those before. " +
@@ -164,6 +212,10 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "match.monotonic", Mutant: "match-index-decreases",
+		Read: []string{
+			"docs/book/03-replication.md#the-reply",
+			"docs/book/faster.md#not-waiting-for-replies",
+		},
 		Title: "The leader forgets what a follower has",
 		Report: "Two replies of a follower overtake each other on the way. After the second one, the leader believes that the follower has fewer entries than it has acknowledged. " +
 			"What is stored stays stored.",
@@ -173,6 +225,11 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "log.persist", Mutant: "entries-acknowledged-before-durable",
+		Read: []string{
+			"docs/book/04-crashes.md#store-first-then-speak",
+			"docs/book/11-one-write.md#waiting-without-standing-still",
+			"docs/book/11-one-write.md#the-heartbeat-that-overtakes-a-write",
+		},
 		Title: "After a power failure, an acknowledged entry is gone",
 		Report: "The leader counts the servers that have stored an entry. One of them loses power, and after the restart the entry is missing. " +
 			"The leader has already told the client that the write is safe.",
@@ -181,6 +238,7 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "append.commit", Mutant: "follower-commits-unverified-entries",
+		Read:  []string{"docs/book/03-replication.md#committing"},
 		Title: "A follower commits an entry that the leader does not have",
 		Report: "A follower still has an entry of an earlier leader at the end of its log. The new leader would replace it soon. " +
 			"But the follower has already committed it, and executed it.",
@@ -188,6 +246,7 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "commit.majority", Mutant: "half-of-the-copies-commit",
+		Read:  []string{"docs/book/03-replication.md#committing"},
 		Title: "A write is confirmed too early",
 		Report: "A client gets a confirmation, then one server fails, and the write is gone. " +
 			"A committed entry should survive, because every later majority contains a server that has it.",
@@ -197,6 +256,7 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "commit.monotonic", Mutant: "commit-index-decreases",
+		Read:  []string{"docs/book/03-replication.md#committing"},
 		Title: "A follower forgets that an entry is committed",
 		Report: "A message that was sent some time ago arrives, and the follower returns to an older commitIndex. " +
 			"Committed means that it can never be undone, so this number should only grow.",
@@ -205,6 +265,10 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "apply.order", Mutant: "applies-before-commit",
+		Read: []string{
+			"docs/book/03-replication.md#committing",
+			"docs/book/11-one-write.md#waiting-without-standing-still",
+		},
 		Title: "A client reads a value that was never written",
 		Report: "A server executes a command, and a moment later another leader replaces this entry in the log. The command cannot be taken back. " +
 			"State machines should execute only what is final.",
@@ -213,6 +277,7 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "vote.uptodate", Mutant: "longest-log-wins",
+		Read:  []string{"docs/book/05-safety.md#who-may-lead"},
 		Title: "The longest log wins, and a committed write is lost",
 		Report: "A server with a long log of old entries that were never committed becomes leader. It overwrites a shorter log, which contained a committed write. " +
 			"The votes should only allow leaders that have all committed entries.",
@@ -221,6 +286,7 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "commit.ownterm", Mutant: "figure-8",
+		Read:  []string{"docs/book/05-safety.md#when-a-majority-is-not-enough"},
 		Title: "On three of five servers, and still lost",
 		Report: "This is Figure 8 of the paper. An entry of an earlier term is on a majority of the servers, the leader commits it, and another server replaces it. " +
 			"This is the most famous pitfall of Raft.",
@@ -229,6 +295,10 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "member.joint", Mutant: "no-joint-configuration",
+		Read: []string{
+			"docs/book/10-membership.md#why-one-step-is-not-enough",
+			"docs/book/10-membership.md#joint-consensus",
+		},
 		Title: "A membership change creates two clusters",
 		Report: "Several voters are replaced in one step. Some servers already use the new list, the others still use the old one. " +
 			"Both groups have a majority, and neither needs the other.",
@@ -238,6 +308,10 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "member.leave", Mutant: "joint-configuration-left-too-early",
+		Read: []string{
+			"docs/book/10-membership.md#joint-consensus",
+			"docs/book/10-membership.md#the-two-steps-in-code",
+		},
 		Title: "The leader ends a membership change too early",
 		Report: "During a membership change, decisions need a majority of the old and of the new voters. The leader ends this phase before a majority knows that it has begun. " +
 			"Then old and new voters can again decide independently.",
@@ -247,6 +321,7 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "member.self", Mutant: "removed-leader-stays",
+		Read:    []string{"docs/book/10-membership.md#a-leader-can-remove-itself"},
 		Title:   "A leader that was removed continues to lead",
 		Report:  "An operator removes a node in order to switch it off. It happens to be the leader, and it does not give up leadership, although it is no longer a member.",
 		How:     "When the new configuration is committed and this server is not a voter in it, the leader has to step down: see stepDownAndTransfer.",
@@ -254,6 +329,7 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "snap.applied", Mutant: "compacts-unapplied-entries",
+		Read:  []string{"docs/book/09-snapshots.md#what-to-keep"},
 		Title: "Entries are deleted before they take effect",
 		Report: "After the log was compacted, some writes are neither in the log nor in the state machine. " +
 			"The state machine should replace the deleted part of the log.",
@@ -262,18 +338,24 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "snap.stale", Mutant: "stale-snapshot-installed",
+		Read:   []string{"docs/book/09-snapshots.md#receiving-a-snapshot"},
 		Title:  "A snapshot brings back old data",
 		Report: "A snapshot was on its way for a long time. Meanwhile, the follower has received newer entries. When the snapshot arrives, the follower replaces its state with an older one.",
 		How:    "A snapshot that ends at or before commitIndex contains nothing new and needs a case of its own. It must not be installed, only acknowledged.",
 	},
 	{
 		Rule: "snap.suffix", Mutant: "snapshot-drops-later-entries",
+		Read: []string{
+			"docs/book/09-snapshots.md#receiving-a-snapshot",
+			"docs/book/09-snapshots.md#installing-takes-time",
+		},
 		Title:  "A snapshot removes newer entries",
 		Report: "A follower has all entries of a snapshot, and some more, which it has acknowledged. It installs the snapshot, and the newer entries are gone.",
 		How:    "If the log contains the last entry of the snapshot, the entries after it are still valid, wherever the log ends. This concerns two places: the arrival of a snapshot, and the end of its installation.",
 	},
 	{
 		Rule: "snap.order", Mutant: "log-dropped-before-snapshot-installed",
+		Read:    []string{"docs/book/09-snapshots.md#installing-takes-time"},
 		Title:   "A crash during an installation costs all data",
 		Report:  "A server receives a snapshot, and crashes while it is being installed. Now it has neither the snapshot nor its old log, and does not start any more.",
 		How:     "While the snapshot is being installed, the log must stay as it is. Installed replaces it when the state machine has the snapshot on disk.",
@@ -281,6 +363,7 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "commit.noop", Mutant: "no-noop-after-election",
+		Read:  []string{"docs/book/06-reads.md#the-leader-may-not-know-what-is-committed"},
 		Title: "After an election, the cluster answers no reads",
 		Report: "A new leader has been elected, but until a client writes something, reads get no answer. " +
 			"The new leader does not know yet which entries its predecessor has committed.",

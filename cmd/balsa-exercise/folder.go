@@ -144,6 +144,7 @@ func start(out io.Writer, f folder) error {
 		return err
 	}
 	fmt.Fprintf(out, "%s\n\n%s\n\nThe bug is in    %s\nRead first       %s/README.md\nSee it happen    %s\n", f.Title, wrap(f.Report), f.Source(), f.Dir, f.Command("check"))
+	fmt.Fprintf(out, "\nThe book explains what you need:\n  %s\n", strings.Join(f.Read, "\n  "))
 	return nil
 }
 
@@ -240,7 +241,14 @@ The other files in that folder are copies for your editor.
 
     {{.Command "check"}}    # check your solution
     {{.Command "hint"}}     # get a hint; there are three
-{{if .Scenario}}
+
+## What to read
+
+These sections of balsa's book explain the rule and the code around the bug. They may quote the
+correct code.
+
+{{range .Read}}    {{.}}
+{{end}}{{if .Scenario}}
 ## A run that shows the bug
 
 ` + "`run.txt`" + ` contains a few actions on a small cluster. To see step by step what your copy does with
