@@ -17,11 +17,15 @@ import (
 	"balsa/raft/platform"
 )
 
-// definitions finds out where the names in the repository's Go files are defined.
+// linkedPackages are those whose names are links: the ones that the book explains. With all packages,
+// the site would be twice as large, and the lab would start seconds later.
+var linkedPackages = []string{"raft", "raft/node", "raft/logstore", "kv", "cmd/balsa-mini"}
+
+// definitions finds out where the names in these packages are defined.
 //
-// It type-checks only the repository's own packages, and takes all others to be empty, because the
-// site must build without a network. It ignores type errors, since these packages cause many, and so
-// can a reader's edits. A name whose type is unknown just has no link.
+// It takes all other packages to be empty, so the site builds without downloading libraries. It
+// ignores type errors, since the empty packages cause many, and so can a reader's edits. A name
+// whose type is unknown just has no link.
 type definitions struct {
 	repository fs.FS
 	module     string
@@ -83,7 +87,7 @@ func (d *definitions) load(importPath string) *types.Package {
 		empty := types.NewPackage(importPath, path.Base(majorVersion.ReplaceAllString(importPath, "")))
 		empty.MarkComplete()
 		d.packages[importPath] = empty // before the check, which would never end if imports form a cycle
-		if dir, ok := strings.CutPrefix(importPath, d.module+"/"); ok {
+		if dir, ok := strings.CutPrefix(importPath, d.module+"/"); ok && slices.Contains(linkedPackages, dir) {
 			d.packages[importPath] = d.check(importPath, d.parse(dir))
 		}
 	}

@@ -45,18 +45,18 @@ func bookWithSource() fstest.MapFS {
 			"<!-- code: raft/a.go Core.vote part=log.size..Sort fold=Sort -->\n[`Core.vote`](../../raft/a.go):\n```go\nc.log.size(c.size()) // " + tag + " §5.2\n// ...\n```\n",
 		"raft/a.go": `package raft
 
-import ("slices"; "example.com/m/other")
+import ("slices"; "example.com/m/kv")
 
 // vote <b>votes</b>: see b.go, gone.go, testdata/solution.go, testdata/scripts/election and [Core.size].
 func (c *Core) vote() {
 	c.log.size(c.size()) // ` + tag + ` §5.2
-	slices.Sort(other.List)
+	slices.Sort(kv.List)
 }
 `,
 		"raft/b.go":                 "package raft\ntype Core struct{ log log }\ntype log int\nfunc (log) size(int) {}\nfunc (Core) size() int\n",
 		"raft/unfinished.go":        "package raft\nfunc {`a\nb",
 		"raft/testdata/solution.go": "package solution\n",
-		"other/other.go":            "package other\nimport _ \"example.com/m/raft\"\nvar List []int\n",
+		"kv/kv.go":                  "package kv\nimport _ \"example.com/m/raft\"\nvar List []int\n",
 	} {
 		repository[file] = &fstest.MapFile{Data: []byte(text)}
 	}
@@ -77,7 +77,7 @@ func TestSourceHasLinks(t *testing.T) {
 			"raft/a.go": {
 				`<span id="L6"><a tabindex="-1" href="#L6">6</a><span id="Core.vote">`, `href="#L6">c</a>`,
 				`<a href="b.go.html#L2">log</a>.<a href="b.go.html#L4">size</a>(`, `<a href="b.go.html#L5">size</a>()`,
-				`slices.<a href="https://pkg.go.dev/slices#Sort">Sort</a>`, `book/files/other/other.go.html#L3">List</a>`,
+				`slices.<a href="https://pkg.go.dev/slices#Sort">Sort</a>`, `book/files/kv/kv.go.html#L3">List</a>`,
 				`&lt;b&gt;votes&lt;/b&gt;: see <a href="b.go.html">b.go</a>, gone.go, testdata/solution.go, <a href="../../../#election">`,
 				`[<a href="b.go.html#L5">Core.size</a>]`, `<a id="rule-vote.once" href="../../../book/02-two.html#rule-vote.once">`,
 			},
@@ -85,7 +85,7 @@ func TestSourceHasLinks(t *testing.T) {
 			rulesFile:            {`<tr id="rule-vote.once">`, `a.go.html#rule-vote.once">`},
 			folder + "02-two.md": {
 				`<a id="rule-vote.once" href="../book/files/raft/a.go.html#rule-vote.once">`, `a.go.html#L6"><code>vote`,
-				`b.go.html#L4">size</a>(c.<a href="../book/files/raft/b.go.html#L5">size</a>`, `other.go.html#L3">List</a>`,
+				`b.go.html#L4">size</a>(c.<a href="../book/files/raft/b.go.html#L5">size</a>`, `kv.go.html#L3">List</a>`,
 			},
 		} {
 			for _, part := range parts {
