@@ -27,6 +27,9 @@ func (p *page) number() string {
 	return ""
 }
 
+// manySections is how many sections a page without a number must have for them to be listed.
+const manySections = 9
+
 // numberSections makes each heading a link to itself. In a chapter, it also numbers the headings, and
 // lists the sections below the title. The Markdown has no numbers, because they would be part of the
 // anchors, and a new section would break the links to all later ones.
@@ -37,6 +40,9 @@ func (p *page) numberSections(html string) string {
 		m := subheading.FindStringSubmatch(match)
 		level, anchor, title := m[1], m[2], m[3]
 		switch {
+		case chapter == "" && level == "2":
+			section++
+			fmt.Fprintln(&list, link("#"+anchor, title))
 		case chapter == "":
 		case level == "2":
 			section, subsection = section+1, 0
@@ -48,10 +54,14 @@ func (p *page) numberSections(html string) string {
 		}
 		return fmt.Sprintf(`<h%s id="%s"><a href="#%[2]s">%s</a></h%[1]s>`, level, anchor, title)
 	})
-	if section == 0 {
+	label := fmt.Sprintf("Sections %s.1 to %[1]s.%d", chapter, section)
+	if chapter == "" {
+		label = "Sections of " + p.name()
+	}
+	if section == 0 || chapter == "" && section < manySections {
 		return html
 	}
-	return strings.Replace(html, "</h1>", fmt.Sprintf("</h1>\n<nav class=\"sections\" aria-label=\"Sections %s.1 to %[1]s.%d\">\n%s</nav>", chapter, section, &list), 1)
+	return strings.Replace(html, "</h1>", fmt.Sprintf("</h1>\n<nav class=\"sections\" aria-label=\"%s\">\n%s</nav>", label, &list), 1)
 }
 
 // numberFigures numbers the figures of a chapter.
