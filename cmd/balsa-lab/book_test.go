@@ -248,7 +248,7 @@ func openFold(t *testing.T, page *browser.Page) {
 			t.Errorf("the fold shows %q; want its lines and its chapter: %t", text, open)
 		}
 	}
-	if link := browser.Evaluate[string](page, fold+".querySelector('a').href"); !strings.HasSuffix(link, "/site/book/10-membership.html") {
+	if link := browser.Evaluate[string](page, fold+".querySelector('p a').href"); !strings.HasSuffix(link, "/site/book/10-membership.html") {
 		t.Errorf("the fold leads to %s, want chapter 10", link)
 	}
 }
