@@ -105,6 +105,15 @@ func TestOtherRepairsOfReleasesStillPass(t *testing.T) {
 			t.Errorf("%s: %v\n%s", repair, err, out)
 		}
 	}
+	// A wrong attempt is the reader's mistake, and not a failed update.
+	f := openInTempDir(t, "append.commit")
+	if _, err := output(f, start); err != nil {
+		t.Fatal(err)
+	}
+	writeFile(t, f.path(f.Mutant.File), before+"c.commitTo(max(request.LeaderCommit, verified))"+after)
+	if out, err := output(f, check); !errors.Is(err, errUnsolved) {
+		t.Errorf("a wrong attempt ends with %v\n%s", err, out)
+	}
 }
 
 func TestEditThatCannotBeCarriedOverIsKept(t *testing.T) {
