@@ -4,13 +4,14 @@ import "fmt"
 
 // The paper's messages come first: RequestVote and AppendEntries with their replies (Figure 2),
 // and InstallSnapshot (Figure 13). Its arguments term, candidateId and leaderId are Term and From
-// in Message. A field that the paper lacks names the file of its extension.
-//
-// A transport must deliver every field, even one that seems unused: see piggyback.go.
+// in Message. A field that belongs to an extension names that extension's file.
 
 // Message is a message from one server to another. Every message carries its sender's
 // term (§5.1): terms act as a logical clock, and [Core.Step] compares them before it
 // handles the body.
+//
+// A transport must deliver every field, even one that seems unused, such as the Hint
+// of a successful reply: see piggyback.go.
 type Message struct {
 	From, To NodeID
 	Term     Term

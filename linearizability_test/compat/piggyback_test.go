@@ -49,7 +49,7 @@ func TestFollowersOfOtherVersionCompactEarly(t *testing.T) {
 }
 
 func TestLeaderKnowsWhatFollowerOfOtherVersionHasApplied(t *testing.T) {
-	level.CI(t)
+	level.Alone(t) // the old node must stay the leader with the default timeouts
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	c := startMixedReplicas(ctx, t, newestRelease())

@@ -48,18 +48,15 @@ func (p *page) renderCode(code string, isGo bool, q quoted) string {
 		return scrollable(preformatted(template.HTMLEscapeString(code)))
 	}
 	var out strings.Builder
-	if name := declared(code); name != "" {
-		fmt.Fprintf(&out, `<span id="%s"></span>`, name)
-	}
 	before, folds := "", q.folds
-	for line := range strings.Lines(p.highlight(code, q.origin)) {
+	for _, line := range anchorDeclarations(code, p.highlight(code, q.origin)) {
 		if len(folds) == 0 || strings.TrimSpace(line) != withClass("comment", folds[0].comment()) {
-			before += line
+			before += line + "\n"
 			continue
 		}
 		f := folds[0]
 		fmt.Fprintf(&out, `%s<details><summary><code>%s</code></summary>%s%s</details>`, preformatted(before),
-			strings.TrimSuffix(line, "\n"), preformatted(p.highlight(f.lines, span(q.file, f.first, f.lines))), p.chapterLinks(f))
+			line, preformatted(p.highlight(f.lines, span(q.file, f.first, f.lines))), p.chapterLinks(f))
 		before, folds = "", folds[1:]
 	}
 	return scrollable(out.String() + preformatted(before))

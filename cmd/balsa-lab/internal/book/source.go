@@ -27,24 +27,36 @@ func declared(text string) string {
 	return strings.TrimPrefix(m[1]+"."+m[2], ".")
 }
 
+// anchorDeclarations returns the lines of highlighted code, with an anchor for each function and type.
+func anchorDeclarations(code, highlighted string) []string {
+	lines := linesOf(highlighted)
+	for i, line := range linesOf(code) {
+		if name := declared(line); name != "" {
+			lines[i] = fmt.Sprintf(`<span id="%s">%s</span>`, name, lines[i])
+		}
+	}
+	return lines
+}
+
+func linesOf(text string) []string { return strings.Split(strings.TrimSuffix(text, "\n"), "\n") }
+
 func lineAnchor(line int) string { return "L" + strconv.Itoa(line) }
 
-// renderSource shows a file with line numbers. Each line is an anchor, and so is the name of each
-// function and type.
+// renderSource shows a file with line numbers, which are anchors.
 func (p *page) renderSource(text string) {
 	text = strings.ReplaceAll(text, "\r", "") // as the scanner does in comments
-	isGo, code := path.Ext(p.file) == ".go", html.EscapeString(text)
-	if isGo {
-		code = p.highlight(text, span(p.file, 1, text))
+	code := linesOf(html.EscapeString(text))
+	var declarations []string
+	if path.Ext(p.file) == ".go" {
+		code = anchorDeclarations(text, p.highlight(text, span(p.file, 1, text)))
+		for line := range strings.Lines(text) {
+			if name := declared(line); name != "" {
+				declarations = append(declarations, link("#"+name, name))
+			}
+		}
 	}
 	var lines strings.Builder
-	var declarations []string
-	plain := strings.Split(text, "\n")
-	for i, line := range strings.Split(strings.TrimSuffix(code, "\n"), "\n") {
-		if name := declared(plain[i]); isGo && name != "" {
-			line = fmt.Sprintf(`<span id="%s">%s</span>`, name, line)
-			declarations = append(declarations, link("#"+name, name))
-		}
+	for i, line := range code {
 		fmt.Fprintf(&lines, "<span id=\"%s\"><a tabindex=\"-1\" href=\"#%[1]s\">%d</a>%s\n</span>", lineAnchor(i+1), i+1, line)
 	}
 	p.IsSource = true

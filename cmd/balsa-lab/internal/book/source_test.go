@@ -42,6 +42,7 @@ func bookWithSource() fstest.MapFS {
 		"go.mod":  "module example.com/m\n",
 		rulesFile: "| Rule | Source | Code |\n|---|---|---|\n| `vote.once` | §5.2 | [`raft/a.go`](../../raft/a.go) |\n",
 		folder + "02-two.md": "# 2. Two\n\n<!-- explains: vote.once -->\nVote once: [rules](../design/rules.md), [`vote`](../../raft/a.go).\n\n" +
+			"```go\n// A comment.\ntype example int\n```\n\n" +
 			"<!-- code: raft/a.go Core.vote part=log.size..Sort fold=Sort -->\n[`Core.vote`](../../raft/a.go):\n```go\nc.log.size(c.size()) // " + tag + " §5.2\n// ...\n```\n",
 		"raft/a.go": `package raft
 
@@ -84,7 +85,7 @@ func TestSourceHasLinks(t *testing.T) {
 			"raft/unfinished.go": {`3</a><span class="literal">b</span>`},
 			rulesFile:            {`<tr id="rule-vote.once">`, `a.go.html#rule-vote.once">`},
 			folder + "02-two.md": {
-				`<a id="rule-vote.once" href="../book/files/raft/a.go.html#rule-vote.once">`, `a.go.html#L6"><code>vote`,
+				`<a id="rule-vote.once" href="../book/files/raft/a.go.html#rule-vote.once">`, `a.go.html#L6"><code>vote`, ` id="example"`,
 				`b.go.html#L4">size</a>(c.<a href="../book/files/raft/b.go.html#L5">size</a>`, `kv.go.html#L3">List</a>`,
 			},
 		} {
