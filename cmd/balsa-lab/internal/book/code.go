@@ -20,14 +20,16 @@ const rendered = "rendered"
 type codeRenderer struct{}
 
 func (codeRenderer) RegisterFuncs(r renderer.NodeRendererFuncRegisterer) {
-	r.Register(ast.KindFencedCodeBlock, func(w util.BufWriter, _ []byte, n ast.Node, entering bool) (ast.WalkStatus, error) {
+	write := func(w util.BufWriter, _ []byte, n ast.Node, entering bool) (ast.WalkStatus, error) {
 		if !entering {
 			return ast.WalkContinue, nil
 		}
 		html, _ := n.AttributeString(rendered)
 		_, err := fmt.Fprint(w, html)
 		return ast.WalkSkipChildren, err
-	})
+	}
+	r.Register(ast.KindCodeBlock, write)
+	r.Register(ast.KindFencedCodeBlock, write)
 }
 
 // excerptsOf returns the excerpts of a page, by their code. If the reader has edited the source, that

@@ -53,6 +53,8 @@ func (p *page) renderMarkdown(source []byte) error {
 			if n.Level == 1 {
 				p.Title = strings.ReplaceAll(title, "`", "")
 			}
+		case *ast.CodeBlock:
+			n.SetAttributeString(rendered, p.renderCode(string(n.Lines().Value(source)), false, quoted{}))
 		case *ast.FencedCodeBlock:
 			code := string(n.Lines().Value(source))
 			n.SetAttributeString(rendered, p.renderCode(code, string(n.Language(source)) == "go", excerpts[code]))
