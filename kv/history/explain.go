@@ -3,8 +3,57 @@ package history
 import (
 	"fmt"
 	"strings"
+	"text/tabwriter"
 	"time"
 )
+
+// If a contradiction remains large, only its last steps and events are printed.
+const (
+	maxStepsShown  = 20
+	maxEventsShown = 10
+)
+
+// Describe returns the explanation that the commands print below the verdict: the operations, the
+// wrong response, and those of the history's events that overlap with them. The text begins with an
+// empty line and ends with a newline. It is empty if the contradiction has no operations.
+func (c Contradiction) Describe(events []Event) string {
+	if len(c.Operations) == 0 {
+		return ""
+	}
+	b := &strings.Builder{}
+	all := c.Steps()
+	steps := all[max(0, len(all)-maxStepsShown):]
+	fmt.Fprint(b, "\nThese operations contradict each other, regardless of all others:\n\n")
+	if left := len(all) - len(steps); left > 0 {
+		fmt.Fprintf(b, "  (earlier lines that are omitted here: %d; check --counterexample writes all operations)\n", left)
+	}
+	t := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
+	for _, step := range steps {
+		returned := ""
+		if step.Return() != 0 {
+			returned = formatTime(step.Return())
+		}
+		fmt.Fprintf(t, "  %s\t%s\t%s\n", formatTime(step.Call()), returned, step)
+	}
+	t.Flush()
+	wrong, correct := c.Explain()
+	fmt.Fprintf(b, "\n%s\n", wrong)
+	if correct != "" {
+		fmt.Fprintln(b, correct)
+	}
+	if events = c.During(events); len(events) > 0 {
+		fmt.Fprint(b, "\nEvents during these operations:\n\n")
+		t := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
+		for _, e := range events[max(0, len(events)-maxEventsShown):] {
+			fmt.Fprintf(t, "  %s\t%s\t%s: %s\n", formatTime(e.Start), formatTime(e.End), Printable(e.Source), Printable(e.Text))
+		}
+		t.Flush()
+	}
+	return b.String()
+}
+
+// formatTime formats a time of a history, which counts from the start of the recording.
+func formatTime(ns int64) string { return time.Duration(ns).String() }
 
 // Explain names the response that cannot be explained, in one sentence. The second sentence
 // lists correct responses; it is empty if none is known.

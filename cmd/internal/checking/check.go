@@ -172,8 +172,8 @@ func (s *checkSettings) check(ctx context.Context, h history.History) error {
 	defer cancel()
 	c, found := verdict.ContradictionContext(ctx)
 	if found {
-		report.Contradiction, report.events, report.hint = &c, c.During(h.Events), hint(h, c)
-		failures = append(failures, s.writeCore(h, c, report.events))
+		report.Contradiction, report.events, report.hint = &c, h.Events, hint(h, c)
+		failures = append(failures, s.writeCore(h, c))
 	} else if verdict.Result == history.NotLinearizable {
 		report.hint = "The search for the operations that contradict each other was interrupted or timed out."
 	}
@@ -226,13 +226,13 @@ func hint(h history.History, c history.Contradiction) string {
 }
 
 // writeCore writes the contradicting operations to the --counterexample file.
-func (s *checkSettings) writeCore(h history.History, c history.Contradiction, events []history.Event) error {
+func (s *checkSettings) writeCore(h history.History, c history.Contradiction) error {
 	if s.counterexample == "" {
 		return nil
 	}
 	return s.ci.write(s.counterexample, func(w io.Writer) error {
 		var core strings.Builder
-		err := history.Write(&core, history.History{Model: h.Model, Initial: h.Initial, Operations: c.Core, Events: events})
+		err := history.Write(&core, history.History{Model: h.Model, Initial: h.Initial, Operations: c.Core, Events: c.During(h.Events)})
 		if err == nil {
 			_, err = io.WriteString(w, printable(core.String())) // w may be a terminal; JSON keeps its meaning
 		}

@@ -3,8 +3,6 @@ package checking
 import (
 	"fmt"
 	"strings"
-	"text/tabwriter"
-	"time"
 
 	"balsa/cmd/internal/english"
 	"balsa/cmd/internal/shell"
@@ -58,12 +56,6 @@ func (r *checkReport) cover(h history.History) error {
 	return r.Covered.Err()
 }
 
-// If a contradiction remains large, only its last steps and events are printed.
-const (
-	maxStepsShown  = 20
-	maxEventsShown = 10
-)
-
 // details formats what follows the headline, with the next command to run.
 func (r checkReport) details(s *checkSettings) string {
 	var b strings.Builder
@@ -71,7 +63,7 @@ func (r checkReport) details(s *checkSettings) string {
 		fmt.Fprintln(&b, r.Covered)
 	}
 	if r.Contradiction != nil {
-		r.explain(&b)
+		b.WriteString(r.Contradiction.Describe(r.events))
 	}
 	if r.hint != "" {
 		fmt.Fprintf(&b, "\n%s\n", history.Printable(r.hint))
@@ -85,37 +77,3 @@ func (r checkReport) details(s *checkSettings) string {
 	}
 	return b.String()
 }
-
-func (r checkReport) explain(b *strings.Builder) {
-	all := r.Contradiction.Steps()
-	steps := all[max(0, len(all)-maxStepsShown):]
-	fmt.Fprint(b, "\nThese operations contradict each other, regardless of all others:\n\n")
-	if left := len(all) - len(steps); left > 0 {
-		fmt.Fprintf(b, "  (earlier lines that are omitted here: %d; --counterexample writes all operations)\n", left)
-	}
-	t := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
-	for _, step := range steps {
-		returned := ""
-		if step.Return() != 0 {
-			returned = formatTime(step.Return())
-		}
-		fmt.Fprintf(t, "  %s\t%s\t%s\n", formatTime(step.Call()), returned, step)
-	}
-	t.Flush()
-	wrong, correct := r.Contradiction.Explain()
-	fmt.Fprintf(b, "\n%s\n", wrong)
-	if correct != "" {
-		fmt.Fprintln(b, correct)
-	}
-	if len(r.events) > 0 {
-		fmt.Fprint(b, "\nEvents during these operations:\n\n")
-		t := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
-		for _, e := range r.events[max(0, len(r.events)-maxEventsShown):] {
-			fmt.Fprintf(t, "  %s\t%s\t%s: %s\n", formatTime(e.Start), formatTime(e.End), history.Printable(e.Source), history.Printable(e.Text))
-		}
-		t.Flush()
-	}
-}
-
-// formatTime formats a time of a history, which counts from the start of the recording.
-func formatTime(ns int64) string { return time.Duration(ns).String() }

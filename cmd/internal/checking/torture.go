@@ -247,9 +247,7 @@ func (t *Torture) showDriver() error {
 		fmt.Fprintf(out, "The store does not support %s.\n", kind)
 	}
 	if c, ok := report.Verdict.Contradiction(explainTimeout); ok {
-		var b strings.Builder
-		checkReport{Contradiction: &c}.explain(&b)
-		fmt.Fprintln(out, b.String())
+		fmt.Fprintln(out, c.Describe(nil))
 		return errors.New("wrong answers, without faults and concurrent requests: correct the driver, or the store")
 	}
 	fmt.Fprintln(out, "The driver works.")
@@ -349,10 +347,6 @@ func (t *Torture) explain(r torture.Report, c history.Contradiction) error {
 	if *t.Output != outputText {
 		return nil
 	}
-	var b strings.Builder
-	if len(c.Operations) > 0 {
-		checkReport{Contradiction: &c, events: c.During(r.History.Events)}.explain(&b)
-	}
-	_, err := fmt.Fprintf(t.cmd.OutOrStdout(), "%s\nThe history is in %s.\n", b.String(), fileName(t.record))
+	_, err := fmt.Fprintf(t.cmd.OutOrStdout(), "%s\nThe history is in %s.\n", c.Describe(r.History.Events), fileName(t.record))
 	return err
 }
