@@ -2,6 +2,7 @@ package linearizability_test
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -157,4 +158,13 @@ func (c *cluster) addresses() []string {
 		all = append(all, p.address())
 	}
 	return all
+}
+
+// logs returns the output of each node, by the name of a file for it.
+func (c *cluster) logs() map[string]string {
+	logs := map[string]string{}
+	for _, p := range c.nodes {
+		logs[fmt.Sprintf("n%d.log", p.ID)] = p.Output().String()
+	}
+	return logs
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"balsa/api/torture"
+	"balsa/kv/history"
 )
 
 // nemesis injects one kind of fault into a cluster that serves clients.
@@ -66,6 +67,7 @@ type testRun struct {
 	rng *rand.Rand
 
 	run             *torture.Run
+	routeHistory    *history.Recorder // see routes_test.go
 	faults, leaders atomic.Int64
 	electionsBefore int     // elections won before the first fault
 	writesPerSecond float64 // successful ones while the nemesis ran

@@ -9,6 +9,9 @@ import (
 	"balsa/raft/mutants"
 )
 
+// contradiction matches a log that shows the operations which prove a violation.
+const contradiction = `(?s)not linearizable.*These operations contradict each other`
+
 // planted lists bugs that the suite must detect, with the expected errors. The real program
 // passes the same combinations in the suite (with more than one power failure).
 var planted = []struct {
@@ -24,7 +27,7 @@ var planted = []struct {
 			Old: `	c.reads.waiting = append(c.reads.waiting, read{id, c.id})`,
 			New: `	c.answerRead(read{id, c.id}, c.commitIndex)`,
 		},
-		expected: "not linearizable",
+		expected: contradiction,
 		sample:   true,
 	},
 	{
@@ -127,11 +130,14 @@ func TestPlantedBugsAreFound(t *testing.T) {
 					node.Program = program
 				}
 			}
-			_, _, err := p.run(t, seed())
-			if err == nil || !regexp.MustCompile(p.expected).MatchString(err.Error()) {
-				t.Fatalf("the suite reports %v, want %q", err, p.expected)
+			_, _, failed := p.run(t, seed())
+			if failed == nil {
+				t.Fatalf("the suite passes, want %q", p.expected)
 			}
-			t.Log(err)
+			text, _ := failed.explain()
+			if t.Log(text); !regexp.MustCompile(p.expected).MatchString(text) {
+				t.Errorf("want %q", p.expected)
+			}
 		})
 	}
 }

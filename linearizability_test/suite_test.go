@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -16,8 +14,6 @@ import (
 
 	"balsa/api/load"
 	"balsa/api/torture"
-	"balsa/kv/history"
-	"balsa/kv/history/timeline"
 	"balsa/linearizability_test/level"
 )
 
@@ -157,10 +153,9 @@ const extraTime = time.Minute
 
 // try fails the test if the cluster violates a guarantee, or if the run proves nothing.
 func (c combination) try(t *testing.T, seed uint64) runTotals {
-	s, report, err := c.run(t, seed)
-	if err != nil {
-		t.Error(err)
-		s.saveReport(report)
+	s, report, failed := c.run(t, seed)
+	if failed != nil {
+		failed.report(t)
 	}
 	if done := s.achieved(); !c.required.metBy(done) {
 		t.Errorf("this run proves nothing: it had %v, but needs %v", done, c.required)
@@ -168,9 +163,9 @@ func (c combination) try(t *testing.T, seed uint64) runTotals {
 	return runTotals{runs: 1, operations: report.Operations, checked: report.Checked, done: s.achieved()}
 }
 
-// run starts a new cluster, and runs clients and the nemesis on it. It returns an error if
+// run starts a new cluster, and runs clients and the nemesis on it. It returns a failure if
 // the cluster violates a guarantee.
-func (c combination) run(t *testing.T, seed uint64) (*testRun, torture.Report, error) {
+func (c combination) run(t *testing.T, seed uint64) (*testRun, torture.Report, *failure) {
 	if c.needs != nil {
 		if missing := c.needs(); missing != "" {
 			t.Skip("this needs " + missing)
@@ -193,7 +188,14 @@ func (c combination) run(t *testing.T, seed uint64) (*testRun, torture.Report, e
 	if judgesTime := level.Pick(false, true, true); judgesTime && gap > maxWriteGap && !c.stopsMajority && !c.writesLargeValues {
 		blocked = fmt.Errorf("no write succeeded for %v although a majority was healthy, want at most %v", gap, maxWriteGap)
 	}
-	return s, report, errors.Join(report.Err(), lost, blocked)
+	problems := errors.Join(lost, blocked)
+	if report.Err() != nil {
+		problems = errors.Join(errors.New(report.String()), problems)
+	}
+	if problems != nil {
+		return s, report, &failure{problems.Error(), report.History, report.Verdict, s.logs()}
+	}
+	return s, report, s.checkRoutes()
 }
 
 // execute runs the clients and the nemesis, and waits until the cluster has recovered. It
@@ -211,6 +213,11 @@ func (s *testRun) execute(c combination, seed uint64) (report torture.Report, lo
 		s.t.Fatal(err)
 	}
 	defer func() { report = s.run.Stop(s.t.Context()) }() // even if the nemesis ends the test
+
+	s.routeHistory = s.run.Recorder().Sibling()
+	if c.quick {
+		defer s.startRouteClients(seed)()
+	}
 
 	s.waitForWrites(50)
 	ctx, cancel := context.WithCancel(s.t.Context())
@@ -251,35 +258,6 @@ func (s *testRun) waitForWrites(n int) {
 			if ctx.Err() != nil {
 				s.t.Fatalf("%d of %d writes succeeded, and the next ones not within %v", s.run.Load().Writes-before, n, readyTimeout)
 			}
-		}
-	}
-}
-
-// saveReport saves the history, its timeline and the logs of a failed run.
-func (s *testRun) saveReport(report torture.Report) {
-	s.t.Helper()
-	dir, err := os.MkdirTemp("", "balsa-failed-")
-	if err != nil {
-		s.t.Error(err)
-		return
-	}
-	s.t.Logf("the history, its timeline and the logs of the nodes are in %s", dir)
-	file, err := os.Create(filepath.Join(dir, "history.jsonl"))
-	if err != nil {
-		s.t.Error(err)
-		return
-	}
-	defer file.Close()
-	if err := history.Write(file, report.History); err != nil {
-		s.t.Error(err)
-	}
-	c, _ := report.Verdict.Contradiction(time.Minute)
-	if err := timeline.WriteFile(filepath.Join(dir, "history.html"), report.Verdict.String(), report.History, c); err != nil {
-		s.t.Error(err)
-	}
-	for _, p := range s.nodes {
-		if err := os.WriteFile(filepath.Join(dir, fmt.Sprintf("n%d.log", p.ID)), []byte(p.Output().String()), 0o600); err != nil {
-			s.t.Error(err)
 		}
 	}
 }

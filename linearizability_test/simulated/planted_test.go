@@ -7,31 +7,32 @@ import (
 	"strings"
 	"testing"
 
+	"balsa/linearizability_test/internal/simulation"
 	"balsa/linearizability_test/level"
 )
 
 // planted maps bugs to patterns that the output of a failed run must match.
 var planted = map[string]struct {
-	bugs     bugs
+	bugs     simulation.Bugs
 	expected string
 }{
 	"a log that is acknowledged before it is synced": {
-		bugs{disksIgnoreSync: true},
+		simulation.Bugs{DisksIgnoreSync: true},
 		// Any of these checks may detect it. The core does when a leader contradicts
 		// committed entries. If the tail markers have survived, servers know that their
 		// logs have lost entries, and no server without them becomes leader. Then no
 		// acknowledged write is lost, but the cluster has no leader, which would delete expired keys.
 		"has lost an acknowledged write|not linearizable|another server has applied|does not start|broken invariant|both lead in term|there is no leader|could not count to|after the end of its lifetime",
 	},
-	"reads without confirmation": {bugs{staleReads: true}, "not linearizable"},
+	"reads without confirmation": {simulation.Bugs{StaleReads: true}, "not linearizable"},
 	"a state machine that mixes up commands": {
-		bugs{wrongCommandAt: 2},
+		simulation.Bugs{WrongCommandAt: 2},
 		// If it loses the command that opens a session, the next write in it fails.
 		"has state|has the state|not linearizable|could not count to|session expired or unknown|too early|after the end of its lifetime",
 	},
-	"retries with a new serial number": {bugs{renumbers: true}, "could not count to"},
-	"transactions without comparisons": {bugs{comparesNothing: true}, "the transactions: not linearizable"},
-	"two clocks in each server":        {bugs{moreClocks: 1}, "expired at least .* too early"},
+	"retries with a new serial number": {simulation.Bugs{Renumbers: true}, "could not count to"},
+	"transactions without comparisons": {simulation.Bugs{ComparesNothing: true}, "the transactions: not linearizable"},
+	"two clocks in each server":        {simulation.Bugs{MoreClocks: 1}, "expired at least .* too early"},
 }
 
 const plantedVariable = "BALSA_TEST_PLANTED"
@@ -63,8 +64,8 @@ func TestWithPlantedBug(t *testing.T) {
 		t.Skip("part of TestSimulationFindsPlantedBugs")
 	}
 	for seed := range uint64(30) {
-		if o := simulate(t, seed+1, bug.bugs); len(o.violations) > 0 {
-			t.Fatalf("seed %d:\n%s", seed+1, strings.Join(o.violations, "\n"))
+		if o := simulation.RandomFaults(t, seed+1, bug.bugs); len(o.Violations) > 0 {
+			t.Fatalf("seed %d:\n%s", seed+1, strings.Join(o.Violations, "\n"))
 		}
 	}
 }

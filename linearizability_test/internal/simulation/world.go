@@ -1,4 +1,4 @@
-package simulated_test
+package simulation
 
 import (
 	"fmt"
@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"balsa/kv/history"
+	"balsa/linearizability_test/internal/routes"
 	"balsa/raft"
 	"balsa/raft/logstore"
 )
@@ -18,11 +19,14 @@ import (
 // world is the state of one run.
 type world struct {
 	plan    plan
-	bugs    bugs
-	seen    coverage
+	bugs    Bugs
+	seen    Coverage
 	checker *checker
 	net     *network
 
+	api      *routes.Clients
+	load     load
+	samples  atomic.Int64 // numbers them
 	recorder *history.Recorder
 	// transactions records the transactions, which are checked separately.
 	transactions *history.Recorder
@@ -48,25 +52,15 @@ type world struct {
 	clients, background       sync.WaitGroup
 }
 
-// coverage counts the events of a run, to show what was tested.
-type coverage struct {
-	crashes, crashesAtWrite, crashesInSave, blackouts, stops    atomic.Int64
-	diskFailures, failuresInReceived                            atomic.Int64
-	partitions, stalls, transfers, changes, leaderChanges       atomic.Int64
-	snapshots, resumedSnapshots, brokenSnapshots, statesChecked atomic.Int64
-	answered, operations, entries, acknowledged, runs, leaks    atomic.Int64
-	repeated, copies                                            atomic.Int64 // requests sent again, and copies of requests in the log
-	transactions, conflicts                                     atomic.Int64 // responses to transactions, and failed comparisons
-	renewals, expired                                           atomic.Int64 // of expiring keys
-}
-
 // newWorld prepares a run. It must be called in a bubble.
-func newWorld(seed uint64, b bugs, output *os.File) *world {
+func newWorld(seed uint64, newPlan func(*rand.Rand) plan, b Bugs, output *os.File) *world {
 	w := &world{
 		bugs: b, rng: rand.New(rand.NewPCG(seed, 0)), recorder: history.NewRecorder(), began: time.Now(), output: output,
 		clientsStop: make(chan struct{}), healed: make(chan struct{}), over: make(chan struct{}),
 	}
 	w.transactions = w.recorder.Sibling()
+	w.api = routes.NewClients(w.recorder, w.checkError)
+	w.load.wake = make(chan struct{})
 	w.plan = newPlan(w.source())
 	w.checker = newChecker(w)
 	w.net = newNetwork(w, w.plan.network)

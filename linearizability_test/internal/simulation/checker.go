@@ -1,4 +1,4 @@
-package simulated_test
+package simulation
 
 import (
 	"bytes"
@@ -26,6 +26,8 @@ type checker struct {
 	entries map[raft.Index]raft.Entry
 	// leaders maps each term to its leader. It checks Election Safety (Figure 3).
 	leaders map[raft.Term]raft.NodeID
+	// votes contains the latest vote that each server has sent.
+	votes map[raft.NodeID]raft.HardState
 	// acknowledged are the acknowledged writes to keys that do not change any more.
 	acknowledged map[string]acknowledged
 }
@@ -38,7 +40,7 @@ type acknowledged struct {
 func newChecker(w *world) *checker {
 	return &checker{
 		w: w, entries: map[raft.Index]raft.Entry{}, leaders: map[raft.Term]raft.NodeID{},
-		acknowledged: map[string]acknowledged{},
+		acknowledged: map[string]acknowledged{}, votes: map[raft.NodeID]raft.HardState{},
 	}
 }
 
@@ -69,6 +71,31 @@ func (c *checker) leads(id raft.NodeID, term raft.Term) {
 		c.w.violation("n%d and n%d both lead in term %d", other, id, term)
 	}
 	c.leaders[term] = id
+	c.w.recorder.Annotate(id.String(), fmt.Sprintf("elected in term %d", term))
+}
+
+// sent records the vote in a message.
+func (c *checker) sent(p *process, m raft.Message) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if isVote(m) && !p.stopped.Load() {
+		c.votes[p.id] = raft.HardState{CurrentTerm: m.Term, VotedFor: m.To}
+	}
+}
+
+func isVote(m raft.Message) bool {
+	reply, ok := m.Body.(*raft.RequestVoteReply)
+	return ok && reply.Granted && !reply.PreVote
+}
+
+// restarts checks that a server remembers its vote. A client would notice the loss only if a second candidate
+// happened to ask in the same term.
+func (c *checker) restarts(p *process, stored raft.HardState) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if vote, voted := c.votes[p.id]; voted && stored.CurrentTerm <= vote.CurrentTerm && stored != vote {
+		c.w.violation("n%d has forgotten its vote for n%d in term %d, so two leaders can be elected in that term", p.id, vote.VotedFor, vote.CurrentTerm)
+	}
 }
 
 // acknowledge records an acknowledged write.

@@ -1,4 +1,4 @@
-package simulated_test
+package simulation
 
 import (
 	"cmp"
@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -38,6 +40,8 @@ type process struct {
 	state *kv.State
 	node  *node.Node
 	store *kv.Store
+	api   func() http.Handler
+	rpc   *rpcEndpoint // nil unless the plan uses package rpc
 	// divergence must find nothing, because no server starts with an old copy of its disk.
 	divergence *divergence.Detector
 
@@ -56,6 +60,13 @@ type process struct {
 	slow     atomic.Int64 // maximum duration of a write, in nanoseconds
 	// stalledUntil is the time, in Unix nanoseconds, before which the state machine applies nothing.
 	stalledUntil atomic.Int64
+	// paused stops the Raft loop when it sends its next message.
+	paused atomic.Bool
+	// onSend, if it is set, is called for each Raft message after it was sent.
+	onSend atomic.Pointer[func(raft.Message)]
+	// hangs makes the disk hang after its next sync. hungAt then contains what was synced.
+	hangs  atomic.Bool
+	hungAt atomic.Pointer[vfs.MemFS]
 }
 
 // testCluster is the cluster that all servers belong to.
@@ -65,7 +76,8 @@ var testCluster = [16]byte{0xba, 0x15, 0xa}
 // start, but the power may.
 func (w *world) startProcess(id raft.NodeID, d *disk) (*process, error) {
 	p := &process{w: w, id: id, disk: d, exited: make(chan struct{})}
-	if !w.healing.Load() && w.below(6) == 0 {
+	p.slow.Store(int64(w.plan.diskDelay))
+	if w.plan.crashesInRecovery && !w.healing.Load() && w.below(6) == 0 {
 		// Either all unsynced data survives or none. When Pebble opens a store, it
 		// relies on directory entries being persisted in order, as journaling file
 		// systems do.
@@ -80,10 +92,11 @@ func (w *world) startProcess(id raft.NodeID, d *disk) (*process, error) {
 	if err != nil {
 		return p, err
 	}
-	_, log, err := p.log.State()
+	hard, log, err := p.log.State()
 	if err != nil {
 		return p, errors.Join(err, p.log.Close())
 	}
+	w.checker.restarts(p, hard)
 	p.state, err = kv.OpenState("data/state", kv.Options{
 		Identity: kv.Identity{Cluster: testCluster, Node: id}, FS: d.fs, Logger: logger,
 		LogStart:   log.Start.Index,
@@ -95,17 +108,26 @@ func (w *world) startProcess(id raft.NodeID, d *disk) (*process, error) {
 	}
 	p.checkState()
 	p.divergence = divergence.New(d.mem, "data", p.log, logger)
+	var peers interface {
+		node.Transport
+		kv.Forwarder
+	} = transport{p}
+	if w.plan.usesRPC {
+		p.rpc = newRPCEndpoint(p, logger)
+		peers = p.rpc.transport
+	}
 	p.node, err = p.divergence.StartNode(node.Config{
 		ID: id, Instance: p.log.Identity().InstanceID,
-		Log: logOf{p.log, p}, StateMachine: machineOf{p.state, p}, Transport: transport{p}, Logger: logger,
+		Log: logOf{p.log, p}, StateMachine: machineOf{p.state, p}, Transport: transportOf{peers, p}, Logger: logger,
 		TailEntries: w.plan.tail, TailBytes: w.plan.tailBytes,
 		MaxLogEntries: w.plan.maxLog, Limits: w.plan.limits,
 		IgnoreConnectionLoss: w.plan.ignoreConnectionLoss,
 	})
 	if err != nil {
-		return p, errors.Join(err, p.state.Close(), p.log.Close())
+		return p, errors.Join(err, p.rpc.stop(), p.state.Close(), p.log.Close())
 	}
-	p.store = kv.NewStore(p.state, p.node, transport{p}, kv.StoreOptions{})
+	p.store = kv.NewStore(p.state, p.node, peers, kv.StoreOptions{})
+	p.api = sync.OnceValue(func() http.Handler { return p.newAPI(logger) })
 	return p, nil
 }
 
@@ -123,7 +145,7 @@ func (p *process) die(remains func() *vfs.MemFS) bool {
 	}
 	p.w.seen.crashes.Add(1)
 	p.disk.repair() // let the remaining goroutines end without errors
-	p.diskAfter = remains()
+	p.diskAfter = cmp.Or(p.hungAt.Load(), remains())
 	close(p.exited)
 	return true
 }
@@ -203,7 +225,7 @@ func (p *process) watch() {
 func (p *process) end() {
 	p.stopping.Store(true)
 	p.divergence.StopNode()
-	err := errors.Join(p.node.Err(), p.state.Close(), p.log.Close())
+	err := errors.Join(p.node.Err(), p.rpc.stop(), p.state.Close(), p.log.Close())
 	if remains := p.diskFailure.Load(); remains != nil {
 		p.die(*remains)
 	}
@@ -221,64 +243,6 @@ func (p *process) end() {
 		defer p.w.mu.Unlock()
 		p.w.leaked = append(p.w.leaked, p)
 	}
-}
-
-// wait simulates the delay of a slow disk.
-func (p *process) wait() {
-	longest := time.Duration(p.slow.Load())
-	if longest == 0 {
-		return
-	}
-	select {
-	case <-time.After(p.w.upTo(longest)):
-	case <-p.exited:
-	}
-}
-
-// logOf is the log store of a process, on a disk that may be slow. The delay is here
-// and not in the file system, where it would occur while Pebble holds locks: in a
-// bubble, time does not advance while a goroutine waits for a mutex.
-type logOf struct {
-	*logstore.Store
-	p *process
-}
-
-func (l logOf) Save(writes []raft.Write) error {
-	l.p.saving.Add(1)
-	defer l.p.saving.Add(-1)
-	l.p.wait()
-	err := l.Store.Save(writes)
-	l.p.wait()
-	return err
-}
-
-// machineOf is the state machine of a process, with checks.
-type machineOf struct {
-	*kv.State
-	p *process
-}
-
-func (m machineOf) Apply(entries []raft.Entry) ([]any, error) {
-	m.p.wait()
-	m.p.waitWhileStalled()
-	results, err := m.State.Apply(m.p.w.bugs.applied(m.p.id, entries))
-	if err == nil {
-		m.p.w.checker.applied(m.p, entries)
-	}
-	return results, err
-}
-
-func (m machineOf) Install(sink node.SnapshotSink) error {
-	if err := m.State.Install(sink); err != nil {
-		return err
-	}
-	m.p.w.seen.snapshots.Add(1)
-	m.p.checkState()
-	if !m.p.w.healing.Load() && m.p.w.below(4) == 0 {
-		// Crash after the state was replaced and before the log was.
-		m.p.crashAtOperation("data/log", m.p.w.below(2), m.p.w.unsynced())
-	}
-	return nil
 }
 
 // crashAtOperation simulates a power failure before one of the next disk operations.

@@ -1,4 +1,4 @@
-package simulated_test
+package simulation
 
 import (
 	"context"
@@ -7,33 +7,10 @@ import (
 	"time"
 )
 
-// machineStalls stops one state machine, or all of them, for up to five seconds. Disks and heartbeats continue.
-func (w *world) machineStalls() {
-	stalled, length := w.running(), w.upTo(5*time.Second)
-	if p := w.random(); p != nil && w.below(4) > 0 {
-		stalled = []*process{p}
-	}
-	for _, p := range stalled {
-		p.stall(length)
-	}
-}
-
-func (p *process) stall(length time.Duration) {
-	p.w.logf("n%d applies nothing for %v", p.id, length)
-	p.w.seen.stalls.Add(1)
-	p.stalledUntil.Store(time.Now().Add(length).UnixNano())
-}
-
-func (p *process) waitWhileStalled() {
-	for time.Now().UnixNano() < p.stalledUntil.Load() && !p.stopping.Load() {
-		time.Sleep(10 * time.Millisecond)
-	}
-}
-
 // Fault 68.
 func TestStoreOutlastsStalledStateMachine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(1, bugs{}, nil)
+		w := newWorld(1, randomPlan, Bugs{}, nil)
 		w.plan.voters = 3
 		w.heal()
 		w.bootstrap()

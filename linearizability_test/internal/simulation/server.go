@@ -1,8 +1,9 @@
-package simulated_test
+package simulation
 
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -23,6 +24,9 @@ type server struct {
 	retireOnce sync.Once
 	stop       chan time.Duration // requests an orderly shutdown and a restart after the given pause
 	mem        *vfs.MemFS         // contents of the disk while no process runs
+	// staysDown delays the next start.
+	staysDown atomic.Bool
+	snapshots atomic.Int64 // that it has installed
 }
 
 func (s *server) process() *process {
@@ -37,7 +41,7 @@ func (s *server) retire() { s.retireOnce.Do(func() { close(s.retired) }) }
 func (s *server) run() {
 	w := s.w
 	for {
-		p, err := w.startProcess(s.id, newDisk(s.mem, w.source(), w.bugs.disksIgnoreSync))
+		p, err := w.startProcess(s.id, newDisk(s.mem, w.source(), w.bugs.DisksIgnoreSync))
 		if err != nil {
 			w.violation("n%d does not start: %v", s.id, err)
 			return
@@ -51,6 +55,9 @@ func (s *server) run() {
 			return
 		case <-time.After(pause):
 		case <-w.healed:
+		}
+		for s.staysDown.Load() && !w.healing.Load() {
+			time.Sleep(time.Millisecond)
 		}
 	}
 }
@@ -68,7 +75,7 @@ func (s *server) live(p *process, pause time.Duration) time.Duration {
 	w.background.Go(p.watch)
 	running, cancel := context.WithCancel(context.Background())
 	var clocks sync.WaitGroup
-	for range 1 + w.bugs.moreClocks {
+	for range 1 + w.bugs.MoreClocks {
 		clocks.Go(func() { p.runClock(running) })
 	}
 	select {

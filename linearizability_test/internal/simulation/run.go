@@ -1,4 +1,4 @@
-package simulated_test
+package simulation
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 
 	"balsa/kv"
 	"balsa/kv/history"
+	"balsa/linearizability_test/internal/routes"
 	"balsa/raft"
 )
 
@@ -17,7 +18,7 @@ const testTimeout = 30 * time.Second
 
 // run performs a whole run: it bootstraps a cluster, starts clients, injects faults,
 // ends them all, and checks that the cluster has recovered.
-func (w *world) run() {
+func (w *world) run(faults func(*world)) {
 	w.bootstrap()
 	w.raiseVersion()
 	for id := range w.plan.clients {
@@ -26,13 +27,13 @@ func (w *world) run() {
 	for id := range 2 {
 		w.clients.Go(w.newCounter(id).run)
 	}
-	for id := range 4 {
+	for id := range w.plan.expiringKeys {
 		w.clients.Go(func() { w.letKeysExpire(id) })
 	}
-	w.doFaults()
+	faults(w)
 	w.logf("all faults end")
 	w.heal()
-	time.Sleep(time.Second) // let the clients continue for a while
+	time.Sleep(w.plan.aftermath) // let the clients continue for a while
 	close(w.clientsStop)
 	w.clients.Wait()
 	if !w.failed.Load() {
@@ -92,19 +93,13 @@ func (w *world) finish() {
 	if members = w.waitForAgreement("after the last writes"); members == nil {
 		return
 	}
-	reader := w.newClient(w.plan.clients)
 	for _, p := range members {
 		p.checkState()
 		w.checker.checkAcknowledged(p)
-		for key := range w.plan.keys {
-			ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
-			in := history.Input{Kind: history.Get, Key: history.Text(fmt.Sprintf("k%d", key))}
-			pending := w.recorder.Begin(reader.id, uint64(p.id), in)
-			out, err := reader.ask(ctx, p, in)
-			pending.End(out)
-			cancel()
-			if err != nil {
-				w.violation("n%d rejects a read after the end of the faults: %v", p.id, err)
+		for _, key := range w.api.Keys() {
+			if !w.send(p, routes.For(history.Get)[0], history.Input{Kind: history.Get, Key: key}) {
+				w.violation("n%d rejects a read after the end of the faults", p.id)
+				return
 			}
 		}
 	}
@@ -193,9 +188,10 @@ func (w *world) count() {
 // otherwise keep everything that they reference.
 func (w *world) forget() {
 	for _, p := range w.leaked {
-		p.state, p.node, p.store, p.diskAfter = nil, nil, nil, nil
+		p.state, p.node, p.store, p.api, p.diskAfter = nil, nil, nil, nil, nil
 		p.diskFailure.Store(nil)
 		_ = p.disk.mem.RemoveAll("data")
 	}
+	w.api = nil
 	w.checker, w.net, w.recorder, w.transactions, w.servers, w.leaked = nil, nil, nil, nil, nil, nil
 }

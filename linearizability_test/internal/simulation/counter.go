@@ -1,4 +1,4 @@
-package simulated_test
+package simulation
 
 import (
 	"bytes"
@@ -52,7 +52,7 @@ func (c *counter) run() {
 			return
 		case <-time.After(time.Duration(c.rng.Int64N(int64(c.w.plan.thinkTime)))):
 		}
-		if !c.increment() {
+		if !c.w.load.quiet.Load() && !c.increment() {
 			return
 		}
 	}
@@ -65,7 +65,7 @@ func (c *counter) increment() bool {
 	answered := c.retryUntilAnswered("count to "+next, func(ctx context.Context, p *process) (err error) {
 		if sent++; sent > 1 {
 			c.w.seen.repeated.Add(1)
-			if c.w.bugs.renumbers {
+			if c.w.bugs.Renumbers {
 				c.request.Serial++
 			}
 		}

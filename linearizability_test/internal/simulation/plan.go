@@ -1,12 +1,9 @@
-package simulated_test
+package simulation
 
 import (
-	"context"
 	"math/rand/v2"
-	"slices"
 	"time"
 
-	"balsa/kv"
 	"balsa/raft"
 )
 
@@ -21,6 +18,16 @@ type plan struct {
 	duration, pause, downtime time.Duration
 	network                   quality
 	faults                    []fault
+	// aftermath is the time for which the clients continue after the last fault.
+	aftermath time.Duration
+	// diskDelay is the maximum duration of a write, unless a fault makes the disk slow.
+	diskDelay    time.Duration
+	expiringKeys int // at a time
+	// usesRPC connects the servers with package rpc. Otherwise, the network carries single messages, which
+	// it can also duplicate and reorder.
+	usesRPC bool
+	// crashesInRecovery makes the power fail during some starts, and after some snapshots.
+	crashesInRecovery bool
 
 	tail, tailBytes, maxLog, memTable int
 	limits                            raft.Config
@@ -30,9 +37,10 @@ type plan struct {
 // pick returns one of the values at random.
 func pick[T any](rng *rand.Rand, values ...T) T { return values[rng.IntN(len(values))] }
 
-func newPlan(rng *rand.Rand) plan {
+func randomPlan(rng *rand.Rand) plan {
 	p := plan{
 		voters: pick(rng, 3, 3, 5), spares: 2,
+		aftermath: time.Second, expiringKeys: 4, crashesInRecovery: true,
 		clients: 3 + rng.IntN(5), keys: 2 + rng.IntN(4),
 		thinkTime: pick[time.Duration](rng, 40, 100, 200) * time.Millisecond, largeValue: pick(rng, 6_000, 6_000, 30_000, 30_000, 60_000, 300_000),
 		duration: 15 * time.Second, pause: pick[time.Duration](rng, 500, 1000, 2000) * time.Millisecond,
@@ -78,55 +86,4 @@ func randomNetwork(rng *rand.Rand) quality {
 		q.late, q.lateness = pick(rng, 0.01, 0.05), pick[time.Duration](rng, 50, 500, 3000)*time.Millisecond
 	}
 	return q
-}
-
-// bugs are planted to check that the tests detect them.
-type bugs struct {
-	// disksIgnoreSync: the disk reports a write to the log as synced although it is
-	// not. The write is lost if all servers lose power, but survives if only one does:
-	// a server can detect that case, which other tests cover.
-	disksIgnoreSync bool
-	// staleReads: linearizable reads are served without confirmation by a leader.
-	staleReads bool
-	// wrongCommandAt: the state machine of this server sometimes applies the previous
-	// command again instead of the current one.
-	wrongCommandAt raft.NodeID
-	// renumbers: a client uses a new serial number when it repeats a request.
-	renumbers bool
-	// comparesNothing: a client sends its transactions without their comparisons.
-	comparesNothing bool
-	// moreClocks is the number of additional processes on each server that advance the
-	// replicated clock.
-	moreClocks int
-}
-
-// unsynced returns the percentage of unsynced data that survives.
-func (b bugs) unsynced(percent int) int {
-	if b.disksIgnoreSync {
-		return 100
-	}
-	return percent
-}
-
-// read returns the function for linearizable reads.
-func (b bugs) read(p *process) func(context.Context, []byte) (kv.Item, bool, error) {
-	if !b.staleReads {
-		return p.store.LinearizableGet
-	}
-	return func(_ context.Context, key []byte) (kv.Item, bool, error) { return p.store.Get(key) }
-}
-
-// applied returns the entries that a server applies when the given ones are committed.
-func (b bugs) applied(id raft.NodeID, entries []raft.Entry) []raft.Entry {
-	if b.wrongCommandAt != id {
-		return entries
-	}
-	applied := slices.Clone(entries)
-	for i := 1; i < len(applied); i++ {
-		e, before := applied[i], applied[i-1]
-		if e.Index%5 == 0 && e.Kind == raft.EntryCommand && before.Kind == raft.EntryCommand {
-			applied[i] = raft.NewEntry(e.ID(), raft.EntryCommand, before.Data)
-		}
-	}
-	return applied
 }

@@ -1,4 +1,4 @@
-package simulated_test
+package simulation
 
 import (
 	"context"
@@ -99,7 +99,7 @@ func (w *world) powerFailsAtSnapshot() {
 
 func (w *world) powerFailsEverywhere() {
 	percent := w.unsynced()
-	if w.bugs.disksIgnoreSync {
+	if w.bugs.DisksIgnoreSync {
 		percent = 0
 	}
 	w.logf("all servers lose power; %d %% of the unsynced data survives", percent)

@@ -1,13 +1,15 @@
-package simulated_test
+package simulation
 
 import (
 	"context"
-	"errors"
+	"fmt"
+	"net/http"
 	"slices"
 	"strconv"
 
-	"balsa/kv"
+	"balsa/api/wire"
 	"balsa/kv/history"
+	"balsa/linearizability_test/internal/routes"
 )
 
 const (
@@ -32,23 +34,23 @@ func (c *client) transact(ctx context.Context, p *process) {
 		return
 	}
 	c.listed = nil
-	var t kv.Txn
+	var t wire.Txn
 	var steps, results []any
 	for _, i := range c.rng.Perm(sharedKeys)[:1+c.rng.IntN(sharedKeys)] {
 		k := listed[i]
-		if !c.w.bugs.comparesNothing {
-			t.If = append(t.If, kv.Condition{Key: []byte(k.name), Revision: k.revision})
+		if !c.w.bugs.ComparesNothing {
+			t.If = append(t.If, wire.Condition{Key: k.name, Revision: &k.revision})
 		}
 		steps, results = append(steps, []any{"read", k.name}), append(results, k.result())
 	}
 	for _, i := range c.rng.Perm(sharedKeys)[:1+c.rng.IntN(sharedKeys)] {
 		value := c.value()
-		t.Then = append(t.Then, kv.Op{Key: []byte(listed[i].name), Value: []byte(value)})
+		t.Then = append(t.Then, wire.TxnOperation{Op: wire.OpPut, KeyValue: wire.KeyValue{Key: listed[i].name, Value: &value}})
 		steps, results = append(steps, []any{"write", listed[i].name, value}), append(results, nil)
 	}
 	c.record(p, steps, func() (history.Output, error) {
-		_, err := c.writer(p).Txn(ctx, t)
-		if _, changed := errors.AsType[*kv.ConflictError](err); changed {
+		_, err := p.endpoint().Send(ctx, routes.Request{Method: http.MethodPost, Path: "/api/txn", Body: t, IdempotencyKey: c.nextRequest()})
+		if routes.IsProblem(err, wire.PreconditionFailed) {
 			c.w.seen.conflicts.Add(1)
 			return history.Output{Outcome: history.Failed}, nil
 		}
@@ -65,13 +67,17 @@ func (c *client) listShared(ctx context.Context, p *process) []sharedKey {
 		steps = append(steps, []any{"read", listed[i].name})
 	}
 	if !c.record(p, steps, func() (history.Output, error) {
-		page, err := p.store.List(ctx, kv.Query{Prefix: []byte(sharedPrefix), Limit: sharedKeys, Linearizable: true})
+		page, err := routes.Call[wire.Page](ctx, p.endpoint(), routes.Request{Path: "/api/kv?prefix=" + sharedPrefix})
 		if err != nil {
 			return history.Output{}, err
 		}
 		for _, item := range page.Items {
-			i := slices.IndexFunc(listed, func(k sharedKey) bool { return k.name == string(item.Key) })
-			listed[i].value, listed[i].revision = string(item.Value), item.Revision
+			_, value := item.Bytes()
+			i := slices.IndexFunc(listed, func(k sharedKey) bool { return k.name == item.Key })
+			if i < 0 {
+				return history.Output{}, fmt.Errorf("%w: no client has written the key %q", routes.ErrMalformed, item.Key)
+			}
+			listed[i].value, listed[i].revision = string(value), item.Revision
 		}
 		var results []any
 		for _, k := range listed {
@@ -97,11 +103,9 @@ func (c *client) record(p *process, steps []any, ask func() (history.Output, err
 	in := history.Input{Kind: history.Transaction, Steps: history.ListOf(steps...)}
 	pending := c.w.transactions.Begin(c.id, uint64(p.id), in)
 	out, err := ask()
-	if p.stopped.Load() {
-		return false // the client never receives this response
-	}
 	if err != nil {
-		out = c.explain(p, in, err)
+		c.w.checkError(p.endpoint(), err)
+		out = history.Output{Outcome: routes.Outcome(err)}
 	} else {
 		c.w.seen.transactions.Add(1)
 	}

@@ -1,0 +1,160 @@
+package routes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"balsa/api/wire"
+	"balsa/kv/history"
+)
+
+// Clients are any number of concurrent clients with one history. All methods are safe for concurrent use.
+type Clients struct {
+	recorder       *history.Recorder
+	onError        func(Node, error)
+	known          versions
+	values, chosen atomic.Int64 // calls of NewValue and RandomKey
+
+	mu      sync.Mutex
+	busy    []bool         // by client number
+	answers map[string]int // by route
+}
+
+// NewClients returns clients that record their operations. They call onError for each request that fails.
+func NewClients(recorder *history.Recorder, onError func(Node, error)) *Clients {
+	return &Clients{
+		recorder: recorder, onError: onError,
+		known: versions{ofKey: map[history.Text][]version{}}, answers: map[string]int{},
+	}
+}
+
+// Do sends an operation once, and records it.
+func (cs *Clients) Do(ctx context.Context, n Node, route Route, in history.Input) history.Output {
+	op := cs.Begin(route, in, "")
+	op.Send(ctx, n)
+	return op.End()
+}
+
+// Operation is an operation in the history. With an idempotency key, it can be sent several times.
+type Operation struct {
+	clients        *Clients
+	route          Route
+	in             history.Input
+	idempotencyKey string
+
+	client  int
+	pending history.Pending
+	out     history.Output
+}
+
+// Begin records the call of an operation, for the first client that is idle.
+func (cs *Clients) Begin(route Route, in history.Input, idempotencyKey string) *Operation {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	client := slices.Index(cs.busy, false)
+	if client < 0 {
+		client, cs.busy = len(cs.busy), append(cs.busy, false)
+	}
+	cs.busy[client] = true
+	return &Operation{
+		clients: cs, route: route, in: in, idempotencyKey: idempotencyKey,
+		client: client, pending: cs.recorder.Begin(client, 0, in),
+	}
+}
+
+// Send makes one attempt, and reports whether the node has answered with a result.
+func (op *Operation) Send(ctx context.Context, n Node) bool {
+	c := op.callAt(n)
+	out, err := op.route.send(ctx, c)
+	return op.received(c, out, err)
+}
+
+func (op *Operation) callAt(n Node) call { return call{op.in, n, op.idempotencyKey, &op.clients.known} }
+
+func (op *Operation) received(c call, out history.Output, err error) (answered bool) {
+	cs := op.clients
+	op.pending.AnsweredBy(fmt.Sprintf("n%d (%s)", c.node.ID, op.route.Name))
+	if out, err = c.interpret(out, err); err != nil {
+		cs.onError(c.node, err)
+		if op.out.Outcome != history.Unknown { // otherwise, an earlier attempt may still take effect
+			op.out = out
+		}
+		return false
+	}
+	op.out = out
+	if c.writes() && out.Outcome == history.OK && out.Revision != 0 {
+		cs.known.add(c.Key, version{out.Revision, !c.deletes(), c.Value})
+	}
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	cs.answers[op.route.Name]++
+	return true
+}
+
+// interpret converts an error for the history. A missing key and a failed comparison are results.
+func (c call) interpret(out history.Output, err error) (history.Output, error) {
+	problem, _ := errors.AsType[*wire.Problem](err)
+	differs := IsProblem(err, wire.PreconditionFailed) && problem.Revision != nil
+	switch {
+	case err == nil:
+		return out, nil
+	case IsProblem(err, wire.KeyNotFound):
+		return notFound, nil
+	case differs && c.writes():
+		return history.Output{Outcome: history.Conflict, Revision: *problem.Revision}, nil
+	case differs:
+		return c.known.read(c.Key, *problem.Revision), nil
+	case c.writes():
+		return history.Output{Outcome: Outcome(err)}, err
+	}
+	return noInformation, err
+}
+
+// End records the result of the attempts, and returns it.
+func (op *Operation) End() history.Output {
+	op.pending.End(op.out)
+	op.clients.mu.Lock()
+	defer op.clients.mu.Unlock()
+	op.clients.busy[op.client] = false
+	return op.out
+}
+
+// Repeat sends a write with an idempotency key again, after it was answered. It returns an error if the node
+// answers differently.
+func (op *Operation) Repeat(ctx context.Context, n Node) error {
+	c := op.callAt(n)
+	out, err := c.interpret(op.route.send(ctx, c))
+	if err != nil {
+		op.clients.onError(n, err)
+	} else if out != op.out {
+		return fmt.Errorf("request %s, a %s of %q, was answered with %s at revision %d, but n%d answers its retry with %s at revision %d",
+			op.idempotencyKey, c.Kind, c.Key, op.out.Outcome, op.out.Revision, n.ID, out.Outcome, out.Revision)
+	}
+	return nil
+}
+
+// Revision returns the highest revision of an acknowledged write.
+func (cs *Clients) Revision() uint64 {
+	cs.known.mu.Lock()
+	defer cs.known.mu.Unlock()
+	return cs.known.highest
+}
+
+// Keys returns the keys that have an acknowledged write.
+func (cs *Clients) Keys() []history.Text {
+	cs.known.mu.Lock()
+	defer cs.known.mu.Unlock()
+	return slices.Sorted(maps.Keys(cs.known.ofKey))
+}
+
+// Answers returns how many operations each route has answered. It omits those that have answered none.
+func (cs *Clients) Answers() map[string]int {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return maps.Clone(cs.answers)
+}

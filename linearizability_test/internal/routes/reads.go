@@ -1,0 +1,118 @@
+package routes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"balsa/api/wire"
+	"balsa/kv/history"
+)
+
+var (
+	notFound = history.Output{Outcome: history.OK}
+	// noInformation is the output of a read whose response does not show the key's current value.
+	noInformation = history.Output{Outcome: history.Failed}
+)
+
+func found(value string, revision uint64) history.Output {
+	return history.Output{Outcome: history.OK, Found: true, Value: shorten(value), Revision: revision}
+}
+
+func readText(ctx context.Context, c call) (history.Output, error) {
+	result, err := Call[wire.ReadResult](ctx, c.node, Request{Path: "/api/consistent_read/" + string(c.Key)})
+	return found(result.Value, result.Revision), err
+}
+
+func readBytes(ctx context.Context, c call) (history.Output, error) {
+	return c.get(ctx, Request{Path: c.path()})
+}
+
+func readWithLease(ctx context.Context, c call) (history.Output, error) {
+	return c.get(ctx, Request{Path: c.path() + "?consistency=lease"})
+}
+
+func readStale(ctx context.Context, c call) (history.Output, error) {
+	return c.get(ctx, Request{Path: fmt.Sprintf("%s?consistency=stale&min_revision=%d", c.path(), c.MinRevision)})
+}
+
+// readIfChanged names an outdated revision, which a node that is behind would confirm.
+func readIfChanged(ctx context.Context, c call) (history.Output, error) {
+	return c.get(ctx, Request{Path: c.path(), IfNoneMatch: tag(c.known.previous(c.Key).revision())})
+}
+
+// readIfUnchanged names the latest revision, which a node that is behind would deny.
+func readIfUnchanged(ctx context.Context, c call) (history.Output, error) {
+	return c.get(ctx, Request{Path: c.path(), IfMatch: tag(c.known.latest(c.Key).revision())})
+}
+
+func readRevision(ctx context.Context, c call) (history.Output, error) {
+	return c.get(ctx, Request{Method: http.MethodHead, Path: c.path()})
+}
+
+func tag(revision uint64) string { return fmt.Sprintf(`"%d"`, revision) }
+
+func (c call) get(ctx context.Context, r Request) (history.Output, error) {
+	response, err := c.node.Send(ctx, r)
+	switch {
+	case err != nil:
+		return noInformation, err
+	case response.Status == http.StatusNotFound: // the response to HEAD has no body with a problem
+		return notFound, nil
+	case response.Status >= http.StatusBadRequest:
+		return noInformation, errors.New(http.StatusText(response.Status))
+	}
+	revision, err := strconv.ParseUint(strings.Trim(response.Header.Get("ETag"), `"`), 10, 64)
+	switch {
+	case err != nil:
+		return noInformation, fmt.Errorf("%w: ETag: %v", ErrMalformed, err)
+	case r.Method == http.MethodHead, response.Status == http.StatusNotModified:
+		return c.known.read(c.Key, revision), nil
+	}
+	return found(string(response.Body), revision), nil
+}
+
+func list(ctx context.Context, c call) (history.Output, error) {
+	return c.list(ctx, "prefix="+string(c.Key))
+}
+
+func listKeys(ctx context.Context, c call) (history.Output, error) {
+	return c.list(ctx, "values=false&prefix="+string(c.Key))
+}
+
+func listNextPage(ctx context.Context, c call) (history.Output, error) {
+	return c.list(ctx, fmt.Sprintf("limit=1&prefix=%s&after=%s", c.Key, c.Key[:len(c.Key)-1]))
+}
+
+// list needs a query whose result begins with the key, if it exists.
+func (c call) list(ctx context.Context, query string) (history.Output, error) {
+	page, err := Call[wire.Page](ctx, c.node, Request{Path: "/api/kv?" + query})
+	switch {
+	case len(page.Items) == 0 || page.Items[0].Key != string(c.Key):
+		return notFound, err
+	case page.Items[0].Value == nil:
+		return c.known.read(c.Key, page.Items[0].Revision), err
+	}
+	return found(*page.Items[0].Value, page.Items[0].Revision), err
+}
+
+// compare learns the key's revision from a comparison, whether that holds or not.
+func compare(ctx context.Context, c call) (history.Output, error) {
+	revision := c.known.previous(c.Key).revision()
+	_, err := c.txn(ctx, wire.Txn{If: []wire.Condition{{Key: string(c.Key), Revision: &revision}}})
+	return c.known.read(c.Key, revision), err
+}
+
+// poll asks for the changes after an outdated version. Only an empty response says that a version is the
+// current one: a node that is behind may report the changes that it has.
+func poll(ctx context.Context, c call) (history.Output, error) {
+	old := c.known.previous(c.Key)
+	result, err := Call[wire.Changes](ctx, c.node, Request{Path: fmt.Sprintf("/api/watch?wait=0s&key=%s&after=%d", c.Key, old.index)})
+	if len(result.Changes) > 0 {
+		return noInformation, err
+	}
+	return c.known.read(c.Key, old.revision()), err
+}

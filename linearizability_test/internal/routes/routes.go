@@ -1,0 +1,71 @@
+package routes
+
+import (
+	"context"
+	"slices"
+
+	"balsa/kv/history"
+)
+
+// Route is one way to send an operation.
+type Route struct {
+	Name  string
+	kinds []history.Kind
+	send  func(context.Context, call) (history.Output, error)
+	// RefusesSessions reports that the route does not take an idempotency key.
+	RefusesSessions bool
+}
+
+var (
+	reads             = []history.Kind{history.Get}
+	staleReads        = []history.Kind{history.StaleGet}
+	puts              = []history.Kind{history.Put}
+	conditionalWrites = []history.Kind{history.CompareAndSet, history.CompareAndDelete}
+	writes            = slices.Concat(puts, conditionalWrites, []history.Kind{history.Delete})
+)
+
+// All lists the routes for keys. Parameters that select different code count as routes of their own.
+var All = []Route{
+	{Name: "POST /api/write", kinds: puts, send: writeText},
+	{Name: "PUT /api/kv/{key}", kinds: []history.Kind{history.Put, history.CompareAndSet}, send: writeBytes},
+	{Name: "DELETE /api/kv/{key}", kinds: []history.Kind{history.Delete, history.CompareAndDelete}, send: writeBytes},
+	{Name: "/api/kv/{key} with several conditions", kinds: conditionalWrites, send: writeIfAny, RefusesSessions: true},
+	{Name: "POST /api/txn", kinds: slices.Concat(puts, conditionalWrites), send: writeInTxn},
+	{Name: "POST /api/txn with else", kinds: puts, send: writeInElse},
+	{Name: batchRoute, kinds: slices.Concat(reads, writes), send: batchOfOne},
+
+	{Name: "GET /api/consistent_read/{key}", kinds: reads, send: readText},
+	{Name: "GET /api/kv/{key}", kinds: reads, send: readBytes},
+	{Name: "GET /api/kv/{key}?consistency=lease", kinds: reads, send: readWithLease},
+	{Name: "GET /api/kv/{key} with If-None-Match", kinds: reads, send: readIfChanged},
+	{Name: "GET /api/kv/{key} with If-Match", kinds: reads, send: readIfUnchanged},
+	{Name: "HEAD /api/kv/{key}", kinds: reads, send: readRevision},
+	{Name: "GET /api/kv", kinds: reads, send: list},
+	{Name: "GET /api/kv?values=false", kinds: reads, send: listKeys},
+	{Name: "GET /api/kv?after=", kinds: reads, send: listNextPage},
+	{Name: "POST /api/txn without writes", kinds: reads, send: compare},
+	{Name: "GET /api/watch?wait=", kinds: reads, send: poll},
+
+	{Name: "GET /api/kv/{key}?consistency=stale", kinds: staleReads, send: readStale},
+}
+
+// For returns the routes that can send an operation of this kind.
+func For(kind history.Kind) []Route {
+	return slices.DeleteFunc(slices.Clone(All), func(r Route) bool { return !slices.Contains(r.kinds, kind) })
+}
+
+// call is one operation on its way to a node.
+type call struct {
+	history.Input
+	node           Node
+	idempotencyKey string
+	known          *versions
+}
+
+func (c call) deletes() bool { return c.Kind == history.Delete || c.Kind == history.CompareAndDelete }
+
+func (c call) compares() bool { return slices.Contains(conditionalWrites, c.Kind) }
+
+func (c call) writes() bool { return slices.Contains(writes, c.Kind) }
+
+func (c call) path() string { return "/api/kv/" + string(c.Key) }

@@ -1,0 +1,88 @@
+package routes
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"balsa/api/wire"
+	"balsa/kv/history"
+)
+
+// impossibleRevision is higher than any that a test reaches.
+const impossibleRevision uint64 = 1 << 40
+
+func (c call) written(revision uint64) history.Output {
+	return history.Output{Outcome: history.OK, Found: c.deletes(), Revision: revision}
+}
+
+func (c call) write(ctx context.Context, r Request) (history.Output, error) {
+	r.IdempotencyKey = c.idempotencyKey
+	result, err := Call[wire.Revision](ctx, c.node, r)
+	return c.written(result.Revision), err
+}
+
+func writeText(ctx context.Context, c call) (history.Output, error) {
+	return c.write(ctx, Request{Method: http.MethodPost, Path: "/api/write", Body: c.operation().KeyValue})
+}
+
+func writeBytes(ctx context.Context, c call) (history.Output, error) {
+	return c.write(ctx, c.bytesRequest())
+}
+
+// writeIfAny adds a condition that makes no difference, except that the node must read the key first.
+func writeIfAny(ctx context.Context, c call) (history.Output, error) {
+	r := c.bytesRequest()
+	if r.IfMatch != "" {
+		r.IfMatch += ", " + tag(impossibleRevision)
+	}
+	return c.write(ctx, r)
+}
+
+func (c call) bytesRequest() Request {
+	r := Request{Method: http.MethodPut, Path: c.path(), Body: expand(c.Value)}
+	if c.deletes() {
+		r.Method = http.MethodDelete
+	}
+	switch {
+	case c.compares() && c.Expected == 0:
+		r.IfNoneMatch = "*"
+	case c.compares():
+		r.IfMatch = tag(c.Expected)
+	}
+	return r
+}
+
+func writeInTxn(ctx context.Context, c call) (history.Output, error) {
+	txn := wire.Txn{Then: []wire.TxnOperation{c.operation()}}
+	if c.compares() {
+		txn.If = []wire.Condition{{Key: string(c.Key), Revision: &c.Expected}}
+	}
+	return c.txn(ctx, txn)
+}
+
+func writeInElse(ctx context.Context, c call) (history.Output, error) {
+	return c.txn(ctx, wire.Txn{
+		If:   []wire.Condition{{Key: string(c.Key), Revision: new(impossibleRevision)}},
+		Else: []wire.TxnOperation{c.operation()},
+	})
+}
+
+func (c call) txn(ctx context.Context, txn wire.Txn) (history.Output, error) {
+	result, err := Call[wire.TxnResult](ctx, c.node, Request{Method: http.MethodPost, Path: "/api/txn", Body: txn, IdempotencyKey: c.idempotencyKey})
+	if err == nil && result.Succeeded != (txn.Else == nil) {
+		err = fmt.Errorf("%w: the transaction reports the wrong branch", ErrMalformed)
+	}
+	return c.written(result.Revision), err
+}
+
+// operation returns the operation without its condition.
+func (c call) operation() wire.TxnOperation {
+	op := wire.TxnOperation{Op: wire.OpGet, KeyValue: wire.KeyValue{Key: string(c.Key)}}
+	if c.deletes() {
+		op.Op = wire.OpDelete
+	} else if c.writes() {
+		op.Op, op.Value = wire.OpPut, new(expand(c.Value))
+	}
+	return op
+}

@@ -1,0 +1,32 @@
+// Package simulation runs a cluster of complete servers in one process and in virtual time, and
+// injects faults.
+//
+// Package raft/sim simulates only the algorithm. This one also includes the code around it: the
+// handlers of api, the state in kv on Pebble, the goroutines of raft/node, the log in raft/logstore,
+// and the checks of raft/divergence. Only three parts are simulated. The disk is Pebble's crashable
+// in-memory file system. The network passes bytes between goroutines. The clock is that of a
+// testing/synctest bubble, in which time jumps ahead as soon as all goroutines wait. A goroutine that
+// waits for a mutex does not count, so a run hangs if a server sleeps while it holds a contended one.
+//
+// There are two kinds of runs:
+//
+//   - A [Scenario] creates one situation on purpose, such as a leader that does not know of its successor.
+//     Its servers use package rpc.
+//   - [RandomFaults] searches for situations that nobody has thought of. Its network replaces package
+//     rpc, so that it can also lose, duplicate and reorder single messages.
+//
+// A seed determines the random choices, but not the order in which goroutines run. Therefore the same seed
+// may fail in one run and pass in the next.
+//
+// Porcupine checks the responses to clients, and checker.go checks the servers' logs and states. Some
+// clients check something themselves: that a repeated request takes effect only once (counter.go), and
+// that no key expires too early (expiry.go).
+//
+// # Reading order
+//
+//	run.go             one run from start to end
+//	process.go         how a server is assembled, and how it crashes
+//	clients.go         the clients
+//	scenario_power.go  three scenarios; scenario.go and sample.go have their building blocks
+//	faults.go          the random faults
+package simulation

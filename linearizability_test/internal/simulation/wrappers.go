@@ -1,0 +1,107 @@
+package simulation
+
+import (
+	"time"
+
+	"balsa/kv"
+	"balsa/raft"
+	"balsa/raft/logstore"
+	"balsa/raft/node"
+)
+
+// wait simulates the delay of a slow disk.
+func (p *process) wait() {
+	longest := time.Duration(p.slow.Load())
+	if longest == 0 {
+		return
+	}
+	select {
+	case <-time.After(p.w.upTo(longest)):
+	case <-p.exited:
+	}
+}
+
+// logOf is the log store of a process, on a disk that may be slow. The delay is here
+// and not in the file system, where it would occur while Pebble holds locks: in a
+// bubble, time does not advance while a goroutine waits for a mutex.
+type logOf struct {
+	*logstore.Store
+	p *process
+}
+
+func (l logOf) Save(writes []raft.Write) error {
+	l.p.saving.Add(1)
+	defer l.p.saving.Add(-1)
+	l.p.wait()
+	err := l.Store.Save(writes)
+	l.p.wait()
+	l.p.waitWhileHung()
+	return err
+}
+
+// SyncMarker completes the writes that were saved. So the server must survive with what the disk contains
+// when it returns, as long as no later write completes.
+func (l logOf) SyncMarker() error {
+	l.p.waitWhileHung()
+	err := l.Store.SyncMarker()
+	if l.p.hangs.CompareAndSwap(true, false) {
+		l.p.hungAt.Store(l.p.disk.clone(0))
+	}
+	return err
+}
+
+func (p *process) waitWhileHung() {
+	if p.hungAt.Load() != nil {
+		<-p.exited
+	}
+}
+
+// transportOf is the transport of a process, with checks.
+type transportOf struct {
+	node.Transport
+	p *process
+}
+
+func (t transportOf) Send(messages []raft.Message) {
+	for t.p.paused.Load() && !t.p.stopping.Load() {
+		time.Sleep(time.Millisecond)
+	}
+	t.Transport.Send(messages)
+	for _, m := range messages {
+		t.p.w.checker.sent(t.p, m)
+		if hook := t.p.onSend.Load(); hook != nil {
+			(*hook)(m)
+		}
+	}
+}
+
+// machineOf is the state machine of a process, with checks.
+type machineOf struct {
+	*kv.State
+	p *process
+}
+
+func (m machineOf) Apply(entries []raft.Entry) ([]any, error) {
+	m.p.wait()
+	m.p.waitWhileStalled()
+	results, err := m.State.Apply(m.p.w.bugs.applied(m.p.id, entries))
+	if err == nil {
+		m.p.w.checker.applied(m.p, entries)
+	}
+	return results, err
+}
+
+func (m machineOf) Install(sink node.SnapshotSink) error {
+	if err := m.State.Install(sink); err != nil {
+		return err
+	}
+	m.p.w.seen.snapshots.Add(1)
+	m.p.w.server(m.p.id).snapshots.Add(1)
+	m.p.w.recorder.Annotate(m.p.id.String(), "installed a snapshot")
+	m.p.checkState()
+	if m.p.w.plan.crashesInRecovery && !m.p.w.healing.Load() && m.p.w.below(4) == 0 {
+		// Crash after the state was replaced and before the log was.
+		m.p.crashAtOperation("data/log", m.p.w.below(2), m.p.w.unsynced())
+	}
+	return nil
+}
