@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"balsa/raft"
@@ -79,6 +80,51 @@ func TestReadIgnoresReplyFromBeforeRestart(t *testing.T) {
 		follower.Deliver([]raft.Message{late, <-replies})
 		if index := <-indexes; index < written {
 			t.Errorf("the read is served at index %d, before the write at %d", index, written)
+		}
+	})
+}
+
+// A read must not share a request that was sent before it arrived: the reply may already be on its way, with an
+// index from before a write that the read must see.
+func TestReadDoesNotJoinEarlierRequest(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		replies := make(chan raft.Message, 100)
+		c := newCluster(t, 3).start(func(_ raft.NodeID, cfg *Config) {
+			cfg.Transport = delayedReadReplies{cfg.Transport, replies}
+		})
+		leader := c.leader()
+		c.agree(1, 2, 3)
+		follower := c.followerOf(leader)
+		read := func() <-chan raft.Index {
+			served := make(chan raft.Index, 1)
+			go func() {
+				index, err := follower.ReadIndex(t.Context())
+				if err != nil {
+					t.Error(err)
+				}
+				served <- index
+			}()
+			return served
+		}
+		first := read()
+		early := <-replies
+		c.propose(leader, 1, "x")
+		written := c.status(leader).CommitIndex
+
+		second := read()
+		synctest.Wait()
+		follower.Deliver([]raft.Message{early})
+		<-first
+		for {
+			select {
+			case reply := <-replies:
+				follower.Deliver([]raft.Message{reply})
+			case index := <-second:
+				if index < written {
+					t.Errorf("the read is served at index %d, before the write at %d", index, written)
+				}
+				return
+			}
 		}
 	})
 }
