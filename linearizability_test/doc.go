@@ -1,8 +1,9 @@
 // Package linearizability contains only tests. They start real balsa processes, run clients
 // with different workloads (package api/torture), inject faults, and check that the
-// responses are linearizable.
+// responses are linearizable. Others run whole nodes in virtual time, where the power can fail on
+// any machine: see package [balsa/linearizability_test/internal/simulation].
 //
-//	go test ./linearizability_test                                half a minute: kills, pauses and partitions
+//	go test ./linearizability_test                                under a minute: kills, pauses, partitions, power, snapshots
 //	go test ./linearizability_test -duration=4s                   also a sample of the other faults, and overload
 //	go test ./linearizability_test -full -v                       under ten minutes: all faults
 //	go test ./linearizability_test -full -v -timeout=0            all tests, also of memory and of planted bugs
@@ -25,14 +26,15 @@
 // level, it fails if no write succeeds for five seconds although a majority is healthy. It also fails if
 // it proves nothing: each nemesis specifies how many faults must occur while operations are in
 // flight, how many of them must hit the leader, and how many elections must follow. A failed run
-// keeps the history, its HTML timeline and the logs of the nodes, and prints where they are.
+// prints the operations that contradict each other, and where it keeps the history, its HTML timeline and
+// the logs of the nodes.
 //
 // Network faults come from proxies or from network namespaces. Proxies between the nodes need
 // no privileges; they can cut, delay and corrupt each direction of a connection, and limit the
 // bandwidth of a node. Namespaces need root on Linux and the programs nft and ip. Each node then
 // has its own IP address, and single packets can be dropped.
 //
-// Disk faults need FUSE, but no privileges. A node can have its own file system, which can lose all
+// The disk faults of processes need FUSE, but no privileges. A node can have its own file system, which can lose all
 // unsynced data, as in a power failure. It can also be full, slow or read-only, hang, or fail.
 //
 // Some tests build balsa with a changed line: either to make the wall clock jump, or to add a

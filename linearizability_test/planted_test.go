@@ -108,8 +108,15 @@ func mutantNamed(name string) mutants.Mutant {
 
 // Most of the bugs are built only at night, long after a change has outdated them.
 func TestPlantedBugsMatchTheCode(t *testing.T) {
+	var bugs []mutants.Mutant
 	for _, p := range planted {
-		if _, err := p.bug.Apply(moduleRoot(t)); err != nil {
+		bugs = append(bugs, p.bug)
+	}
+	for _, p := range plantedInLayers {
+		bugs = append(bugs, p.bug)
+	}
+	for _, bug := range bugs {
+		if _, err := bug.Apply(moduleRoot(t)); err != nil {
 			t.Error(err)
 		}
 	}

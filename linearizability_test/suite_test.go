@@ -127,13 +127,13 @@ func TestLocksNeedFencing(t *testing.T) {
 
 // runTotals sums up the results of several runs.
 type runTotals struct {
-	runs, operations, checked int
-	done                      requirement
+	runs, requests, checked int
+	done                    requirement
 }
 
 func (f *runTotals) add(g runTotals) {
 	f.runs += g.runs
-	f.operations += g.operations
+	f.requests += g.requests
 	f.checked += g.checked
 	f.done.faults += g.done.faults
 	f.done.leaders += g.done.leaders
@@ -141,7 +141,7 @@ func (f *runTotals) add(g runTotals) {
 }
 
 func (f runTotals) String() string {
-	return fmt.Sprintf("%d runs, %d operations, %d of them checked; %v", f.runs, f.operations, f.checked, f.done)
+	return fmt.Sprintf("%d runs, %d requests, %d operations on single keys checked; %v", f.runs, f.requests, f.checked, f.done)
 }
 
 // maxWriteGap is the longest time without a successful write that is acceptable while a majority
@@ -160,7 +160,7 @@ func (c combination) try(t *testing.T, seed uint64) runTotals {
 	if done := s.achieved(); !c.required.metBy(done) {
 		t.Errorf("this run proves nothing: it had %v, but needs %v", done, c.required)
 	}
-	return runTotals{runs: 1, operations: report.Operations, checked: report.Checked, done: s.achieved()}
+	return runTotals{runs: 1, requests: report.Operations, checked: report.Checked, done: s.achieved()}
 }
 
 // run starts a new cluster, and runs clients and the nemesis on it. It returns a failure if
@@ -182,7 +182,7 @@ func (c combination) run(t *testing.T, seed uint64) (*testRun, torture.Report, *
 
 	report, lost := s.execute(c, seed)
 	gap := report.LongestGap.Round(time.Millisecond)
-	t.Logf("%v; %d operations, %d checked; %.0f writes/s, longest time without a write %v",
+	t.Logf("%v; %d requests, %d operations on single keys checked; %.0f writes/s, longest time without a write %v",
 		s.achieved(), report.Operations, report.Checked, s.writesPerSecond, gap)
 	var blocked error
 	if judgesTime := level.Pick(false, true, true); judgesTime && gap > maxWriteGap && !c.stopsMajority && !c.writesLargeValues {

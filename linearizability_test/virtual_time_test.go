@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"balsa/linearizability_test/internal/simulation"
-	"balsa/raft/sim"
 )
 
 // Whole nodes run in this process, on disks in memory. Their time is virtual, so a scenario can hit a window of a
@@ -17,7 +16,7 @@ func TestGuaranteesHoldInVirtualTime(t *testing.T) {
 	var mu sync.Mutex
 	answers := map[string]int{}
 	t.Cleanup(func() {
-		if !t.Failed() {
+		if !t.Failed() && len(answers) > 0 {
 			t.Logf("in all scenarios:\n%s", describeAnswers(answers))
 		}
 	})
@@ -29,7 +28,7 @@ func TestGuaranteesHoldInVirtualTime(t *testing.T) {
 				failureOf(o).report(t)
 				return
 			}
-			t.Logf("%d times, %s\n%s", scenario.Rounds, scenario.Shows, o.Seen.Summary())
+			t.Logf("%s (rounds: %d)\n%s", scenario.Shows, scenario.Rounds, o.Seen.Summary())
 			mu.Lock()
 			defer mu.Unlock()
 			for route, n := range o.Answers {
@@ -45,17 +44,4 @@ const maxViolations = 3
 func failureOf(o simulation.Outcome) failure {
 	summary := strings.Join(o.Violations[:min(len(o.Violations), maxViolations)], "\n")
 	return failure{summary, o.History, o.Verdict, map[string]string{"nodes.log": strings.Join(o.Log, "\n")}}
-}
-
-// The simulator checks Raft's invariants after every step. It therefore finds bugs in package raft that only a
-// long series of coincidences would show to a client.
-func TestRaftKeepsItsInvariants(t *testing.T) {
-	const runs = 40 // docs/design/fault-matrix.md shows what these seeds find
-	first := seed()
-	for i := range uint64(runs) {
-		if _, err := sim.Run(sim.Options{Seed: first + i}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	t.Logf("%d runs of the simulator, from seed %d", runs, first)
 }

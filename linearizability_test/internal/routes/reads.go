@@ -93,6 +93,8 @@ func (c call) list(ctx context.Context, query string) (history.Output, error) {
 	switch {
 	case len(page.Items) == 0 || page.Items[0].Key != string(c.Key):
 		return notFound, err
+	case page.Items[0].Revision > page.Revision:
+		return noInformation, fmt.Errorf("%w: a list at revision %d has a key of revision %d", ErrMalformed, page.Revision, page.Items[0].Revision)
 	case page.Items[0].Value == nil:
 		return c.known.read(c.Key, page.Items[0].Revision), err
 	}

@@ -16,7 +16,7 @@ type Coverage struct {
 	answered, operations, entries, acknowledged, runs, leaks    atomic.Int64
 	repeated, copies                                            atomic.Int64 // requests sent again, and copies of requests in the log
 	transactions, conflicts                                     atomic.Int64 // responses to transactions, and failed comparisons
-	sessionsChecked, backupsChecked                             atomic.Int64
+	watchesChecked, sessionsChecked, backupsChecked             atomic.Int64
 	renewals, expired                                           atomic.Int64 // of expiring keys
 }
 
@@ -42,8 +42,9 @@ func (s *Coverage) String() string {
 
 // Summary describes the main events in a sentence.
 func (s *Coverage) Summary() string {
-	return fmt.Sprintf("%d operations, %d changes of leader, %d power failures, %d snapshots installed; %d sessions and %d backups checked",
-		s.operations.Load(), s.leaderChanges.Load(), s.crashes.Load(), s.snapshots.Load(), s.sessionsChecked.Load(), s.backupsChecked.Load())
+	return fmt.Sprintf("%d operations, %d changes of leader, %d power failures, %d snapshots installed; %d watches, %d sessions and %d backups checked",
+		s.operations.Load(), s.leaderChanges.Load(), s.crashes.Load(), s.snapshots.Load(),
+		s.watchesChecked.Load(), s.sessionsChecked.Load(), s.backupsChecked.Load())
 }
 
 // Missing returns the events that never occurred but should have.

@@ -3,6 +3,7 @@ package simulation
 import (
 	"bytes"
 	"math/rand/v2"
+	"runtime"
 	"runtime/debug"
 	"strings"
 	"sync"
@@ -25,6 +26,9 @@ type disk struct {
 	// deadlock.
 	cloning sync.Mutex
 	rng     *rand.Rand // guarded by cloning
+
+	// yields makes each sync of a write-ahead log let other goroutines run first. It cannot sleep: see logOf.
+	yields atomic.Bool
 
 	// repaired disables all faults.
 	repaired     atomic.Bool
@@ -75,6 +79,11 @@ func (d *disk) repair() { d.repaired.Store(true) }
 func (d *disk) operation(op errorfs.Op) error {
 	if op.Kind.ReadOrWrite() != errorfs.OpIsWrite || d.repaired.Load() {
 		return nil
+	}
+	if d.yields.Load() && op.Kind == errorfs.OpFileSyncData && strings.HasSuffix(op.Path, ".log") {
+		for range 1000 {
+			runtime.Gosched()
+		}
 	}
 	d.mu.Lock()
 	t := d.faultTrigger

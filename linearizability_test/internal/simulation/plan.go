@@ -26,6 +26,7 @@ type plan struct {
 	// usesRPC connects the servers with package rpc. Otherwise, the network carries single messages, which
 	// it can also duplicate and reorder.
 	usesRPC bool
+	audits  bool // see audit.go
 	// crashesInRecovery makes the power fail during some starts, and after some snapshots.
 	crashesInRecovery bool
 

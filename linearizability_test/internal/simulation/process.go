@@ -60,6 +60,8 @@ type process struct {
 	slow     atomic.Int64 // maximum duration of a write, in nanoseconds
 	// stalledUntil is the time, in Unix nanoseconds, before which the state machine applies nothing.
 	stalledUntil atomic.Int64
+	// saved is the latest batch of the log, or nil while the next one is being saved.
+	saved atomic.Pointer[savedBatch]
 	// paused stops the Raft loop when it sends its next message.
 	paused atomic.Bool
 	// onSend, if it is set, is called for each Raft message after it was sent.

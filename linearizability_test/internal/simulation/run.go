@@ -30,6 +30,7 @@ func (w *world) run(faults func(*world)) {
 	for id := range w.plan.expiringKeys {
 		w.clients.Go(func() { w.letKeysExpire(id) })
 	}
+	w.startWatches()
 	faults(w)
 	w.logf("all faults end")
 	w.heal()

@@ -15,6 +15,8 @@ import (
 	"balsa/linearizability_test/internal/routes"
 )
 
+const samplePrefix = "sample"
+
 // sample is a few keys and sessions that only a scenario uses. It changes them once, and then asks a server that
 // may have missed the changes. The keys of the clients are no use for that, because the next write hides the error.
 type sample struct {
@@ -31,7 +33,7 @@ type sample struct {
 
 // newSample writes the old state.
 func (w *world) newSample() *sample {
-	prefix := history.Text(fmt.Sprintf("sample%d/", w.samples.Add(1)))
+	prefix := history.Text(fmt.Sprintf("%s%d/", samplePrefix, w.samples.Add(1)))
 	s := &sample{
 		w: w, rng: w.source(), writer: w.newClient(0),
 		changed: prefix + "changed", deleted: prefix + "deleted", created: prefix + "created",

@@ -45,7 +45,7 @@ func (s Scenario) Run(t *testing.T, seed uint64) Outcome {
 func (s Scenario) plan(rng *rand.Rand) plan {
 	p := plan{
 		voters: 3, clients: 12, keys: 3, thinkTime: 200 * time.Millisecond, largeValue: 600,
-		duration:  30 * time.Minute, // only a limit for the clients' patience
+		duration:  10 * time.Minute, // only a limit for the clients' patience
 		network:   quality{delay: 200 * time.Microsecond, jitter: 600 * time.Microsecond},
 		diskDelay: 500 * time.Microsecond, memTable: 256 << 10, usesRPC: true,
 		limits: raft.Config{CacheBytes: pick(rng, 1000, 0)},

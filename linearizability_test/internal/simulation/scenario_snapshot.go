@@ -4,14 +4,17 @@ const caughtUp = "a node missed changes and deletions, installed a snapshot, and
 
 // snapshotScenarios keep a server away until the log no longer has the entries that it needs.
 var snapshotScenarios = []Scenario{
-	{Name: "snapshot", Shows: caughtUp, Rounds: 4, round: (*world).catchUp, adjust: shortLog},
+	{Name: "snapshot", Shows: caughtUp, Rounds: 4, round: (*world).catchUp, adjust: func(p *plan) {
+		shortLog(p)
+		p.expiringKeys = 3
+	}},
 	{Name: "snapshot interrupted", Shows: caughtUp, Rounds: 3, round: (*world).catchUp, adjust: func(p *plan) {
 		shortLog(p)
-		p.largeValue, p.network.breaks, p.crashesInRecovery = 200_000, 0.3, true
+		p.largeValue, p.network.breaks, p.crashesInRecovery = 120_000, 0.3, true
 	}},
 }
 
-func shortLog(p *plan) { p.tail, p.maxLog = 10, 30 }
+func shortLog(p *plan) { p.tail, p.maxLog, p.audits = 10, 30, true }
 
 // catchUp isolates a follower or the leader, which also has entries that must be replaced.
 func (w *world) catchUp(n int) bool {

@@ -1,15 +1,23 @@
 package simulation
 
-import "time"
+import (
+	"time"
+
+	"balsa/linearizability_test/internal/routes"
+)
 
 // trafficScenarios disturb many concurrent requests.
 var trafficScenarios = []Scenario{
-	{Name: "slow node", Rounds: 6, round: (*world).slowNode,
+	{Name: "slow node", Rounds: 6, round: (*world).slowNode, adjust: func(p *plan) { p.audits = true },
 		Shows: "one node received or applied entries much later than the others"},
 	{Name: "connections break", Rounds: 4, round: (*world).breakConnections,
 		Shows: "connections broke, or damaged their data, while they carried requests"},
 	{Name: "leadership moves", Rounds: 12, round: (*world).moveLeadership,
 		Shows: "leadership was transferred during writes"},
+	{Name: "leader replaced during writes", Rounds: 6, round: (*world).replaceBusyLeader, adjust: func(p *plan) { p.audits = true },
+		Shows: "a leader was replaced while writes were pending, of which the followers had only some"},
+	{Name: "members change", Rounds: 1, round: (*world).changeMembers, adjust: func(p *plan) { p.spares, p.tail, p.maxLog = 2, 50, 100 },
+		Shows: "a series of membership changes was committed during writes"},
 }
 
 func (w *world) slowNode(n int) bool {
@@ -49,5 +57,47 @@ func (w *world) moveLeadership(int) bool {
 	w.burst(30)
 	w.startBurst(40)
 	w.makeLeader(followers[0].id)
+	return true
+}
+
+// replaceBusyLeader leaves a leader with entries that its successor commits, and others that it replaces. In every
+// second round, they are not even on its own disk.
+func (w *world) replaceBusyLeader(n int) bool {
+	old, followers := w.awaitLeader()
+	w.burst(20)
+	defer w.note(old, "cut off")()
+	if n%2 == 0 {
+		old.slow.Store(int64(400 * time.Millisecond))
+		defer old.slow.Store(int64(w.plan.diskDelay))
+	}
+	w.startBurst(60)
+	w.sendSome(old)
+	w.isolate(old)
+	w.sendSome(old)
+	suspect(old, followers)
+	w.await("a new leader", func() bool { return w.leaderBesides(old.id)() != nil })
+	w.net.setCuts(nil)
+	w.burst(40)
+	return true
+}
+
+// sendSome sends a few operations without sessions, which would hide it if a write took effect twice. It waits
+// until their entries have reached the followers, but not for the replies.
+func (w *world) sendSome(p *process) {
+	c := w.newClient(0)
+	for range 4 {
+		in := c.randomOperation()
+		route := routes.RandomRoute(c.rng, in.Kind)
+		w.clients.Go(func() { w.send(p, route, in) })
+	}
+	time.Sleep(w.plan.network.delay + w.plan.network.jitter + 2*timeStep)
+}
+
+func (w *world) changeMembers(int) bool {
+	w.await("six membership changes", func() bool {
+		w.membersChange()
+		w.burst(30)
+		return w.seen.changes.Load() >= 6
+	})
 	return true
 }

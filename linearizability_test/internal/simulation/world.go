@@ -42,6 +42,8 @@ type world struct {
 	// process, which is the test.
 	leaked []*process
 
+	audited sync.Map // contains each batchKind that was audited
+
 	failed   atomic.Bool // violations is not empty
 	healing  atomic.Bool // no new faults are injected
 	changing atomic.Bool // a membership change is in progress

@@ -33,8 +33,16 @@ func (l logOf) Save(writes []raft.Write) error {
 	l.p.saving.Add(1)
 	defer l.p.saving.Add(-1)
 	l.p.wait()
+	// Before the disk is copied, a sync that runs in the background must not get time to finish.
+	batch := newSavedBatch(writes)
+	isCopied := l.p.hangs.Load() || l.p.w.needsAudit(batch)
+	l.p.disk.yields.Store(isCopied)
+	l.p.saved.Store(nil)
 	err := l.Store.Save(writes)
-	l.p.wait()
+	l.p.saved.Store(batch)
+	if !isCopied {
+		l.p.wait()
+	}
 	l.p.waitWhileHung()
 	return err
 }
@@ -43,7 +51,11 @@ func (l logOf) Save(writes []raft.Write) error {
 // when it returns, as long as no later write completes.
 func (l logOf) SyncMarker() error {
 	l.p.waitWhileHung()
+	saved := l.p.saved.Load()
 	err := l.Store.SyncMarker()
+	if saved != nil && l.p.w.needsAudit(saved) {
+		l.p.audit(saved)
+	}
 	if l.p.hangs.CompareAndSwap(true, false) {
 		l.p.hungAt.Store(l.p.disk.clone(0))
 	}

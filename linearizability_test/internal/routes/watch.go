@@ -1,0 +1,80 @@
+package routes
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"balsa/api/wire"
+	"balsa/kv/history"
+)
+
+// Watch follows the keys with these prefixes, until the response ends. It returns the revision at which to
+// continue, and an error if the events contradict the acknowledged writes.
+func (cs *Clients) Watch(ctx context.Context, n Node, after uint64, prefixes ...string) (uint64, error) {
+	path := fmt.Sprintf("/api/watch?after=%d&prefix=%s", after, strings.Join(prefixes, "&prefix="))
+	response, err := n.Send(ctx, Request{Path: path})
+	if IsProblem(err, wire.Compacted) {
+		return cs.Revision(), nil
+	} else if err != nil {
+		cs.onError(n, err)
+		return after, nil
+	}
+	w := watch{prefixes: prefixes, after: after, until: after, reported: map[history.Text][]version{}}
+	if err = w.read(response.Body); err == nil {
+		err = w.compare(&cs.known)
+	}
+	if err != nil {
+		return after, fmt.Errorf("n%d (GET %s): %w", n.ID, path, err)
+	}
+	return w.until, nil
+}
+
+// watch contains the changes that one response has reported for a range of revisions.
+type watch struct {
+	prefixes     []string
+	after, until uint64
+	reported     map[history.Text][]version
+}
+
+func (w *watch) selects(key history.Text) bool {
+	return slices.ContainsFunc(w.prefixes, func(prefix string) bool { return strings.HasPrefix(string(key), prefix) })
+}
+
+func (w *watch) read(stream []byte) error {
+	stream, _, _ = bytes.Cut(stream, []byte("event: "+wire.EventEnd))
+	for line := range bytes.Lines(stream) {
+		data, isData := bytes.CutPrefix(line, []byte("data: "))
+		if !isData {
+			continue
+		}
+		var event wire.Changes
+		if err := decode(data, &event); err != nil {
+			return err
+		}
+		for _, change := range event.Changes {
+			key, value := change.Bytes()
+			if event.Revision <= w.until || !w.selects(history.Text(key)) {
+				return fmt.Errorf("the watch reports a change of %q at revision %d, which is repeated or was not requested", key, event.Revision)
+			}
+			w.reported[history.Text(key)] = append(w.reported[history.Text(key)], version{event.Revision, !change.Deleted, shorten(string(value))})
+		}
+		w.until = max(w.until, event.Revision)
+	}
+	return nil
+}
+
+func (w *watch) compare(known *versions) error {
+	known.mu.Lock()
+	defer known.mu.Unlock()
+	for key, acknowledged := range known.ofKey {
+		for _, v := range acknowledged {
+			if w.after < v.index && v.index <= w.until && w.selects(key) && !slices.Contains(w.reported[key], v) {
+				return fmt.Errorf("the watch has reached revision %d, but omits or alters the change of %q at revision %d", w.until, key, v.index)
+			}
+		}
+	}
+	return nil
+}
