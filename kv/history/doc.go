@@ -25,7 +25,8 @@
 //	split.go         checking a long history in segments
 //	known_state.go   the states between the segments
 //	check_key.go     the search on one key, and early contradictions, which speed it up
-//	search.go        running Porcupine, with a memory limit
+//	search.go        running Porcupine
+//	memory.go        the memory limit of all searches
 //	models.go        what each operation does, as a table of the models
 //	registers.go     the models of registers, with and without revisions
 //	object.go        preparing the operations for Porcupine

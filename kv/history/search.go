@@ -29,7 +29,7 @@ func (h History) startsAnywhere() bool { return h.Model == Bank && h.Initial == 
 type search struct {
 	store      store
 	operations []*Operation
-	memory     int64 // the limit, in bytes
+	memory     int64 // the budget for its sets, in bytes; [heapGuard] may stop it sooner
 	// dropsOverwritten finds a linearization sooner, see [progress.step].
 	dropsOverwritten bool
 	// slow is called once if the search takes long, unless it is nil.
@@ -70,9 +70,19 @@ func (s search) find(ctx context.Context) (_ Result, used []*Operation) {
 	each, sets, stopped := bytesPerSet(len(prepared)), int64(0), false
 	slow := min(slowSets, slowSetsPerOperation*int64(len(prepared)+100))
 	step, equal := model.Step, model.Equal
+	steps := 0
+	defer func() {
+		if steps >= stepsPerMeasurement {
+			guard.release(&s)
+		}
+	}()
 	// Every possible step adds a set. To end the search, reject all steps.
 	model.Step = func(state, input, output any) (bool, any) {
 		if stopped = stopped || ctx.Err() != nil; stopped {
+			return false, nil
+		}
+		if steps++; steps%stepsPerMeasurement == 0 && !guard.allows(&s, sets*each) {
+			stopped = true
 			return false, nil
 		}
 		possible, next := step(state, input, output)

@@ -1,0 +1,74 @@
+package history
+
+import (
+	"runtime"
+	"runtime/metrics"
+	"sync"
+)
+
+// heapGuard limits the memory that all searches of the process take together.
+//
+// A search's own budget is not enough, because it counts only sets of operations. The states may
+// be much larger, as in a bank with many accounts, and Go lets garbage double the heap. The guard
+// therefore measures the heap. It leaves the collector's settings alone, which belong to the program.
+type heapGuard struct {
+	limit int64
+
+	mu       sync.Mutex        // held during a collection, so that the other searches wait too
+	base     int64             // the live heap before the current searches
+	searches map[*search]int64 // with their estimated sizes
+	evicted  *search           // must stop to free its memory
+}
+
+var guard = heapGuard{limit: maxMemory, searches: map[*search]int64{}}
+
+// stepsPerMeasurement makes the cost of measuring negligible.
+const stepsPerMeasurement = 512
+
+// allows reports whether a search of this estimated size may continue. If the memory is full, the
+// largest search must stop. The search must call [heapGuard.release] when it ends.
+func (g *heapGuard) allows(s *search, size int64) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if len(g.searches) == 0 {
+		g.base = heapBytes(liveHeap)
+	}
+	g.searches[s] = size
+	// A fifth of the limit is for the runtime's overhead. A tenth is for garbage, or else one
+	// collection would follow the other.
+	if g.evicted == nil && heapBytes(wholeHeap)-g.base > g.limit/10*8 {
+		runtime.GC()
+		if heapBytes(liveHeap)-g.base > g.limit/10*7 {
+			g.evicted = s
+			for other, size := range g.searches {
+				if size > g.searches[g.evicted] {
+					g.evicted = other
+				}
+			}
+		}
+	}
+	return g.evicted != s
+}
+
+func (g *heapGuard) release(s *search) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.evicted == s {
+		g.evicted = nil
+	}
+	delete(g.searches, s)
+	if len(g.searches) == 0 && heapBytes(liveHeap)-g.base > g.limit/32 {
+		runtime.GC() // or the next search would take these searches' memory for the base
+	}
+}
+
+const (
+	liveHeap  = "/gc/heap/live:bytes"                // at the last collection
+	wholeHeap = "/memory/classes/heap/objects:bytes" // including garbage
+)
+
+func heapBytes(metric string) int64 {
+	sample := []metrics.Sample{{Name: metric}}
+	metrics.Read(sample)
+	return int64(sample[0].Value.Uint64())
+}
