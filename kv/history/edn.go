@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -65,6 +66,14 @@ func ednText(v any) Text {
 		return Text("#"+v.tag+" ") + ednText(v.value)
 	}
 	return Text(fmt.Sprint(v))
+}
+
+// unwrapped returns the contents of a string that [ednText] has quoted, and other texts as they are.
+func (t Text) unwrapped() Text {
+	if contents, err := strconv.Unquote(string(t)); err == nil && t[0] == '"' {
+		return Text(contents)
+	}
+	return t
 }
 
 // maxDepth limits the nesting of values, and so the size of the stack.
@@ -170,7 +179,10 @@ func (r *ednReader) mapping(depth int) (ednMap, error) {
 	return m, nil
 }
 
-// tagged reads a value that begins with #: a set, a value to ignore, or a tagged value.
+// regexLiteral matches a regular expression after its #. Its escapes are not those of a string.
+var regexLiteral = regexp.MustCompile(`(?s)^"([^"\\]|\\.)*"`)
+
+// tagged reads a value that begins with #. Clojure prints more of these than EDN defines.
 func (r *ednReader) tagged(depth int) (any, error) {
 	r.at++
 	switch rest := r.text[r.at:]; {
@@ -184,13 +196,35 @@ func (r *ednReader) tagged(depth int) (any, error) {
 			return nil, err
 		}
 		return r.value(depth + 1)
+	case strings.HasPrefix(rest, "#"), strings.HasPrefix(rest, "'"): // ##Inf, or the variable #'name
+		r.at--
+		return r.atom()
+	case regexLiteral.MatchString(rest):
+		literal := regexLiteral.FindString(rest)
+		r.at += len(literal)
+		return ednSymbol("#" + literal), nil
 	}
 	tag, err := r.word()
 	if err != nil {
 		return nil, err
 	}
 	v, err := r.value(depth + 1)
+	if m, isMap := v.(ednMap); isMap && tag[0] == ':' {
+		return m.inNamespace(tag), err
+	}
 	return ednTagged{ednSymbol(tag), v}, err
+}
+
+// inNamespace expands #:bank{:rent 1}, which is how Clojure prints {:bank/rent 1}.
+func (m ednMap) inNamespace(namespace string) ednMap {
+	expanded := ednMap{}
+	for key, v := range m {
+		if name, isKeyword := strings.CutPrefix(string(key), ":"); isKeyword && !strings.Contains(name, "/") {
+			key = Text(namespace + "/" + name)
+		}
+		expanded[key] = v
+	}
+	return expanded
 }
 
 func (r *ednReader) quoted() (string, error) {

@@ -42,6 +42,7 @@ const MaxJepsen = 1 << 30
 // string.
 //
 // A :read of a bank returns all accounts. One that it lacks has the balance 0, as in Jepsen's sum.
+// Accounts are plain names: :rent and "rent" are the same one.
 //
 // Only the holder may release a lock. After an :info, Jepsen continues a client under a new
 // number, which still holds its lock.

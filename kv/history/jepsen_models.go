@@ -108,13 +108,18 @@ func stepFunction(v any) string {
 func callTransfer(v any) (Input, error) {
 	m, _ := v.(ednMap)
 	amount, ok := m[":amount"].(int64)
-	if !ok {
+	if !ok || m[":from"] == nil || m[":to"] == nil {
 		return Input{}, errors.New("a :transfer needs the value {:from account, :to account, :amount number}")
 	}
 	return Input{Kind: Transaction, Steps: ListOf(
-		[]any{"add", ednText(m[":from"]), fmt.Sprint(-amount)}, []any{"add", ednText(m[":to"]), fmt.Sprint(amount)},
+		[]any{"add", accountName(ednText(m[":from"])), fmt.Sprint(-amount)},
+		[]any{"add", accountName(ednText(m[":to"])), fmt.Sprint(amount)},
 	)}, nil
 }
+
+// accountName returns the same name for :rent and "rent", and for 1 and "1". A transfer has an
+// account as a value and a read as the key of a map, and JSON does not keep the type of a key.
+func accountName(edn Text) Text { return Text(strings.TrimPrefix(string(edn.unwrapped()), ":")) }
 
 // callTransaction translates steps such as [:r 1 nil], [:w 1 5] and [:append 1 5].
 func callTransaction(v any) (Input, error) {
@@ -226,11 +231,17 @@ func readBalances(op *Operation, v any) error {
 		return fmt.Errorf("a :read of accounts returned %s", ednText(v))
 	}
 	var steps, results []any
+	isRead := map[Text]bool{}
 	for _, account := range slices.Sorted(maps.Keys(balances)) {
+		name := accountName(account)
+		if isRead[name] {
+			return fmt.Errorf("a :read returned the account %s twice; give the accounts different names", name.quoted())
+		}
+		isRead[name] = true
 		if isNothing(balances[account]) {
 			balances[account] = int64(0)
 		}
-		steps, results = append(steps, []any{"read", account}), append(results, ednText(balances[account]))
+		steps, results = append(steps, []any{"read", name}), append(results, ednText(balances[account]))
 	}
 	op.Input.Steps, op.Output.Values = ListOf(steps...), ListOf(results...)
 	return nil

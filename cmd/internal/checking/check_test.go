@@ -36,6 +36,8 @@ func TestHistoriesAsPeopleWriteThem(t *testing.T) {
 		code int
 		text string
 	}{
+		"bank-named-accounts.jsonl":  {0, "on 2 keys"},
+		"infinite-number.edn":        {0, "^linearizable"},
 		"call-logged-late.edn":       {0, "^linearizable"},
 		"delete-missing-key.jsonl":   {0, "3 of 3 writes"},
 		"release-after-timeout.edn":  {0, "^linearizable"},
