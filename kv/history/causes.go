@@ -90,7 +90,7 @@ func (s *contradictionSearch) wrongElement(c Contradiction) string {
 		}
 		for _, v := range shown {
 			if writes[v] == 0 {
-				return fmt.Sprintf("no request had written %s to %s, or only one that was recorded as failed", v.value.quoted(), v.key.quoted())
+				return fmt.Sprintf("no request had written %s to %s, or only one that was recorded as failed", v.value.quoted(), v.key.quotedKey())
 			} else if s.store.model != Sets && times[v] > writes[v] && c.Last.readsOnlyList(v.key) {
 				return fmt.Sprintf("it has %s %d times, but %s had appended it", v.value.quoted(), times[v], counted(writes[v], "request"))
 			}
@@ -124,7 +124,7 @@ func (c Contradiction) lostElement() func(earlier *Operation) string {
 		}
 		for _, v := range slices.Concat(op.writtenValues(), op.shownValues()) {
 			if isList[v.key] && !isShown[v] {
-				return fmt.Sprintf("it lacks %s, which was written to %s before", v.value.quoted(), v.key.quoted())
+				return fmt.Sprintf("it lacks %s, which was written to %s before", v.value.quoted(), v.key.quotedKey())
 			}
 		}
 		return ""

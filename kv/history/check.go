@@ -53,10 +53,10 @@ type Verdict struct {
 	// Err is the reason why the history cannot be checked, or nil.
 	Err error
 
-	// The rest is for [Verdict.Contradiction].
+	// The rest is for explaining the result.
 	onlyStale  bool // only stale reads are wrong
 	store      store
-	operations []*Operation // on the wrong object, in the order of their calls
+	operations []*Operation // on the object of Key, in the order of their calls
 	refutation *refutation  // nil if the wrong response can be any of them
 }
 
@@ -67,7 +67,7 @@ func (v Verdict) String() string {
 	case v.Result == Linearizable:
 		return "linearizable: " + operations(v.Checked)
 	}
-	text := fmt.Sprintf("%s: key %q, with %d of %s", v.Result, v.Key, v.AtKey, operations(v.Checked))
+	text := fmt.Sprintf("%s: %s, with %d of %s", v.Result, describeKeys(v.Key, v.operations), v.AtKey, operations(v.Checked))
 	if len(v.Stale) > 0 {
 		text += fmt.Sprintf("; bad stale reads: %d, the first: %s", len(v.Stale), v.Stale[0])
 	}
@@ -125,10 +125,10 @@ func Check(ctx context.Context, h History, timeout time.Duration) Verdict {
 	} else if len(verdict.Stale) > 0 {
 		verdict.blameStaleReads(h)
 	} else if o := first(Undecided); o != nil {
-		verdict.Result, verdict.Key, verdict.AtKey = Undecided, o.key, len(o.operations)
+		verdict.Result, verdict.Key, verdict.AtKey, verdict.operations = Undecided, o.key, len(o.operations), o.operations
 		if ctx.Err() == nil {
-			verdict.Err = fmt.Errorf("the search through %s on key %q needs too much memory; use more keys or fewer clients, so that fewer requests overlap",
-				operations(len(o.operations)), o.key)
+			verdict.Err = fmt.Errorf("the search through %s on %s needs too much memory; use more keys or fewer clients, so that fewer requests overlap",
+				operations(len(o.operations)), describeKeys(o.key, o.operations))
 		}
 	}
 	return verdict

@@ -3,7 +3,11 @@ package history
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
+	"unicode/utf8"
 )
 
 // String returns the request and the response as text, without the times.
@@ -45,7 +49,7 @@ func (o Operation) comparesValue() bool {
 func (in Input) String() string { return in.describe(in.From != "") }
 
 func (in Input) describe(comparesValue bool) string {
-	arguments := []string{in.Key.quoted()}
+	arguments := []string{in.Key.quotedKey()}
 	switch {
 	case comparesValue:
 		arguments = append(arguments, "from "+in.From.quoted())
@@ -58,7 +62,7 @@ func (in Input) describe(comparesValue bool) string {
 		arguments = append(arguments, in.Value.quoted())
 	}
 	if in.Kind == Transaction {
-		return fmt.Sprintf("%s(%s)", in.Kind, in.Steps.shortSteps())
+		return fmt.Sprintf("%s(%s)", in.Kind, in.Steps.withPlainKeys().shortSteps())
 	}
 	return fmt.Sprintf("%s(%s)", in.Kind, strings.Join(arguments, ", "))
 }
@@ -97,7 +101,31 @@ func (out Output) describe(kind Kind) string {
 const maxShownText = 40
 
 // short returns the list, without its middle if it is long: what is new is at its end.
-func (l List) short() string { return shortened(string(l)) }
+func (l List) short() string { return shortened(l.readable()) }
+
+var jsonString = regexp.MustCompile(`"([^"\\]|\\.)*"`)
+
+// readable returns the list without the escapes that only JSON needs, such as \u0026 for &.
+func (l List) readable() string {
+	if !strings.Contains(string(l), `\`) {
+		return string(l)
+	}
+	return jsonString.ReplaceAllStringFunc(string(l), func(s string) string { return quote(string(unquoted([]byte(s)))) })
+}
+
+// withPlainKeys returns the steps of a transaction with keys as in [Text.quotedKey].
+func (l List) withPlainKeys() List {
+	steps, err := parseList([]byte(l))
+	if err != nil {
+		return l
+	}
+	for _, step := range steps {
+		if _, key := partsOf(step); key != "" {
+			step.([]any)[1] = key.unwrapped()
+		}
+	}
+	return ListOf(steps...)
+}
 
 // maxShownSteps is the length at which transactions are cut.
 const maxShownSteps = 32
@@ -111,7 +139,7 @@ func (l List) shortSteps() string {
 	}
 	parts := make([]string, len(steps))
 	for i, step := range steps {
-		parts[i] = shortened(step)
+		parts[i] = List(step).short()
 	}
 	return "[" + strings.Join(parts, ",") + "]"
 }
@@ -127,9 +155,53 @@ func shortened[T ~string | ~[]byte](text T) string {
 // quoted returns the text in quotes, without its middle if it is long: a test may append to a
 // value, so that only the ends differ.
 func (t Text) quoted() string {
-	if len(t) > maxShownText {
-		start, end := string(t[:maxShownText/2]), string(t[len(t)-maxShownText/2:])
-		return fmt.Sprintf("%q...%q (%d bytes)", start, end, len(t))
+	if len(t) <= maxShownText {
+		return quote(string(t))
 	}
-	return fmt.Sprintf("%q", string(t))
+	start, end := string(t[:maxShownText/2]), string(t[len(t)-maxShownText/2:])
+	if utf8.ValidString(string(t)) {
+		start, end = strings.ToValidUTF8(start, ""), strings.ToValidUTF8(end, "")
+	}
+	return fmt.Sprintf("%s...%s (%d bytes)", quote(start), quote(end), len(t))
+}
+
+// quotedKey does not quote a string from Jepsen's files a second time. A value keeps both
+// quotes, because the error may be that 1 was written and "1" was read.
+func (t Text) quotedKey() string { return t.unwrapped().quoted() }
+
+// quote uses backquotes for a text that contains quotes, so that it appears as in its file.
+func quote(s string) string {
+	if strings.Contains(s, `"`) && strconv.CanBackquote(s) {
+		return "`" + s + "`"
+	}
+	return strconv.Quote(s)
+}
+
+// maxShownKeys is the number of keys that name a group of transactions.
+const maxShownKeys = 3
+
+// describeKeys names the object of some operations. Transactions are named by the keys of their
+// steps, unless the file has given the whole database a key.
+func describeKeys(key Text, operations []*Operation) string {
+	if key != "" && !slices.ContainsFunc(workloads, func(w workload) bool { return w.object == key }) {
+		operations = nil
+	}
+	var names []string
+	for _, op := range operations {
+		for _, step := range op.Input.Steps.elements() {
+			if _, key := partsOf(step); !slices.Contains(names, key.quotedKey()) {
+				names = append(names, key.quotedKey())
+			}
+			if len(names) > maxShownKeys {
+				return "keys " + strings.Join(names[:maxShownKeys], ", ") + " and others"
+			}
+		}
+	}
+	switch len(names) {
+	case 0:
+		return "key " + quote(string(key.unwrapped()))
+	case 1:
+		return "key " + names[0]
+	}
+	return "keys " + strings.Join(names, ", ")
 }

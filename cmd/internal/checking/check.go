@@ -160,7 +160,7 @@ func (s *checkSettings) check(ctx context.Context, h history.History) error {
 		result, report.Key, report.AtKey = ErrNotLinearizable, &verdict.Key, verdict.AtKey
 	default:
 		report.Key, report.AtKey = &verdict.Key, verdict.AtKey
-		result = s.stopped(fmt.Sprintf("the search through %s on key %q", english.Count(verdict.AtKey, "operation"), verdict.Key))
+		result = s.stopped("the search through " + english.Count(verdict.AtKey, "operation"))
 		if errors.Is(result, errInterrupted) {
 			return result
 		}
@@ -207,12 +207,13 @@ func hint(h history.History, c history.Contradiction) string {
 	if !ok {
 		return ""
 	}
+	shown := history.Output{Outcome: history.OK, Found: true, Value: value} // as in the lines above the hint
 	writes := []history.Kind{history.Put, history.Create, history.CompareAndSet}
 	for _, op := range h.Operations {
 		isFailedWrite := op.Output.Outcome == history.Failed && slices.Contains(writes, op.Input.Kind)
 		if isFailedWrite && op.Input.Key == c.Last.Input.Key && op.Input.Value == value && op.Call <= c.Last.Return {
-			return fmt.Sprintf("Client %s wrote %q, but its outcome was recorded as failed. If that is not certain, record it as unknown.",
-				cmp.Or(op.ClientName, strconv.Itoa(op.Client)), value)
+			return fmt.Sprintf("Client %s wrote %s, but its outcome was recorded as failed. If that is not certain, record it as unknown.",
+				cmp.Or(op.ClientName, strconv.Itoa(op.Client)), shown)
 		}
 	}
 	if h.Initial != nil {
@@ -222,7 +223,7 @@ func hint(h history.History, c history.Contradiction) string {
 	if history.Printable(argument) != argument {
 		argument = "VALUE"
 	}
-	return fmt.Sprintf("No operation had written %q. If the keys had this value at the start, use: --initial %s", value, argument)
+	return fmt.Sprintf("No operation had written %s. If the keys had this value at the start, use: --initial %s", shown, argument)
 }
 
 // writeCore writes the contradicting operations to the --counterexample file.

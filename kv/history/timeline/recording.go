@@ -62,9 +62,9 @@ func pack(h history.History, c history.Contradiction) (string, error) {
 
 // filterFor returns the key of an operation as it appears in the list.
 func filterFor(op history.Operation) string {
-	key := fmt.Sprintf("%q", op.Input.Key)
-	if op.Input.Key == "" || !strings.Contains(op.Input.String(), key) {
-		return "" // there is none, or it is so long that the list shows only its beginning
+	if op.Input.Kind == history.Transaction {
+		return "" // it has several
 	}
-	return key
+	read := history.Input{Kind: history.Get, Key: op.Input.Key}.String()
+	return history.Printable(read[len("get(") : len(read)-len(")")])
 }
