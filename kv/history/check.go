@@ -54,6 +54,7 @@ type Verdict struct {
 	Err error
 
 	// The rest is for explaining the result.
+	times      fileTimes
 	onlyStale  bool // only stale reads are wrong
 	store      store
 	operations []*Operation // on the object of Key, in the order of their calls
@@ -96,7 +97,7 @@ func Check(ctx context.Context, h History, timeout time.Duration) Verdict {
 	if err := h.validate(); err != nil {
 		return Verdict{Err: err}
 	}
-	verdict := Verdict{Result: Linearizable, Stale: StaleReads(h), store: h.store()}
+	verdict := Verdict{Result: Linearizable, Stale: StaleReads(h), store: h.store(), times: h.fileTimes}
 	objects := objectsOf(h)
 	for _, o := range objects {
 		verdict.Checked += len(o.operations)

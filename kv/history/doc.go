@@ -13,6 +13,7 @@
 //	read.go          reading it
 //	read_line.go     the fields of a line
 //	times.go         times as files have them
+//	times_shown.go   showing them in the same way
 //	json_objects.go  finding the objects of a JSON file
 //	read_any.go      recognizing files, and their limits
 //	nothing.go       the ways in which files spell a missing key

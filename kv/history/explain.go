@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"text/tabwriter"
-	"time"
+
+	"balsa/kv/history/internal/filetime"
 )
 
 // If a contradiction remains large, only its last steps and events are printed.
@@ -20,7 +21,7 @@ func (c Contradiction) Describe(events []Event) string {
 	if len(c.Operations) == 0 {
 		return ""
 	}
-	b := &strings.Builder{}
+	b, formatTime := &strings.Builder{}, filetime.Of(c.times).Format
 	all := c.Steps()
 	steps := all[max(0, len(all)-maxStepsShown):]
 	fmt.Fprint(b, "\nThese operations contradict each other, regardless of all others:\n\n")
@@ -52,13 +53,10 @@ func (c Contradiction) Describe(events []Event) string {
 	return b.String()
 }
 
-// formatTime formats a time of a history, which counts from the start of the recording.
-func formatTime(ns int64) string { return time.Duration(ns).String() }
-
 // Explain names the response that cannot be explained, in one sentence. The second sentence
 // lists correct responses; it is empty if none is known.
 func (c Contradiction) Explain() (wrong, correct string) {
-	wrong = fmt.Sprintf("The response to %s at %v cannot be explained", c.Last.client(), time.Duration(c.Last.Return))
+	wrong = fmt.Sprintf("The response to %s at %v cannot be explained", c.Last.client(), filetime.Of(c.times).Format(c.Last.Return))
 	if c.Reason != "" {
 		wrong += ": " + c.Reason
 	}

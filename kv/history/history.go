@@ -7,6 +7,8 @@ type History struct {
 	Initial    *Text
 	Operations []Operation
 	Events     []Event
+
+	fileTimes
 }
 
 // Model selects how a history is checked. It depends on the objects that the store offers,

@@ -85,6 +85,7 @@ func readJepsen(r io.Reader, size int64, initial *Text) (History, error) {
 	if j.history.Model == Locks {
 		j.passOnLocks()
 	}
+	j.history.fileTimes = j.moved.shownTimes(j.clock, j.history.Operations)
 	j.names.number(j.history.Operations)
 	j.history.resolveNothings(j.unclear, initial)
 	return j.history, nil
@@ -104,6 +105,7 @@ type jepsen struct {
 	crashed   []int            // those that have crashed, and have no successor yet
 
 	clock  clock
+	moved  movedEntries
 	now    int64 // it grows with each line
 	latest int64 // the highest time of a client so far
 
@@ -128,6 +130,7 @@ func (j *jepsen) add(e jepsenEntry) error {
 		time = j.clock.convert(e.time)
 	}
 	j.now = max(j.now+1, time)
+	j.moved.add(e, time, j.now)
 	if !e.isClient() {
 		j.addFault(e)
 		return nil

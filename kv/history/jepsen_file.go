@@ -21,6 +21,7 @@ type jepsenEntry struct {
 	value   any
 	failure any // the field :error
 	time    instant
+	line    int
 }
 
 // eachEntry calls visit for each entry of a history in any notation. It adds the line to errors.
@@ -48,8 +49,9 @@ func (r *ednReader) eachMap(visit func(jepsenEntry) error) error {
 	if closing != 0 {
 		r.at++
 	}
+	line, at := 1, 0
 	for r.peek() != closing {
-		at := r.at
+		line, at = line+strings.Count(r.text[at:r.at], "\n"), r.at
 		v, err := r.value(0)
 		if err != nil {
 			if errors.Is(err, errEnd) {
@@ -62,7 +64,7 @@ func (r *ednReader) eachMap(visit func(jepsenEntry) error) error {
 		}
 		err = errors.New("want a map such as {:type :invoke, :f :read, ...}")
 		if m, ok := v.(ednMap); ok {
-			err = visitMap(m, visit)
+			err = visitMap(m, line, visit)
 		}
 		if err != nil {
 			r.at = at
@@ -78,8 +80,8 @@ func (r *ednReader) eachMap(visit func(jepsenEntry) error) error {
 	return nil
 }
 
-func visitMap(m ednMap, visit func(jepsenEntry) error) (err error) {
-	e := jepsenEntry{kind: ednText(m[":type"]), process: m[":process"], f: ednText(m[":f"]), value: m[":value"], failure: m[":error"]}
+func visitMap(m ednMap, line int, visit func(jepsenEntry) error) (err error) {
+	e := jepsenEntry{line: line, kind: ednText(m[":type"]), process: m[":process"], f: ednText(m[":f"]), value: m[":value"], failure: m[":error"]}
 	if key := m[":key"]; key != nil {
 		e.key = ednText(key)
 	}
@@ -120,11 +122,12 @@ var (
 // the position of the line.
 func eachLine(text string, visit func(jepsenEntry) error) (at int, err error) {
 	isLog := jepsenLog.MatchString(text) // it has other lines, too
-	hasBegun, inError := false, false
+	number, hasBegun, inError := 0, false, false
 	for line := range strings.Lines(text) {
+		number++
 		switch match := jepsenLine.FindStringSubmatchIndex(line); {
 		case match != nil:
-			err = visitLine(line[match[4]:], visit)
+			err = visitLine(line[match[4]:], number, visit)
 			// The fifth column is an error, which may have several lines.
 			hasBegun, inError = true, strings.Count(strings.TrimSpace(line[match[4]:]), "\t") >= 4
 		case isLog && hasBegun && strings.Contains(line, "Relative time begins now"):
@@ -141,7 +144,7 @@ func eachLine(text string, visit func(jepsenEntry) error) (at int, err error) {
 }
 
 // visitLine reads the process, the type, the function, the value, and perhaps an error.
-func visitLine(line string, visit func(jepsenEntry) error) (err error) {
+func visitLine(line string, number int, visit func(jepsenEntry) error) (err error) {
 	edn := ednReader{text: line}
 	var fields [4]any
 	var valueAt int
@@ -152,7 +155,7 @@ func visitLine(line string, visit func(jepsenEntry) error) (err error) {
 			return err // only the value may be missing, and only in a complete line
 		}
 	}
-	e := jepsenEntry{process: fields[0], kind: ednText(fields[1]), f: ednText(fields[2]), value: fields[3], failure: line[edn.at:]}
+	e := jepsenEntry{line: number, process: fields[0], kind: ednText(fields[1]), f: ednText(fields[2]), value: fields[3], failure: line[edn.at:]}
 	if more, _, _ := strings.Cut(line[edn.at:], "\t"); (e.kind == ":invoke" || e.kind == ":ok") && strings.TrimSpace(more) != "" {
 		e.value = ednSymbol(strings.TrimSpace(line[valueAt : edn.at+len(more)])) // a string, which has no quotes here
 	}
@@ -165,7 +168,7 @@ var keyword = regexp.MustCompile(`(^|[\s\[{]):([a-z][\w-]*)`)
 // eachJSONMap reads maps in JSON. Its errors use the notation of JSON.
 func eachJSONMap(text string, visit func(jepsenEntry) error) error {
 	var p lineParser
-	return eachObject(strings.NewReader(text), func(_ int, object []byte) error {
+	return eachObject(strings.NewReader(text), func(line int, object []byte) error {
 		p.begin(object)
 		v, err := ednOfJSON(&p.decoder)
 		if err != nil {
@@ -177,7 +180,7 @@ func eachJSONMap(text string, visit func(jepsenEntry) error) error {
 				fields[name] = ednSymbol(":" + strings.TrimPrefix(s, ":"))
 			}
 		}
-		if err := visitMap(fields, visit); err != nil {
+		if err := visitMap(fields, line, visit); err != nil {
 			return errors.New(strings.ReplaceAll(keyword.ReplaceAllString(err.Error(), `$1"$2"`), " nil", " null"))
 		}
 		return nil

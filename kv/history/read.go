@@ -10,10 +10,11 @@ import (
 
 // Read reads a history. It rejects everything that the format does not allow, and names
 // the line. Its memory use is a small multiple of the size of the file.
-func Read(r io.Reader) (History, error) { return read(r, 0, nil) }
+func Read(r io.Reader) (History, error) { return read(r, 0, nil, false) }
 
-// read reads a history with about this number of operations.
-func read(r io.Reader, operations int, initial *Text) (History, error) {
+// read reads a history with about this number of operations. Without the notation of its times,
+// the result is deeply equal to the history that was written.
+func read(r io.Reader, operations int, initial *Text, keepsNotation bool) (History, error) {
 	f := fileReader{expected: operations}
 	if err := eachObject(r, f.add); err != nil {
 		return History{}, err
@@ -22,6 +23,9 @@ func read(r io.Reader, operations int, initial *Text) (History, error) {
 		return History{}, fmt.Errorf("history: %w: the file is empty", ErrFormat)
 	}
 	f.convertTimes()
+	if keepsNotation {
+		f.history.fileTimes = f.shownTimes()
+	}
 	f.names.number(f.history.Operations)
 	f.history.resolveNothings(f.unclear, initial)
 	return f.history, nil

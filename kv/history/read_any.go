@@ -21,11 +21,18 @@ var (
 //
 // If r can seek, as a regular file can, a history above the limits is rejected before any of it
 // is kept in memory.
-func ReadAny(r io.Reader) (History, error) { return ReadAnyWithInitial(r, nil) }
+func ReadAny(r io.Reader) (History, error) { return readAny(r, nil, false) }
 
 // ReadAnyWithInitial is like [ReadAny], but initial, unless it is nil, replaces the initial value of the file.
 // The reader needs it to decide whether a value such as [] stands for a missing key.
+//
+// Explanations of its result show times as the file has them. [Read] and [ReadAny] are the inverse of
+// [Write], so they take the times in this package's format for nanoseconds.
 func ReadAnyWithInitial(r io.Reader, initial *Text) (History, error) {
+	return readAny(r, initial, true)
+}
+
+func readAny(r io.Reader, initial *Text, keepsNotation bool) (History, error) {
 	var size fileSize
 	if file, ok := r.(io.ReadSeeker); ok {
 		var err error
@@ -40,7 +47,7 @@ func ReadAnyWithInitial(r io.Reader, initial *Text) (History, error) {
 	case f.isJepsen:
 		return readJepsen(f, size.bytes, initial)
 	}
-	return read(f, int(min(size.lines+1, size.bytes/shortestOperation)), initial)
+	return read(f, int(min(size.lines+1, size.bytes/shortestOperation)), initial, keepsNotation)
 }
 
 // shortestOperation is less than the length of any line with an operation.

@@ -31,6 +31,8 @@ type Contradiction struct {
 	// time was not sufficient to prove that. The first operations may then stand for all
 	// earlier ones, by showing the state that those have left.
 	Minimal bool `json:"minimal"`
+
+	times fileTimes
 }
 
 // Contradiction finds a small part of the history that explains why it is not
@@ -68,6 +70,12 @@ func (v Verdict) Contradiction(timeout time.Duration) (Contradiction, bool) {
 
 // ContradictionContext is like [Verdict.Contradiction], but searches until the context ends.
 func (v Verdict) ContradictionContext(ctx context.Context) (Contradiction, bool) {
+	c, found := v.contradiction(ctx)
+	c.times = v.times
+	return c, found
+}
+
+func (v Verdict) contradiction(ctx context.Context) (Contradiction, bool) {
 	if v.Result != NotLinearizable || ctx.Err() != nil {
 		return Contradiction{}, false
 	}

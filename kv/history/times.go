@@ -13,6 +13,8 @@ type instant struct {
 	whole      int64
 	billionths int32
 	notation   notation
+	decimals   uint8 // of a date's seconds
+	zone       int16 // of a date, in minutes east of UTC
 }
 
 type notation uint8
@@ -34,12 +36,15 @@ func parseInstant(text string) (instant, error) {
 		if fraction != "" {
 			billionths, _ = strconv.Atoi((fraction + "00000000")[:9])
 		}
-		return instant{int64(n), int32(billionths), asNumber}, nil
+		return instant{whole: int64(n), billionths: int32(billionths), notation: asNumber}, nil
 	}
 	text = strings.Replace(text, " ", "T", 1)
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05"} {
 		if t, err := time.Parse(layout, text); err == nil && t.Unix() >= 0 {
-			at := instant{t.Unix(), int32(t.Nanosecond()), asDate}
+			_, offset := t.Zone()
+			_, fraction, _ = strings.Cut(strings.Replace(text, ",", ".", 1), ".")
+			decimals := min(9, len(fraction)-len(strings.TrimLeft(fraction, "0123456789")))
+			at := instant{t.Unix(), int32(t.Nanosecond()), asDate, uint8(decimals), int16(offset / 60)}
 			if !strings.Contains(layout, "Z") {
 				at.notation = asLocalDate
 			}
@@ -59,6 +64,7 @@ type clock struct {
 	notation    notation
 	first, last instant
 	hasFraction bool
+	decimals    uint8 // the most that a date has
 }
 
 // observe must be called for all times, before the first is converted.
@@ -75,24 +81,30 @@ func (c *clock) observe(t instant) error {
 	case c.last.before(t):
 		c.last = t
 	}
+	c.decimals = max(c.decimals, t.decimals)
 	c.hasFraction = c.hasFraction || t.billionths != 0 || t.notation != asNumber
 	return nil
 }
 
-// recentSeconds is 2001 in Unix time. Later times are shown from the beginning of the file on.
+// recentSeconds is 2001 in Unix time. Later times are counted from the beginning of the file on.
 const recentSeconds = 1e9
 
 func (c *clock) convert(t instant) int64 {
 	if !c.hasFraction {
 		return t.whole
 	}
-	origin := int64(0)
+	origin, scale := c.mapping()
+	return (t.whole-origin)*scale + int64(t.billionths)/(int64(time.Second)/scale)
+}
+
+// mapping returns the file's time that becomes 0, and the factor for its unit.
+func (c *clock) mapping() (origin, scale int64) {
 	if c.first.whole > recentSeconds {
 		origin = c.first.whole - 1 // a return at 0 would mean that there was none
 	}
-	scale := int64(time.Second)
+	scale = int64(time.Second)
 	for scale > 1 && c.last.whole-origin >= math.MaxInt64/4/scale {
 		scale /= 10
 	}
-	return (t.whole-origin)*scale + int64(t.billionths)/(int64(time.Second)/scale)
+	return origin, scale
 }

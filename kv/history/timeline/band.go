@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"balsa/kv/history"
+	"balsa/kv/history/internal/filetime"
 )
 
 // band shows the whole recording: leaders, faults, and how many requests succeeded.
@@ -54,13 +55,13 @@ func newBand(h history.History, c history.Contradiction, all axis) band {
 			faults = append(faults, e)
 		}
 	}
-	b.addLanes("leader", leaders, all)
-	b.addLanes("faults", faults, all)
+	b.addLanes("leader", leaders, all, filetime.Of(h))
+	b.addLanes("faults", faults, all, filetime.Of(h))
 	return b
 }
 
 // addLanes adds events in as few lanes as possible. Only the first lane has a name.
-func (b *band) addLanes(name string, events []history.Event, all axis) {
+func (b *band) addLanes(name string, events []history.Event, all axis, clock *filetime.Notation) {
 	slices.SortStableFunc(events, func(x, y history.Event) int { return cmp.Compare(x.Start, y.Start) })
 	var lanes []lane
 	var busy []int64 // the end of the last event in each lane
@@ -77,7 +78,7 @@ func (b *band) addLanes(name string, events []history.Event, all axis) {
 			label = e.Text
 		}
 		lanes[i].Items = append(lanes[i].Items, item{
-			Text: e.Source + ": " + e.Text + ", " + period(e.Start, e.End), Label: label, Class: termClass(e), bar: all.bar(e.Start, e.End),
+			Text: e.Source + ": " + e.Text + ", " + period(clock, e.Start, e.End), Label: label, Class: termClass(e), bar: all.bar(e.Start, e.End),
 		})
 	}
 	b.Lanes = append(b.Lanes, lanes...)

@@ -3,9 +3,9 @@ package timeline
 import (
 	"fmt"
 	"strings"
-	"time"
 
 	"balsa/kv/history"
+	"balsa/kv/history/internal/filetime"
 )
 
 // contradiction explains why the history is not linearizable.
@@ -32,7 +32,7 @@ const (
 	maxEvents = 10
 )
 
-func newContradiction(c history.Contradiction, events []history.Event) *contradiction {
+func newContradiction(c history.Contradiction, events []history.Event, clock *filetime.Notation) *contradiction {
 	var d contradiction
 	d.Wrong, d.Correct = c.Explain()
 	steps := c.Steps()
@@ -48,18 +48,18 @@ func newContradiction(c history.Contradiction, events []history.Event) *contradi
 	order := newAxis(times)
 	d.Intervals = max(1, len(order)-1)
 	for _, s := range steps {
-		d.Steps = append(d.Steps, newRow(s, c.Last, order))
+		d.Steps = append(d.Steps, newRow(s, c.Last, order, clock))
 	}
 	events = c.During(events)
 	for _, e := range events[max(0, len(events)-maxEvents):] {
 		d.Events = append(d.Events, row{
-			Who: e.Source, Text: e.Text, Time: period(e.Start, e.End), Class: termClass(e), At: e.Start, bar: order.bar(e.Start, e.End),
+			Who: e.Source, Text: e.Text, Time: period(clock, e.Start, e.End), Class: termClass(e), At: e.Start, bar: order.bar(e.Start, e.End),
 		})
 	}
 	return &d
 }
 
-func newRow(s history.Step, last history.Operation, order axis) row {
+func newRow(s history.Step, last history.Operation, order axis, clock *filetime.Notation) row {
 	r := row{Text: s.String(), At: s.Call()}
 	if len(s) == 1 {
 		r.Who, r.Text = split(s[0])
@@ -69,11 +69,11 @@ func newRow(s history.Step, last history.Operation, order axis) row {
 	end := s.Return()
 	switch {
 	case end == 0:
-		r.Class, r.Time, end = "open", period(s.Call(), 0), order.end()
+		r.Class, end = "open", order.end()
 	case s[0] == last:
 		r.Class = "wrong"
 	}
-	r.Time, r.bar = period(s.Call(), s.Return()), order.bar(s.Call(), end)
+	r.Time, r.bar = period(clock, s.Call(), s.Return()), order.bar(s.Call(), end)
 	return r
 }
 
@@ -83,12 +83,12 @@ func split(op history.Operation) (who, text string) {
 	return who, text
 }
 
-func period(from, to int64) string {
+func period(clock *filetime.Notation, from, to int64) string {
 	switch to {
 	case 0:
-		return fmt.Sprintf("from %v", time.Duration(from))
+		return "from " + clock.Format(from)
 	case from:
-		return fmt.Sprint(time.Duration(from))
+		return clock.Format(from)
 	}
-	return fmt.Sprintf("%v to %v", time.Duration(from), time.Duration(to))
+	return clock.Format(from) + " to " + clock.Format(to)
 }

@@ -14,15 +14,15 @@ async function load() {
 }
 
 function parse(line) {
-  const [kind, from, to, who, text] = line.split('\t');
-  return {kind, from: +from, to: +to, who, text};
+  const [kind, from, to, began, length, who, text] = line.split('\t');
+  return {kind, from: +from, to: +to, began, length, who, text};
 }
 
 function search() {
-  // The text follows three other fields. "client 1" must not find client 12. Events always remain,
+  // The text follows five other fields. "client 1" must not find client 12. Events always remain,
   // because they may explain any operation.
   const text = filter.value.replace(/[^\w\s]/g, '\\$&') + (/\d$/.test(filter.value) ? '(?!\\d)' : '');
-  const pattern = new RegExp('^event|^(?:[^\t]*\t){3}.*' + text, 'i');
+  const pattern = new RegExp('^event|^(?:[^\t]*\t){5}.*' + text, 'i');
   shown = filter.value ? all.filter(line => pattern.test(line)) : all;
   document.querySelector('#count').textContent = `${shown.length.toLocaleString('en')} of ${all.length.toLocaleString('en')}`;
   resize();
@@ -60,6 +60,7 @@ function draw() {
   // The bars end a little after the last call: one request that timed out would shrink all others.
   const start = visible[0]?.from, last = visible.at(-1)?.from, end = last + (last - start) / 10;
   rows.style.transform = `translateY(${list.scrollTop - top % height}px)`;
+  for (const column of ['began', 'length']) rows.style.setProperty('--' + column, Math.max(0, ...visible.map(o => o[column].length)) + 'ch');
   rows.replaceChildren(...visible.map(o => row(o, start, end)));
   place(view, start, end, +band.dataset.start, +band.dataset.end);
   view.hidden = !visible.length;
@@ -69,8 +70,8 @@ function row(o, start, end) {
   const line = element('li', o.to ? o.kind : o.kind + ' open'), track = element('span', 'track'), bar = element('i');
   place(bar, o.from, o.to || end, start, end);
   track.append(bar);
-  line.append(element('span', 'time', duration(o.from)), element('span', 'who', o.who), element('code', '', o.text),
-    element('span', 'time', o.to > o.from ? duration(+(o.to - o.from).toPrecision(3)) : ''), track);
+  line.append(element('span', 'time', o.began), element('span', 'who', o.who), element('code', '', o.text),
+    element('span', 'time', o.length), track);
   return line;
 }
 
@@ -85,15 +86,6 @@ function place(bar, from, to, start, end) {
   const percent = time => 100 * (Math.min(Math.max(time, start), end) - start) / (end - start || 1);
   bar.style.left = percent(from) + '%';
   bar.style.width = percent(to) - percent(from) + '%';
-}
-
-// duration formats nanoseconds as the terminal does.
-function duration(ns) {
-  if (ns < 1e3) return ns + 'ns';
-  if (ns < 1e6) return ns / 1e3 + 'µs';
-  if (ns < 1e9) return ns / 1e6 + 'ms';
-  const hours = Math.floor(ns / 3600e9), minutes = Math.floor(ns / 60e9);
-  return (hours ? hours + 'h' : '') + (minutes ? minutes % 60 + 'm' : '') + (ns - minutes * 60e9) / 1e9 + 's';
 }
 
 list.addEventListener('scroll', draw);

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"balsa/kv/history"
+	"balsa/kv/history/internal/filetime"
 )
 
 // entry is a line of the list of all operations and events.
@@ -19,8 +20,8 @@ type entry struct {
 	who, text string
 }
 
-// pack returns the operations and events in the order of their start, as lines of five fields
-// that are separated by tabs, compressed. 100,000 operations take 2 MB instead of 10. Printable
+// pack returns the operations and events in the order of their start, as lines of seven fields
+// that are separated by tabs, compressed. 100,000 operations take a few MB. Printable
 // texts contain no such separators.
 func pack(h history.History, c history.Contradiction) (string, error) {
 	needed := map[history.Operation]string{}
@@ -47,8 +48,13 @@ func pack(h history.History, c history.Contradiction) (string, error) {
 	var packed strings.Builder
 	encoder := base64.NewEncoder(base64.StdEncoding, &packed)
 	compressor := gzip.NewWriter(encoder)
+	clock := filetime.Of(h)
 	for _, e := range entries {
-		if _, err := fmt.Fprintf(compressor, "%s\t%d\t%d\t%s\t%s\n", e.class, e.from, e.to, e.who, e.text); err != nil {
+		length := ""
+		if e.to > e.from {
+			length = cmp.Or(clock.Duration(e.from, e.to), "to "+clock.Format(e.to))
+		}
+		if _, err := fmt.Fprintf(compressor, "%s\t%d\t%d\t%s\t%s\t%s\t%s\n", e.class, e.from, e.to, clock.Format(e.from), length, e.who, e.text); err != nil {
 			return "", err
 		}
 	}

@@ -19,9 +19,9 @@ import (
 	"io"
 	"os"
 	"slices"
-	"time"
 
 	"balsa/kv/history"
+	"balsa/kv/history/internal/filetime"
 	"balsa/raft/view"
 )
 
@@ -34,7 +34,7 @@ var page = template.Must(template.ParseFS(files, "page.html"))
 type content struct {
 	Result        string
 	Operations    int
-	Duration      time.Duration
+	Duration      string         // empty if it is not known
 	Contradiction *contradiction // nil if there is none
 	Band          band
 	Filter        string        // the first filter of the list
@@ -67,23 +67,14 @@ func Write(w io.Writer, result string, h history.History, c history.Contradictio
 	}
 	all := wholeRecording(h)
 	data := content{
-		Result: result, Operations: len(h.Operations), Duration: threeDigits(time.Duration(all.end() - all.start())),
+		Result: result, Operations: len(h.Operations), Duration: filetime.Of(h).Duration(all.start(), all.end()),
 		Band: newBand(h, c, all), Recording: template.HTML(recording),
 		Style: template.CSS(read(view.Files, "diagram.css") + read(files, "page.css")), Script: template.JS(read(files, "page.js")),
 	}
 	if len(c.Operations) > 0 {
-		data.Contradiction, data.Filter = newContradiction(c, h.Events), filterFor(c.Last)
+		data.Contradiction, data.Filter = newContradiction(c, h.Events, filetime.Of(h)), filterFor(c.Last)
 	}
 	return page.Execute(w, data)
-}
-
-// threeDigits rounds a duration to at least three digits.
-func threeDigits(d time.Duration) time.Duration {
-	unit := time.Duration(1)
-	for d/unit >= 1000 {
-		unit *= 10
-	}
-	return d.Round(unit)
 }
 
 // read returns an embedded file.
