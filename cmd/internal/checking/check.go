@@ -147,7 +147,7 @@ func (s *checkSettings) check(ctx context.Context, h history.History) error {
 	if verdict.Err != nil {
 		return verdict.Err
 	}
-	report := checkReport{Recorded: len(h.Operations), Checked: verdict.Checked, headline: verdict.String()}
+	report := checkReport{Recorded: len(h.Operations), Checked: verdict.Checked, counts: countOperations(h), headline: verdict.String()}
 	var result error
 	switch verdict.Result {
 	case history.Linearizable:

@@ -24,6 +24,7 @@ type checkReport struct {
 	// Covered says what a history without a violation proves.
 	Covered *history.Coverage `json:"covered,omitempty"`
 
+	counts       counts
 	headline     string
 	events       []history.Event
 	hint         string
@@ -62,6 +63,7 @@ func (r checkReport) details(s *checkSettings) string {
 	if r.Covered != nil {
 		fmt.Fprintln(&b, r.Covered)
 	}
+	b.WriteString(r.reconcile())
 	if r.Contradiction != nil {
 		b.WriteString(r.Contradiction.Describe(r.events))
 	}

@@ -1,7 +1,7 @@
 // Package checking contains the commands that test whether a store is linearizable. The
 // programs balsa and balsa-check share them.
 //
-//	check.go, check_report.go  check a recorded history
+//	check.go, check_*.go       check a recorded history
 //	torture.go, ending.go      run a workload and check the result
 //	ci.go                      results for CI systems
 package checking
