@@ -20,13 +20,18 @@ const (
 	usualStart = 5 * time.Second
 )
 
-// await repeats an attempt until the store responds. It does not wait if the command itself is wrong.
+// isPermanent reports whether an error comes from the command itself, so that a retry cannot help.
+func isPermanent(err error) bool {
+	return errors.Is(err, ErrDriver) || errors.Is(err, errUnsupported) || errors.Is(err, errNoCommand)
+}
+
+// await repeats an attempt until the store responds.
 func (r *Run) await(ctx context.Context, attempt func() error) error {
 	waiting, cancel := context.WithTimeout(ctx, r.cfg.RecoveryTimeout)
 	defer cancel()
 	for began, warned := time.Now(), false; ; {
 		err := attempt()
-		if err == nil || errors.Is(err, ErrDriver) || errors.Is(err, errUnsupported) || errors.Is(err, errNoCommand) {
+		if err == nil || isPermanent(err) {
 			return err
 		}
 		if !warned && ctx.Err() == nil && (r.cluster == nil || time.Since(began) > usualStart) {
@@ -44,7 +49,7 @@ func (r *Run) await(ctx context.Context, attempt func() error) error {
 // awaitDriver repeats [CheckDriver] until the store responds.
 func (r *Run) awaitDriver(ctx context.Context) (report DriverReport, err error) {
 	err = r.await(ctx, func() (err error) {
-		report, err = checkDriver(ctx, *r.newDriver(0), r.cfg.Timeout)
+		report, err = checkDriver(ctx, *r.newDriver(0), r.cfg)
 		return err
 	})
 	return report, err

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"balsa/api/load"
 	"balsa/kv/history"
 )
 
@@ -68,10 +69,11 @@ var driverRequests = []driverRequest{
 }
 
 // CheckDriver sends a few requests to two processes of a driver, one after the other. It
-// writes the requests and answers to trace, and the messages of the driver to errs. An
-// error means that the driver cannot be used.
+// writes the requests and answers to trace, and the messages of the driver to errs. It repeats a
+// request that is answered as failed or unknown, so that the driver can fail over. An error means
+// that the driver cannot be used.
 func CheckDriver(ctx context.Context, command string, timeout time.Duration, trace, errs io.Writer) (DriverReport, error) {
-	return checkDriver(ctx, driver{command: command, trace: trace, errs: errs}, timeout)
+	return checkDriver(ctx, driver{command: command, trace: trace, errs: errs}, Config{Timeout: timeout, RecoveryTimeout: defaultPatience})
 }
 
 // CheckDriver is like the function [CheckDriver], for the Driver of a configuration. If there are
@@ -92,16 +94,16 @@ func (cfg Config) CheckDriver(ctx context.Context, trace, errs io.Writer) (Drive
 	}
 	d := r.newDriver(0)
 	d.trace, d.errs = trace, errs
-	report, err := checkDriver(ctx, *d, r.cfg.Timeout)
+	report, err := checkDriver(ctx, *d, r.cfg)
 	return report, cmp.Or(r.cluster.failure(), err)
 }
 
-func checkDriver(ctx context.Context, d driver, timeout time.Duration) (DriverReport, error) {
+func checkDriver(ctx context.Context, d driver, cfg Config) (DriverReport, error) {
 	report := DriverReport{Unsupported: map[history.Kind]bool{}}
-	err := report.send(ctx, d, driverRequests, timeout)
+	err := report.send(ctx, d, driverRequests, cfg)
 	if report.Unsupported[history.Put] {
 		d.counts, report.Unsupported[history.Delete] = true, true
-		if err = report.send(ctx, d, counterRequests, timeout); errors.Is(err, errUnsupported) {
+		if err = report.send(ctx, d, counterRequests, cfg); errors.Is(err, errUnsupported) {
 			err = fmt.Errorf("torture: a driver must support put, or add for a store of counters: %w", errUnsupported)
 		}
 	}
@@ -109,7 +111,7 @@ func checkDriver(ctx context.Context, d driver, timeout time.Duration) (DriverRe
 }
 
 // send sends requests to two copies of d, and checks the answers.
-func (report *DriverReport) send(ctx context.Context, d driver, requests []driverRequest, timeout time.Duration) error {
+func (report *DriverReport) send(ctx context.Context, d driver, requests []driverRequest, cfg Config) error {
 	recorder := history.NewRecorder()
 	key := history.Text(fmt.Sprintf("torture-%08x-check", rand.Uint32()))
 	clients := [2]driver{d, d}
@@ -122,9 +124,7 @@ func (report *DriverReport) send(ctx context.Context, d driver, requests []drive
 		if report.Unsupported[request.Kind] {
 			continue
 		}
-		pending := recorder.Begin(request.client, 0, request.Input)
-		out, err := clients[request.client].do(ctx, request.Input, timeout)
-		pending.End(out)
+		out, err := clients[request.client].doWithRetries(ctx, request.Input, recorder, cfg)
 		if errors.Is(err, errUnsupported) {
 			report.Unsupported[request.Kind] = true
 		}
@@ -135,6 +135,31 @@ func (report *DriverReport) send(ctx context.Context, d driver, requests []drive
 	}
 	h := recorder.History()
 	h.Model = report.model()
-	report.Verdict = history.Check(ctx, h, timeout)
+	report.Verdict = history.Check(ctx, h, cfg.Timeout)
 	return nil
+}
+
+const (
+	// maxTries lets a driver try each node of a large cluster.
+	maxTries = 20
+	tryPause = 20 * time.Millisecond
+)
+
+// doWithRetries sends a request to the same process until it finds a node that executes it: a new
+// process would begin at the same follower again. Other drivers look for the leader only when they
+// start, so the retries leave most of the recovery timeout for new processes.
+func (d *driver) doWithRetries(ctx context.Context, in history.Input, recorder *history.Recorder, cfg Config) (history.Output, error) {
+	var firstAnswer time.Time
+	for try := 1; ; try++ {
+		pending := recorder.Begin(d.client, 0, in)
+		out, err := d.do(ctx, in, cfg.Timeout)
+		pending.AnsweredBy(d.answeredBy)
+		pending.End(out)
+		firstAnswer = cmp.Or(firstAnswer, time.Now())
+		isFinal := err == nil || out.Outcome == history.Conflict || isPermanent(err)
+		if isFinal || d.process == nil || try == maxTries || time.Since(firstAnswer) > cfg.RecoveryTimeout/3 {
+			return out, err
+		}
+		load.Pause(ctx, tryPause)
+	}
 }

@@ -84,6 +84,9 @@ type Config struct {
 // shorter than otherwise, because the next fault also waits until the store works again.
 const NodeFaultInterval = 6 * time.Second
 
+// defaultPatience is the default of [Config.FailoverTimeout] and [Config.RecoveryTimeout].
+const defaultPatience = 30 * time.Second
+
 // Time limits of Stop. The clients may take [Config.RecoveryTimeout] to finish.
 const (
 	// abortTimeout limits that if the run was aborted, because the store may never work again.
@@ -196,7 +199,7 @@ func Start(ctx context.Context, cfg Config) (*Run, error) {
 func newRun(cfg Config) (r *Run, err error) {
 	cfg.Clients, cfg.Keys = cmp.Or(cfg.Clients, 16), cmp.Or(cfg.Keys, 5)
 	cfg.Timeout = cmp.Or(cfg.Timeout, 3*time.Second)
-	cfg.FailoverTimeout, cfg.RecoveryTimeout = cmp.Or(cfg.FailoverTimeout, 30*time.Second), cmp.Or(cfg.RecoveryTimeout, 30*time.Second)
+	cfg.FailoverTimeout, cfg.RecoveryTimeout = cmp.Or(cfg.FailoverTimeout, defaultPatience), cmp.Or(cfg.RecoveryTimeout, defaultPatience)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if len(cfg.Addresses) > 0 && cfg.Driver != "" || len(cfg.Addresses)+len(cfg.Nodes) == 0 && cfg.Driver == "" {
 		return nil, errors.New("torture: set either Config.Addresses or Config.Driver")
@@ -406,16 +409,20 @@ func (r *Run) Stop(ctx context.Context) Report {
 // removeLeftovers deletes the keys that may still exist. A write with an unknown
 // outcome may create one again even after that, which cannot be prevented.
 func (r *Run) removeLeftovers() {
-	leftovers := r.leftovers
-	r.leftovers = nil
 	for _, old := range r.oldKeys() {
-		leftovers = append(leftovers, old.name)
+		r.addLeftovers(old.name)
 	}
-	workers := slices.DeleteFunc(slices.Clone(r.workers), func(w *worker) bool { return w.failing })
+	isFailing := func(w *worker) bool { return w.failing }
+	workers := slices.DeleteFunc(slices.Clone(r.workers), isFailing)
 	if len(workers) == 0 {
-		workers = r.workers
+		workers = slices.Clone(r.workers)
 	}
-	forEachWorker(workers, leftovers, (*worker).remove)
+	// A client that has only read may be at a follower. The others then take over its keys.
+	for ; len(workers) > 0 && len(r.leftovers) > 0; workers = slices.DeleteFunc(workers, isFailing) {
+		leftovers := r.leftovers
+		r.leftovers = nil
+		forEachWorker(workers, leftovers, (*worker).remove)
+	}
 	if n := len(r.leftovers); n > 0 && r.cluster == nil {
 		r.cfg.Logger.Warn("could not delete all keys of this run", "keys", n, "prefix", r.prefix)
 	}

@@ -177,6 +177,7 @@ func (w *worker) remove(name history.Text) {
 		_, err = w.failoverNode.do(w.ending, history.Input{Kind: history.Delete, Key: name}, w.cfg.Timeout)
 	}
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
+		w.failing = true
 		w.addLeftovers(name)
 	}
 }
