@@ -104,7 +104,7 @@ func checkDriver(ctx context.Context, d driver, cfg Config) (DriverReport, error
 	if report.Unsupported[history.Put] {
 		d.counts, report.Unsupported[history.Delete] = true, true
 		if err = report.send(ctx, d, counterRequests, cfg); errors.Is(err, errUnsupported) {
-			err = fmt.Errorf("torture: a driver must support put, or add for a store of counters: %w", errUnsupported)
+			err = fmt.Errorf("torture: a driver must support put, or add for a store of counters: %w", errors.Unwrap(err))
 		}
 	}
 	return report, err
@@ -130,6 +130,7 @@ func (report *DriverReport) send(ctx context.Context, d driver, requests []drive
 		}
 		isRequired := request.Kind == history.Get || request.Kind == history.Put || request.Kind == history.Add
 		if out.Outcome != history.OK && out.Outcome != history.Conflict && (isRequired || !report.Unsupported[request.Kind]) {
+			clients[request.client].close() // completes its stderr
 			return fmt.Errorf("torture: the request %s failed: %w", request.Input, err)
 		}
 	}

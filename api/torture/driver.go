@@ -68,9 +68,18 @@ func (d *driver) do(run context.Context, in history.Input, timeout time.Duration
 	ctx, cancel := context.WithTimeout(run, timeout)
 	defer cancel()
 	stop := context.AfterFunc(ctx, d.process.kill)
+	stderr := d.process.errors
+	stderr.nextRequest()
 	answer, err := d.exchange(in)
 	if inTime := stop(); err == nil && inTime {
-		return d.parseAnswer(in, answer)
+		out, err := d.parseAnswer(in, answer)
+		if err != nil {
+			err = stderr.attachTo(err)
+		}
+		if errors.Is(err, ErrDriver) {
+			d.close() // completes its stderr, because this error is reported at once
+		}
+		return out, err
 	}
 	wasKilled := d.process.killed.Err() != nil
 	d.process.kill()
@@ -78,15 +87,18 @@ func (d *driver) do(run context.Context, in history.Input, timeout time.Duration
 	out := history.Output{Outcome: history.Unknown}
 	switch {
 	case errors.Is(err, ErrDriver):
-		return out, err
 	case run.Err() != nil:
-		return out, noAnswer{run.Err()}
+		err = run.Err()
 	case ctx.Err() != nil:
-		return out, noAnswer{errors.New(late)}
+		err = errors.New(late)
 	case wasKilled:
-		return out, noAnswer{errors.New("the driver lost power together with the nodes")}
+		err = errors.New("the driver lost power together with the nodes")
+	case ended != nil:
+		return out, noAnswer{fmt.Errorf("the driver ended: %w", ended)} // it already has the line
+	default:
+		err = fmt.Errorf("the driver ended: %w", err)
 	}
-	return out, noAnswer{fmt.Errorf("the driver ended: %w", cmp.Or(ended, err))}
+	return out, noAnswer{stderr.attachTo(err)}
 }
 
 func (d *driver) start() error {
@@ -174,13 +186,13 @@ func (d *driver) parseAnswer(in history.Input, answer []byte) (out history.Outpu
 	}
 	if err != nil {
 		return history.Output{Outcome: history.Unknown},
-			fmt.Errorf("%w: it answered %s to a %s: %w", ErrDriver, bytes.TrimSpace(answer), in.Kind, err)
+			noAnswer{fmt.Errorf("%w: it answered %s to a %s: %w", ErrDriver, history.Printable(string(bytes.TrimSpace(answer))), in.Kind, err)}
 	}
 	switch out.Outcome {
 	case history.Conflict:
 		err = client.ErrConflict
 	case history.Unknown:
-		err = client.ErrOutcomeUnknown
+		err = noAnswer{errors.New(`the driver answered "unknown"`)}
 	case history.Failed:
 		err = errors.New(`the driver answered "failed"`)
 	case unsupported:
@@ -198,6 +210,7 @@ func (d *driver) close() {
 	}
 	killer := time.AfterFunc(closeTimeout, d.process.kill)
 	defer killer.Stop()
+	d.process.errors.nextRequest() // a farewell explains no error
 	d.process.in.Close()
 	_ = d.wait() // all requests have been answered
 }

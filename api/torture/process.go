@@ -1,7 +1,6 @@
 package torture
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,8 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"time"
-
-	"balsa/kv/history"
 )
 
 // process is a shell command: a driver, a nemesis or the setup. Such a command ends by itself when its
@@ -19,7 +16,7 @@ type process struct {
 	*exec.Cmd
 	in     io.WriteCloser
 	out    io.ReadCloser // of a driver; nil for a nemesis
-	errors lastLine      // valid after wait
+	errors *stderrTail   // complete after wait
 	// killed ends when kill is called.
 	killed     context.Context
 	markKilled context.CancelFunc
@@ -28,10 +25,10 @@ type process struct {
 // newProcess returns a process that has not been started. It copies the standard error of
 // the command to errs.
 func newProcess(command string, errs io.Writer, env ...string) (*process, error) {
-	p := &process{Cmd: shellCommand(command)}
+	p := &process{Cmd: shellCommand(command), errors: newStderrTail()}
 	p.killed, p.markKilled = context.WithCancel(context.Background())
 	p.Env = append(os.Environ(), env...)
-	p.Stderr = io.MultiWriter(&p.errors, errs)
+	p.Stderr = io.MultiWriter(p.errors, errs)
 	p.WaitDelay = time.Second // a server that the command has started may keep stderr open
 	var err error
 	p.in, err = p.StdinPipe()
@@ -74,19 +71,3 @@ func (p *process) wait() error {
 	}
 	return err
 }
-
-// lastLine keeps the end of the last line that is written to it.
-type lastLine struct{ text []byte }
-
-// maxLastLine limits the length of the line, in bytes.
-const maxLastLine = 500
-
-func (l *lastLine) Write(b []byte) (int, error) {
-	l.text = append(l.text, b...)
-	complete := bytes.TrimRight(l.text, "\n")
-	start := max(bytes.LastIndexByte(complete, '\n')+1, len(complete)-maxLastLine)
-	l.text = bytes.Clone(l.text[start:])
-	return len(b), nil
-}
-
-func (l *lastLine) String() string { return history.Printable(string(bytes.TrimSpace(l.text))) }

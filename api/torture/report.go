@@ -194,6 +194,10 @@ func (r Report) MarshalJSON() ([]byte, error) {
 			warnings = append(warnings, text)
 		}
 	}
+	lastError := ""
+	if r.LastError != nil {
+		lastError = r.LastError.Error()
+	}
 	return json.Marshal(struct {
 		Workload string `json:"workload"`
 		load.Counts
@@ -210,10 +214,11 @@ func (r Report) MarshalJSON() ([]byte, error) {
 		Verdict      string           `json:"result"`
 		Violations   []string         `json:"violations,omitempty"`
 		Inconclusive []string         `json:"inconclusive,omitempty"`
+		LastError    string           `json:"last_error,omitempty"`
 		formerFields
 	}{
 		r.Workload, r.Counts, r.Checked, r.LongestGap.Milliseconds(), r.Leaders, r.Faults, r.NodeFaults,
 		r.effects, warnings, r.lostFiles.examples, r.Covered, r.OldKeyReads,
-		verdict, r.Violations, r.Inconclusive, formerFieldsOf(verdict, r.Inconclusive),
+		verdict, r.Violations, r.Inconclusive, lastError, formerFieldsOf(verdict, r.Inconclusive),
 	})
 }

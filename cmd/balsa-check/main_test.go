@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/xml"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -80,5 +81,21 @@ func TestProgramContainsNoServer(t *testing.T) {
 	}
 	if !slices.Contains(dependencies, "balsa/kv/history") {
 		t.Error("go list does not report package history")
+	}
+}
+
+func TestStderrOfDriverStaysText(t *testing.T) {
+	var errs strings.Builder
+	file := filepath.Join(t.TempDir(), "junit.xml")
+	driver := `printf '::error::<\033[2J\n' >&2; read -r _; echo '{"outcome":"unsupported"}'`
+	run([]string{"torture", "--driver", driver, "--check-driver", "--junit", file}, nil, io.Discard, &errs)
+	junit, err := os.ReadFile(file)
+	if err != nil || xml.Unmarshal(junit, new(struct{})) != nil {
+		t.Errorf("%v\n%s", err, junit)
+	}
+	for _, text := range []string{errs.String(), string(junit)} {
+		if !strings.Contains(text, `\u001b[2J`) || strings.Contains(text, "\x1b") || strings.Contains(text, "::error::<") {
+			t.Errorf("%q", text)
+		}
 	}
 }

@@ -239,7 +239,7 @@ func (t *Torture) describeTarget() string {
 // showDriver tests the driver and prints its answers.
 func (t *Torture) showDriver() error {
 	out := t.cmd.OutOrStdout()
-	report, err := t.Config.CheckDriver(t.cmd.Context(), out, t.cmd.ErrOrStderr())
+	report, err := t.Config.CheckDriver(t.cmd.Context(), out, printableWriter{t.cmd.ErrOrStderr()})
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,82 @@
+package torture
+
+import (
+	"bytes"
+	"fmt"
+	"sync"
+
+	"balsa/kv/history"
+)
+
+// stderrTail keeps the last line of a process's standard error, which usually explains a failure.
+type stderrTail struct {
+	mu    sync.Mutex
+	line  *lastLine // shared with the errors of the current request
+	isNew bool      // the line has changed during this request
+}
+
+func newStderrTail() *stderrTail { return &stderrTail{line: &lastLine{}} }
+
+func (s *stderrTail) Write(b []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.isNew = true
+	return s.line.Write(b)
+}
+
+func (s *stderrTail) String() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.line.String()
+}
+
+// nextRequest keeps further lines out of the errors so far, unless these still wait for theirs.
+func (s *stderrTail) nextRequest() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.isNew {
+		s.line, s.isNew = &lastLine{bytes.Clone(s.line.text)}, false
+	}
+}
+
+// attachTo adds the line to the error of the current request.
+func (s *stderrTail) attachTo(err error) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return errorWithLine{err, &s.mu, s.line}
+}
+
+// errorWithLine reads its line only when it is printed. A driver's answer and its standard error
+// use different pipes, so the line may arrive after the answer.
+type errorWithLine struct {
+	error
+	mu   *sync.Mutex
+	line *lastLine
+}
+
+func (e errorWithLine) Unwrap() error { return e.error }
+
+func (e errorWithLine) Error() string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if line := e.line.String(); line != "" {
+		return fmt.Sprintf("%v; its last line on stderr: %s", e.error, line)
+	}
+	return e.error.Error()
+}
+
+// lastLine keeps the end of the last line that is not blank.
+type lastLine struct{ text []byte }
+
+// maxLastLine limits the length of the line, in bytes.
+const maxLastLine = 500
+
+func (l *lastLine) Write(b []byte) (int, error) {
+	l.text = append(l.text, b...)
+	complete := bytes.TrimRight(l.text, " \t\r\n")
+	start := max(bytes.LastIndexByte(complete, '\n')+1, len(complete)-maxLastLine)
+	l.text = bytes.Clone(l.text[start:])
+	return len(b), nil
+}
+
+func (l *lastLine) String() string { return history.Printable(string(bytes.TrimSpace(l.text))) }
