@@ -91,9 +91,12 @@ func (c *checker) checkKey(k *key) {
 	}
 	switch verdict.Result {
 	case history.NotLinearizable:
-		violations = append(violations, verdict.String())
+		violations = slices.Insert(violations, 0, verdict.String())
 	case history.Undecided:
 		inconclusive = append(inconclusive, verdict.String())
+	}
+	if k.misordered != "" && verdict.Result != history.NotLinearizable {
+		violations = append(violations, k.misordered)
 	}
 	violations = append(violations, k.wrong...)
 	c.mu.Lock()

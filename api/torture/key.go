@@ -26,6 +26,9 @@ type key struct {
 	last history.Output
 	// wrong and unchecked are the results of checkStreams.
 	wrong, unchecked []string
+	// misordered describes a response that contradicts the order of the revisions. It is reported
+	// only if the key is linearizable, because the verdict explains the same mistake better.
+	misordered string
 
 	// turnsLeft is the number of turns that the clients may still start, and users the
 	// number of turns in progress. Run.mu guards both.

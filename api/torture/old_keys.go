@@ -22,6 +22,7 @@ type oldKey struct {
 	// The checker owns these. operations lacks the reads that have returned last once more.
 	operations []history.Operation
 	last       history.Output
+	isReported bool // every further check would find the same contradiction
 }
 
 // sampleSize is the number of written keys that a run keeps, and that of deleted keys.
@@ -179,11 +180,11 @@ func (r *Run) deleteNewKey(next func(began time.Time)) {
 // checkOldKey checks one more operation on an old key. A different value need not be wrong: a
 // write with an unknown outcome may have taken effect. So the whole history of the key decides.
 func (c *checker) checkOldKey(old *oldKey, op history.Operation) {
-	isRead, before := op.Input.Kind == history.Get, old.last
-	if isRead && op.Output.Outcome != history.OK {
+	before := old.last
+	if isRead(op.Input) && op.Output.Outcome != history.OK {
 		return
 	}
-	if !isRead {
+	if !isRead(op.Input) {
 		old.operations = append(old.operations, op)
 		if op.Output.Outcome == history.OK {
 			old.last = history.Output{Outcome: history.OK}
@@ -191,7 +192,7 @@ func (c *checker) checkOldKey(old *oldKey, op history.Operation) {
 		return
 	}
 	verdict := history.Verdict{Result: history.Linearizable}
-	if op.Output != before && len(c.partialReport().Violations) < maxFindings {
+	if op.Output != before && !old.isReported && len(c.partialReport().Violations) < maxFindings {
 		old.operations, old.last = append(old.operations, op), op.Output
 		verdict = history.Check(c.searching, history.History{Model: c.model, Operations: old.operations}, keyTimeout)
 	}
@@ -201,6 +202,7 @@ func (c *checker) checkOldKey(old *oldKey, op history.Operation) {
 	verdict.Checked = 1 // the others have been counted
 	switch verdict.Result {
 	case history.NotLinearizable:
+		old.isReported = true
 		wrong := fmt.Sprintf("not linearizable: the old key %q had %s, and now has %s", old.name, valueOf(before), valueOf(op.Output))
 		c.report.add(slices.Clone(old.operations), verdict, []string{wrong}, nil)
 	case history.Undecided:

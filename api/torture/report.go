@@ -38,7 +38,7 @@ type Report struct {
 	// Verdict is the result for all keys, or for the first key with the worst result.
 	Verdict history.Verdict
 	// Violations describes the violations, such as a key that is not linearizable, a
-	// lost increment or a duplicate element.
+	// lost increment or a duplicate element. Those of the Verdict's key come first.
 	Violations []string
 	// Inconclusive describes what could not be checked, and why.
 	Inconclusive []string
@@ -76,6 +76,7 @@ const (
 	good severity = iota
 	inconclusive
 	violated
+	notLinearizable // a violation that a few operations prove
 )
 
 // The errors of [Report.Err].
@@ -107,18 +108,21 @@ func (r *Report) add(operations []history.Operation, v history.Verdict, violatio
 			r.Checked++ // stale reads have their own rule, and v does not count them
 		}
 	}
-	r.Violations = append(r.Violations, violations...)
-	r.Violations = r.Violations[:min(len(r.Violations), maxFindings)]
-	r.Inconclusive = append(r.Inconclusive, unclear...)
-	r.Inconclusive = r.Inconclusive[:min(len(r.Inconclusive), maxFindings)]
-
 	found := good
 	switch {
+	case v.Result == history.NotLinearizable:
+		found = notLinearizable
 	case len(violations) > 0:
 		found = violated
 	case len(unclear) > 0:
 		found = inconclusive
 	}
+	if found > r.worst {
+		r.Violations = firstFindings(violations, r.Violations)
+	} else {
+		r.Violations = firstFindings(r.Violations, violations)
+	}
+	r.Inconclusive = firstFindings(r.Inconclusive, unclear)
 	switch {
 	case found > r.worst:
 		r.worst, r.Verdict, r.History.Operations = found, v, operations
@@ -130,7 +134,17 @@ func (r *Report) add(operations []history.Operation, v history.Verdict, violatio
 	r.Verdict.Checked = r.Checked
 }
 
-// String returns a summary of a few lines.
+// firstFindings joins lists of findings, without repetitions and up to the limit.
+func firstFindings(lists ...[]string) (first []string) {
+	for _, text := range slices.Concat(lists...) {
+		if len(first) < maxFindings && !slices.Contains(first, text) {
+			first = append(first, text)
+		}
+	}
+	return first
+}
+
+// String returns a summary of a few lines. It begins with the violations, if there are any.
 func (r Report) String() string {
 	lines := []string{
 		fmt.Sprintf("operations: %d, of which %d ok, %d in conflict, %d failed, %d with unknown outcome",
@@ -163,7 +177,7 @@ func (r Report) String() string {
 		verdict := append([]string{fmt.Sprintf("linearizable, no lost writes; operations checked: %d", r.Checked)}, r.Reservations...)
 		return strings.Join(append(lines, strings.Join(verdict, "; ")), "\n")
 	}
-	return strings.Join(slices.Concat(lines, r.Violations, r.Inconclusive), "\n")
+	return strings.Join(slices.Concat(r.Violations, lines, r.Inconclusive), "\n")
 }
 
 func (r Report) describeNodeFaults() string {

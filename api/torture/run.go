@@ -386,9 +386,7 @@ func (r *Run) Stop(ctx context.Context) Report {
 	r.leader.end()
 	report := r.checker.stop(r.recorder.History().Events)
 	r.complete(&report)
-	for _, s := range r.streams {
-		report.Violations = append(report.Violations, s.wrong...)
-	}
+	report.Violations = append(report.Violations, r.streamViolations()...)
 	if len(r.streams) > 0 && r.load.Stats().Writes > 0 && r.watched.Load() == 0 {
 		report.Inconclusive = append(report.Inconclusive, "no watch has reported the changes of a key completely")
 	}

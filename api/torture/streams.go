@@ -147,7 +147,7 @@ func (s *stream) take(key history.Text, created, until uint64) ([]history.Change
 		select {
 		case <-advanced:
 		case <-s.run.ending.Done():
-			return nil, fmt.Errorf("%s did not reach revision %d in time", s.name, until)
+			return nil, fmt.Errorf("%s did not catch up in time", s.name)
 		}
 	}
 }
@@ -274,31 +274,6 @@ func (w *worker) reached() uint64 {
 	}
 	page, _ := b.List(w.ending, []byte(w.prefix), client.ListOptions{Limit: 1, KeysOnly: true})
 	return page.Revision
-}
-
-// checkStreams compares the operations on a key with the changes up to a revision that every
-// stream has received.
-func (r *Run) checkStreams(k *key, until uint64) {
-	operations := k.recorder.History().Operations
-	created := until
-	for _, op := range operations {
-		if op.Output.Revision != 0 {
-			created = min(created, op.Output.Revision)
-		}
-	}
-	for _, s := range r.streams {
-		changes, err := s.take(k.name, created, until)
-		switch {
-		case errors.Is(err, errGap):
-		case err != nil:
-			k.unchecked = append(k.unchecked, err.Error())
-		default:
-			r.watched.Add(int64(len(changes)))
-			for _, wrong := range history.CheckChanges(changes, operations) {
-				k.wrong = append(k.wrong, s.name+": "+wrong)
-			}
-		}
-	}
 }
 
 // listing is a client that reads a key by listing all keys with its name as prefix.

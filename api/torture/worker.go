@@ -63,11 +63,13 @@ type request struct {
 	timeout time.Duration // default: Config.Timeout
 }
 
+func isRead(in history.Input) bool { return in.Kind == history.Get || in.Kind == history.StaleGet }
+
 // do sends one request to n, records it and returns the result.
 func (w *worker) do(k *key, n *node, in request) (out history.Output) {
 	in.Key = cmp.Or(in.Key, k.name)
 	kind := load.Write
-	if in.Kind == history.Get || in.Kind == history.StaleGet {
+	if isRead(in.Input) {
 		kind = load.Read
 	}
 	w.send(k, n, kind, []history.Input{in.Input}, func() ([]history.Output, error) {

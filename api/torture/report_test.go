@@ -1,0 +1,74 @@
+package torture
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"balsa/kv/history"
+)
+
+// watchedKey returns a key that was written at revisions 2 and 3, and then read at a revision. Three
+// watches have received some of these changes, and a list has returned the revision until.
+func watchedKey(name history.Text, read, until uint64, received ...uint64) *key {
+	r := &Run{recorder: history.NewRecorder()}
+	k := r.newKey(name, workload{})
+	values := map[uint64]history.Text{2: "old", 3: "new"}
+	record := func(in history.Input, out history.Output) {
+		k.recorder.Begin(0, 0, in).End(out)
+		time.Sleep(time.Millisecond) // equal times would be concurrent
+	}
+	for _, revision := range []uint64{2, 3} {
+		record(history.Input{Kind: history.Put, Key: name, Value: values[revision]}, history.Output{Outcome: history.OK, Revision: revision})
+	}
+	k.last = history.Output{Outcome: history.OK, Found: true, Value: values[read], Revision: read}
+	record(history.Input{Kind: history.Get, Key: name}, k.last)
+	for _, node := range []string{"n1", "n2", "n3"} {
+		s := &stream{name: "the watch that prefers " + node, begin: 1, revision: 3, changes: map[history.Text][]history.Change{}}
+		for _, revision := range received {
+			s.changes[name] = append(s.changes[name], history.Change{Key: name, Revision: revision, Value: values[revision]})
+		}
+		r.streams = append(r.streams, s)
+	}
+	r.checkStreams(k, until)
+	return k
+}
+
+func TestEachFindingIsStatedOnce(t *testing.T) {
+	const stale, lost = `not linearizable: key "b"`, "the watch that prefers n1 (and 2 more): client 0 got revision 2"
+	for name, c := range map[string]struct {
+		keys []*key
+		want []string
+	}{
+		"stale read":       {[]*key{watchedKey("b", 2, 3, 2, 3)}, []string{stale}},
+		"stale list":       {[]*key{watchedKey("a", 3, 2, 2, 3)}, []string{"a list returned revision 2"}},
+		"lost change":      {[]*key{watchedKey("a", 3, 3, 3)}, []string{lost}},
+		"both on one key":  {[]*key{watchedKey("b", 2, 3, 3)}, []string{stale, lost}},
+		"stale read later": {[]*key{watchedKey("a", 3, 3, 3), watchedKey("b", 2, 3, 2, 3)}, []string{stale, lost}},
+	} {
+		checker := startChecker(Config{}, history.Revisions)
+		for _, k := range c.keys {
+			checker.keys <- k
+		}
+		report := checker.stop(nil)
+		if !slices.EqualFunc(report.Violations, c.want, strings.HasPrefix) || !strings.HasPrefix(report.String(), c.want[0]) {
+			t.Errorf("%s: want %q:\n%v", name, c.want, report)
+		}
+		if (report.Verdict.Key == "b") != (c.want[0] == stale) {
+			t.Errorf("%s: the verdict is %v", name, report.Verdict)
+		}
+	}
+}
+
+func TestOldKeyIsReportedOnce(t *testing.T) {
+	c, old := &checker{model: history.Values, searching: t.Context()}, &oldKey{name: "a"}
+	for i, value := range []history.Text{"x", "y", "x"} {
+		c.checkOldKey(old, history.Operation{
+			Call: int64(2*i + 1), Return: int64(2*i + 2), Input: history.Input{Kind: history.Get, Key: "a"}, Output: history.Output{Outcome: history.OK, Found: true, Value: value},
+		})
+	}
+	if len(c.report.Violations) != 1 {
+		t.Error(c.report.Violations)
+	}
+}
