@@ -25,7 +25,10 @@ type checker struct {
 	skipRest  context.CancelFunc
 
 	mu     sync.Mutex
-	report Report // without the counts of the operations
+	report Report // without the counts of the requests
+	// ofWorkload omits the old keys and those that are written once. They must not hide that the
+	// workload achieves nothing.
+	ofWorkload history.Coverage
 }
 
 const (
@@ -73,6 +76,9 @@ func (c *checker) checkKey(k *key) {
 	h := k.recorder.History()
 	h.Model = c.model
 	c.store(history.Append, h)
+	c.mu.Lock()
+	c.report.count(k, h)
+	c.mu.Unlock()
 	if k.old != nil {
 		c.checkOldKey(k.old, h.Operations[0])
 		return
@@ -102,7 +108,7 @@ func (c *checker) checkKey(k *key) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if k.workload.name != once.name {
-		c.report.Covered.Add(h) // the other keys must not hide that the workload achieves nothing
+		c.ofWorkload.Add(h)
 	} else if len(violations)+len(inconclusive) == 0 {
 		h.Operations = nil // too few for a timeline
 	}

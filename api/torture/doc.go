@@ -32,7 +32,7 @@
 //
 // Reading order: run.go (start and end of a run), workloads.go (what the clients do),
 // transfers.go, locks.go, expiry.go, worker.go (one client), key.go, old_keys.go, tasks.go,
-// checks.go (checks of the final values), checker.go, report.go, nodes.go, balsa.go.
+// checks.go (checks of the final values), checker.go, report.go, tally.go, nodes.go, balsa.go.
 // Watches: streams.go, stream_findings.go. Other stores: driver.go, check_driver.go, await.go, setup.go.
 // Faults: nemesis.go. These run commands with process.go and stderr.go. What a fault did: writes.go,
 // effects.go, reservations.go. Nodes that a run starts: cluster.go, placeholders.go, node_faults.go,

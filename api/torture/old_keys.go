@@ -199,7 +199,6 @@ func (c *checker) checkOldKey(old *oldKey, op history.Operation) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.report.OldKeyReads++
-	verdict.Checked = 1 // the others have been counted
 	switch verdict.Result {
 	case history.NotLinearizable:
 		old.isReported = true
@@ -207,8 +206,6 @@ func (c *checker) checkOldKey(old *oldKey, op history.Operation) {
 		c.report.add(slices.Clone(old.operations), verdict, []string{wrong}, nil)
 	case history.Undecided:
 		c.report.add(slices.Clone(old.operations), verdict, nil, []string{verdict.String()})
-	default:
-		c.report.add(nil, verdict, nil, nil)
 	}
 }
 

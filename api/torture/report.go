@@ -16,9 +16,10 @@ import (
 // Report is the result of a run.
 type Report struct {
 	Workload string
+	// Counts are the clients' requests. In the history, a list or a transaction is one operation
+	// for each key, and each key that may expire has a deletion that no client has sent.
 	load.Counts
-	// Checked is the number of operations that were checked. It excludes those whose
-	// result gives no information.
+	// Checked is the number of the history's operations that were checked, as in [history.Verdict].
 	Checked int
 	// LongestGap is the longest time without a successful write.
 	LongestGap time.Duration
@@ -31,7 +32,7 @@ type Report struct {
 	Faults *Faults
 	// NodeFaults counts the injected faults of [Config.Faults] by kind.
 	NodeFaults map[string]int
-	// Covered counts the reads, writes and keys of the workload.
+	// Covered counts the reads, writes and keys of the complete history.
 	Covered history.Coverage
 	// OldKeyReads is the number of successful reads of keys that the workload had left.
 	OldKeyReads int
@@ -51,6 +52,7 @@ type Report struct {
 	History history.History
 
 	worst     severity // of all keys so far
+	tally     tally
 	effects   []effect
 	warnings  []string
 	lostFiles fileNames
@@ -102,12 +104,6 @@ func (r Report) Err() error {
 // add adds the result of one key. The history and the verdict of the report come from
 // the first key with the worst result.
 func (r *Report) add(operations []history.Operation, v history.Verdict, violations, unclear []string) {
-	r.Checked += v.Checked
-	for _, op := range operations {
-		if op.Input.Kind == history.StaleGet && op.Output.Outcome == history.OK {
-			r.Checked++ // stale reads have their own rule, and v does not count them
-		}
-	}
 	found := good
 	switch {
 	case v.Result == history.NotLinearizable:
@@ -146,14 +142,11 @@ func firstFindings(lists ...[]string) (first []string) {
 
 // String returns a summary of a few lines. It begins with the violations, if there are any.
 func (r Report) String() string {
-	lines := []string{
-		fmt.Sprintf("operations: %d, of which %d ok, %d in conflict, %d failed, %d with unknown outcome",
-			r.Operations, r.OK, r.Conflicts, r.Failed, r.Unknown),
-		fmt.Sprintf("longest time without a successful write: %v", r.LongestGap.Round(time.Millisecond)),
-	}
+	gap := fmt.Sprintf("longest time without a successful write: %v", r.LongestGap.Round(time.Millisecond))
 	if r.Leaders > 0 {
-		lines[1] = fmt.Sprintf("leaders seen: %d; %s", r.Leaders, lines[1])
+		gap = fmt.Sprintf("leaders seen: %d; %s", r.Leaders, gap)
 	}
+	lines := append(r.describeCounts(), gap)
 	if r.Faults != nil {
 		lines = append(lines, r.Faults.String()+r.describeNodeFaults())
 	}
@@ -215,6 +208,8 @@ func (r Report) MarshalJSON() ([]byte, error) {
 	return json.Marshal(struct {
 		Workload string `json:"workload"`
 		load.Counts
+		Recorded     int              `json:"recorded"`
+		Tally        tally            `json:"history"`
 		Judged       int              `json:"judged"`
 		LongestGapMS int64            `json:"longest_gap_ms"`
 		Leaders      int              `json:"leaders"`
@@ -231,7 +226,7 @@ func (r Report) MarshalJSON() ([]byte, error) {
 		LastError    string           `json:"last_error,omitempty"`
 		formerFields
 	}{
-		r.Workload, r.Counts, r.Checked, r.LongestGap.Milliseconds(), r.Leaders, r.Faults, r.NodeFaults,
+		r.Workload, r.Counts, r.tally.All.Operations, r.tally, r.Checked, r.LongestGap.Milliseconds(), r.Leaders, r.Faults, r.NodeFaults,
 		r.effects, warnings, r.lostFiles.examples, r.Covered, r.OldKeyReads,
 		verdict, r.Violations, r.Inconclusive, lastError, formerFieldsOf(verdict, r.Inconclusive),
 	})

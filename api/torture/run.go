@@ -319,6 +319,7 @@ func (r *Run) Progress() Report {
 func (r *Run) complete(report *Report) {
 	stats := r.load.Stats()
 	report.Counts, report.LongestGap = stats.Counts, stats.LongestGap
+	report.tally.countUnrecorded(stats.Counts)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	report.Leaders = r.leader.changes
@@ -390,7 +391,7 @@ func (r *Run) Stop(ctx context.Context) Report {
 	if len(r.streams) > 0 && r.load.Stats().Writes > 0 && r.watched.Load() == 0 {
 		report.Inconclusive = append(report.Inconclusive, "no watch has reported the changes of a key completely")
 	}
-	if err := report.Covered.Err(); err != nil && !r.aborted.Load() { // then the store had no chance
+	if err := r.checker.ofWorkload.Err(); err != nil && !r.aborted.Load() { // then the store had no chance
 		report.Inconclusive = append(report.Inconclusive, err.Error())
 	}
 	r.close()

@@ -123,9 +123,12 @@ func (w *worker) send(k *key, n *node, kind load.Kind, in []history.Input, reque
 	}
 	for _, out := range outputs {
 		w.maxRevision = max(w.maxRevision, out.Revision, out.Applied)
-		if out.Outcome == history.Unknown {
-			k.hasPendingWrite.Store(true)
-		}
+	}
+	further := int64(len(in) - 1)
+	k.furtherKeys.Add(further)
+	if outputs[0].Outcome == history.Unknown { // then all are
+		k.hasPendingWrite.Store(true)
+		k.furtherUnknown.Add(further)
 	}
 }
 

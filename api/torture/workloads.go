@@ -22,6 +22,8 @@ type workload struct {
 	// keys are the ends of the names of the keys that belong together. Nil means that there is
 	// only one key. The others end with a slash and something else: see keyOf.
 	keys []history.Text
+	// expires is set if its unconditional deletions come from mayExpire, and not from requests.
+	expires bool
 	// requires is what the store must support.
 	requires requirement
 	// turn runs one operation on the key, or a few that belong together.
@@ -50,8 +52,8 @@ var workloads = []workload{
 	{name: "stale", turnsPerKey: 500, turn: (*worker).readStale, requires: balsaNodes},
 	{name: "watches", turnsPerKey: 500, turn: (*worker).writeAndList, requires: balsaNodes},
 	{name: "transfers", turnsPerKey: 150, turn: (*worker).transfer, read: (*worker).readAccounts, check: checkTransfers, requires: balsaNodes, keys: accounts},
-	{name: "locks", turnsPerKey: 20, maxUsers: 3, turn: (*worker).incrementUnderLock, check: checkLocks, requires: balsaNodes, keys: lockKeys},
-	{name: "expiry", turnsPerKey: 10, maxUsers: 3, turn: (*worker).letExpire, requires: balsaNodes},
+	{name: "locks", turnsPerKey: 20, maxUsers: 3, turn: (*worker).incrementUnderLock, check: checkLocks, requires: balsaNodes, keys: lockKeys, expires: true},
+	{name: "expiry", turnsPerKey: 10, maxUsers: 3, turn: (*worker).letExpire, requires: balsaNodes, expires: true},
 }
 
 // overwrites has only get and put. A write that takes effect twice is hidden unless it has no

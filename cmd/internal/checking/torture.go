@@ -290,8 +290,8 @@ func (t *Torture) wait(run *torture.Run, end *ending) {
 }
 
 func describeProgress(r torture.Report, elapsed time.Duration) string {
-	return fmt.Sprintf("%v: operations: %d, %.0f per second, %d checked, %d failed, %d unknown; leaders: %d, longest gap %v",
-		elapsed.Round(time.Second), r.Operations, float64(r.Operations)/elapsed.Seconds(), r.Checked, r.Failed, r.Unknown,
+	return fmt.Sprintf("%v: requests: %d, %.0f per second, %d failed, %d unknown; leaders: %d, longest gap %v",
+		elapsed.Round(time.Second), r.Operations, float64(r.Operations)/elapsed.Seconds(), r.Failed, r.Unknown,
 		r.Leaders, r.LongestGap.Round(time.Millisecond))
 }
 
@@ -338,8 +338,10 @@ func (t *Torture) report(r torture.Report) error {
 // problem may have taken hours to find and may never occur again.
 func (t *Torture) explain(r torture.Report, c history.Contradiction) error {
 	t.visualize = cmp.Or(t.visualize, defaultReport+".html")
+	extent := ""
 	if t.record == "" {
 		t.record = defaultReport + ".jsonl"
+		extent = fmt.Sprintf(" It has only %s; --record saves all.", english.Count(len(r.History.Operations), "operation"))
 		if err := t.ci.write(t.record, func(w io.Writer) error { return history.Write(w, r.History) }); err != nil {
 			return err
 		}
@@ -347,6 +349,6 @@ func (t *Torture) explain(r torture.Report, c history.Contradiction) error {
 	if *t.Output != outputText {
 		return nil
 	}
-	_, err := fmt.Fprintf(t.cmd.OutOrStdout(), "%s\nThe history is in %s.\n", c.Describe(r.History.Events), fileName(t.record))
+	_, err := fmt.Fprintf(t.cmd.OutOrStdout(), "%s\nThe history is in %s.%s\n", c.Describe(r.History.Events), fileName(t.record), extent)
 	return err
 }
