@@ -247,3 +247,15 @@ func TestStoreOfCountersIsChecked(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedWriteThatChangesOldKeyIsNamed(t *testing.T) {
+	c := startChecker(Config{}, history.Values)
+	put := history.Operation{Client: 7, Call: 1, Return: 2, Input: history.Input{Kind: history.Put, Key: "a", Value: "late"}, Output: history.Output{Outcome: history.Failed}}
+	c.checkOldKey(&oldKey{name: "a", operations: []history.Operation{put}}, history.Operation{
+		Call: 3, Return: 4, Input: history.Input{Kind: history.Get, Key: "a"}, Output: history.Output{Outcome: history.OK, Found: true, Value: "late"},
+	})
+	found, _ := c.stop(nil).Verdict.Contradiction(time.Minute)
+	if text := found.Describe(nil); !strings.Contains(text, `client 7 wrote "late"`) {
+		t.Error(text)
+	}
+}

@@ -59,6 +59,7 @@ type Verdict struct {
 	store      store
 	operations []*Operation // on the object of Key, in the order of their calls
 	refutation *refutation  // nil if the wrong response can be any of them
+	recorded   []Operation  // all, including the failed ones
 }
 
 func (v Verdict) String() string {
@@ -97,7 +98,7 @@ func Check(ctx context.Context, h History, timeout time.Duration) Verdict {
 	if err := h.validate(); err != nil {
 		return Verdict{Err: err}
 	}
-	verdict := Verdict{Result: Linearizable, Stale: StaleReads(h), store: h.store(), times: h.fileTimes}
+	verdict := Verdict{Result: Linearizable, Stale: StaleReads(h), store: h.store(), times: h.fileTimes, recorded: h.Operations}
 	objects := objectsOf(h)
 	for _, o := range objects {
 		verdict.Checked += len(o.operations)

@@ -24,8 +24,8 @@ type Contradiction struct {
 	// PossibleReads are results of Last that would have been linearizable. There may be
 	// others. It is empty if none was found, or if Last is not a read.
 	PossibleReads []Output `json:"valid_outputs,omitempty"`
-	// Reason explains what is wrong with Last if it is a stale read or the release of a lock, or has a
-	// wrong element.
+	// Reason explains what is wrong with Last if it is a stale read or the release of a lock, has a
+	// wrong element, or has seen a write that was recorded as failed.
 	Reason string `json:"reason,omitempty"`
 	// Minimal reports that none of the operations can be left out. It is false if the
 	// time was not sufficient to prove that. The first operations may then stand for all
@@ -72,6 +72,9 @@ func (v Verdict) Contradiction(timeout time.Duration) (Contradiction, bool) {
 func (v Verdict) ContradictionContext(ctx context.Context) (Contradiction, bool) {
 	c, found := v.contradiction(ctx)
 	c.times = v.times
+	if found {
+		c.nameRefusedWrite(v)
+	}
 	return c, found
 }
 

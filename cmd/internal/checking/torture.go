@@ -3,6 +3,7 @@ package checking
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -298,11 +299,7 @@ func describeProgress(r torture.Report, elapsed time.Duration) string {
 // report prints the result and writes the timeline.
 func (t *Torture) report(r torture.Report) error {
 	result, out := r.Err(), t.cmd.OutOrStdout()
-	if *t.Output == outputJSON {
-		if err := PrintJSON(out, r); err != nil {
-			return errors.Join(result, err) // a violation keeps its exit code
-		}
-	} else {
+	if *t.Output == outputText {
 		fmt.Fprintln(out, r)
 	}
 	for _, short := range []error{torture.ErrViolated, torture.ErrInconclusive} {
@@ -315,6 +312,11 @@ func (t *Torture) report(r torture.Report) error {
 	}
 	// After an interrupt, the user still wants the explanation. A second one ends the process.
 	c, _ := r.Verdict.Contradiction(explainTimeout)
+	if *t.Output == outputJSON {
+		if err := printWithContradiction(out, r, c); err != nil {
+			return errors.Join(result, err) // a violation keeps its exit code
+		}
+	}
 	if result != nil && len(r.History.Operations) > 0 {
 		if err := t.explain(r, c); err != nil {
 			return errors.Join(result, err)
@@ -331,6 +333,20 @@ func (t *Torture) report(r torture.Report) error {
 		fmt.Fprintf(out, "The timeline is in %s.\n", fileName(t.visualize))
 	}
 	return result
+}
+
+// printWithContradiction prints the report as JSON, with the same field "contradiction" as check.
+func printWithContradiction(w io.Writer, r torture.Report, c history.Contradiction) error {
+	if len(c.Operations) == 0 {
+		return PrintJSON(w, r)
+	}
+	// A struct that embeds the report would inherit its MarshalJSON.
+	report, reportErr := json.Marshal(r)
+	field, fieldErr := json.Marshal(c)
+	if err := errors.Join(reportErr, fieldErr); err != nil {
+		return err
+	}
+	return PrintJSON(w, json.RawMessage(fmt.Appendf(report[:len(report)-1], `,"contradiction":%s}`, field)))
 }
 
 // explain prints the operations that contradict each other, if any. It also saves the

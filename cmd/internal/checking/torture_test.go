@@ -95,3 +95,21 @@ func TestLogsGoWhereFilesCanBeCreated(t *testing.T) {
 		}
 	}
 }
+
+func TestEveryOutputNamesFailedWrite(t *testing.T) {
+	t.Chdir(t.TempDir())
+	h := history.History{Model: history.Values, Operations: []history.Operation{
+		{Client: 7, Call: 1, Return: 2, Input: history.Input{Kind: history.Put, Key: "a", Value: "1"}, Output: history.Output{Outcome: history.Failed}},
+		{Call: 3, Return: 4, Input: history.Input{Kind: history.Get, Key: "a"}, Output: history.Output{Outcome: history.OK, Found: true, Value: "1"}},
+	}}
+	for _, output := range []string{outputText, outputJSON} {
+		var printed strings.Builder
+		run := Torture{Output: &output, cmd: &cobra.Command{}}
+		run.cmd.SetOut(&printed)
+		err := run.report(torture.Report{Violations: []string{"wrong"}, History: h, Verdict: history.Check(t.Context(), h, 0)})
+		page, _ := os.ReadFile(defaultReport + ".html")
+		if want := "client 7 wrote"; !strings.Contains(printed.String(), want) || !strings.Contains(string(page), want) {
+			t.Errorf("%v; want %q here and in the timeline:\n%s", err, want, &printed)
+		}
+	}
+}
