@@ -173,7 +173,7 @@ func (t *Torture) run() (err error) {
 	for _, id := range t.kill {
 		t.Config.Nemesis = append(t.Config.Nemesis, torture.KillCommand(id))
 	}
-	if !t.cmd.Flags().Changed("seed") {
+	if t.isDefault("seed") {
 		t.Config.Seed = rand.Uint64()
 	}
 	if t.record != "" {
