@@ -9,10 +9,12 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"balsa/api/torture"
 	"balsa/cmd/internal/checking"
@@ -39,15 +41,20 @@ func run(args []string, in io.Reader, out, errs io.Writer) int {
 	if err == nil {
 		return 0
 	}
-	fmt.Fprintln(errs, "balsa-check:", err)
+	code := 2
 	if errors.Is(err, checking.ErrNotLinearizable) || errors.Is(err, torture.ErrViolated) {
-		return 1
+		code = 1
 	}
-	return 2
+	if flagvalue.FindChoice(args, "output") == "json" {
+		_ = checking.PrintJSON(errs, map[string]any{"error": err.Error(), "exit_code": code})
+	} else {
+		fmt.Fprintln(errs, "balsa-check:", err)
+	}
+	return code
 }
 
 func newRoot() *cobra.Command {
-	output := "text"
+	var output string
 	root := checking.NewCheck("balsa-check", &output)
 	root.Args = func(_ *cobra.Command, args []string) error {
 		if len(args) != 1 {
@@ -59,9 +66,27 @@ func newRoot() *cobra.Command {
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return flagvalue.Explain(err) })
 	root.AddCommand(newTorture(&output))
 	for _, cmd := range append(root.Commands(), root) {
+		flagvalue.AddChoice(cmd.Flags(), &output, "output", "format of the result, and of an error on stderr", "text", "json")
 		duration.UseIn(cmd.Flags())
+		cmd.PreRunE = tidyValues
 	}
+	root.SetGlobalNormalizationFunc(flagName)
 	return root
+}
+
+// flagName accepts the same spellings as balsa: underscores, and the former name of --counterexample.
+func flagName(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+	if name == "shrink" {
+		return "counterexample"
+	}
+	return pflag.NormalizedName(strings.ReplaceAll(name, "_", "-"))
+}
+
+// tidyValues accepts spaces in lists, and ~ in paths.
+func tidyValues(cmd *cobra.Command, _ []string) error {
+	var given []*pflag.Flag
+	cmd.Flags().Visit(func(f *pflag.Flag) { given = append(given, f) })
+	return errors.Join(flagvalue.TrimLists(given), flagvalue.ExpandPaths(given...))
 }
 
 func newTorture(output *string) *cobra.Command {

@@ -99,3 +99,29 @@ func TestStderrOfDriverStaysText(t *testing.T) {
 		}
 	}
 }
+
+func TestFlagsWorkAsInBalsa(t *testing.T) {
+	home := t.TempDir()
+	t.Chdir(t.TempDir())
+	t.Setenv("HOME", home)
+	t.Setenv("USERPROFILE", home)
+	for _, c := range []struct {
+		args []string
+		want string
+	}{
+		{[]string{"-", "--output", "json"}, `"result": "not-linearizable"`},
+		{[]string{"--output=JSON", "-"}, `"exit_code": 1`},
+		{[]string{"-", "--output", "xml"}, "want one of text, json"},
+		{[]string{"--no-such-flag", "--output", "json"}, `"exit_code": 2`},
+		{[]string{"-", "--shrink", "-"}, `"format":"balsa-history"`},
+		{[]string{"-", "--visualize=~/a.html"}, "The timeline is in " + home},
+		{[]string{"--output", "json", "torture", "--driver", "cat"}, `"error": "no result: `},
+		{[]string{"torture", "--driver", silentDB, "--check_driver"}, `answered "failed"`},
+		{[]string{"torture", "--driver", "cat", "--node", "sleep 600", "--faults", "kill, pause, flood"}, `"flood"`},
+	} {
+		var out strings.Builder
+		if run(c.args, strings.NewReader(header+put1+put2+readOf1), &out, &out); !strings.Contains(out.String(), c.want) {
+			t.Errorf("%q: want %q:\n%s", c.args, c.want, &out)
+		}
+	}
+}

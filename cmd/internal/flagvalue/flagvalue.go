@@ -1,5 +1,6 @@
-// Package flagvalue explains why a flag has rejected a value. The errors of pflag's own types name the
-// Go function that has failed, such as strconv.ParseBool, and not the form that it expects.
+// Package flagvalue reads the values of flags in the same way for all programs, and explains why a
+// flag has rejected one. The errors of pflag's own types name the Go function that has failed, such as
+// strconv.ParseBool, and not the form that it expects.
 package flagvalue
 
 import (

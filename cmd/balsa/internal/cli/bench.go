@@ -11,6 +11,7 @@ import (
 	"balsa/api/client"
 	"balsa/api/wire"
 	"balsa/cmd/balsa/internal/bench"
+	"balsa/cmd/internal/flagvalue"
 )
 
 const (
@@ -94,7 +95,7 @@ lazy. Concurrent writes share fsyncs.`,
 	flags.Var(&b.valueSize, "value-size", "size of the values")
 	flags.IntVar(&b.Keys, "keys", 10000, "`number` of different keys")
 	flags.Float64Var(&b.ReadRatio, "read-ratio", 0, "`fraction` of requests that are linearizable reads, 0 to 1; the others are writes")
-	choiceFlag(flags, &b.target, "target", "which nodes receive the requests: only the leader, or any (all endpoints in turn)", targetLeader, targetAny)
+	flagvalue.AddChoice(flags, &b.target, "target", "which nodes receive the requests: only the leader, or any (all endpoints in turn)", targetLeader, targetAny)
 	flags.BoolVar(&b.connection.singleRequests, "single-requests", false, "send each operation in a request of its own")
 	b.connection.addFlags(flags)
 	addOutputFlag(flags, &output)

@@ -9,13 +9,13 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"balsa/api/client"
 	"balsa/api/wire"
 	"balsa/cmd/balsa/internal/server"
 	"balsa/cmd/balsa/internal/supervise"
 	"balsa/cmd/internal/checking"
+	"balsa/cmd/internal/flagvalue"
 )
 
 // The exit codes of the process. Scripts depend on them.
@@ -117,15 +117,9 @@ func printError(w io.Writer, err error, format outputFormat) {
 	_ = printJSON(w, failure)
 }
 
-// errorFormat returns the value of --output. It does not ask the command, because there may be
-// no such command, or its arguments may be invalid.
+// errorFormat returns the value of --output, or of its variable.
 func errorFormat(args []string) outputFormat {
-	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
-	flags.ParseErrorsAllowlist.UnknownFlags = true
-	flags.Usage = func() {}
-	format := flags.String(outputFlag, os.Getenv(envName("", outputFlag)), "")
-	_ = flags.Parse(args)
-	return *format
+	return cmp.Or(flagvalue.FindChoice(args, outputFlag), os.Getenv(envName("", outputFlag)))
 }
 
 // oneLine replaces the line breaks of an error text. Joined errors contain them, and

@@ -12,6 +12,7 @@ import (
 	"balsa/api/client"
 	"balsa/cmd/balsa/internal/dump"
 	"balsa/cmd/internal/english"
+	"balsa/cmd/internal/flagvalue"
 	"balsa/kv"
 	"balsa/raft"
 )
@@ -86,7 +87,7 @@ If the cluster fails meanwhile, some keys have been written. Run the command aga
 	// No variables set these flags: a forgotten one would change what is written.
 	flags := cmd.Flags()
 	flags.BoolVar(&dryRun, "dry-run", false, "check the file and count its keys, but write nothing; needs no cluster")
-	choiceFlag(flags, &options.Format, "format", "the program that has written the keys, if jq has removed the fields that show it", dump.Auto, dump.Balsa, dump.Consul, dump.Etcd)
+	flagvalue.AddChoice(flags, &options.Format, "format", "the program that has written the keys, if jq has removed the fields that show it", dump.Auto, dump.Balsa, dump.Consul, dump.Etcd)
 	flags.BoolVar(&options.AllowIncomplete, "allow-incomplete", false, "import a file even if it is cut off, or lacks keys or all values")
 	flags.BoolVar(&options.IncludeExpiring, includeExpiringFlag, false, "also write locks and other keys that expire; they become permanent")
 	return cmd

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
+	"balsa/cmd/internal/flagvalue"
 	"balsa/cmd/internal/logqueue"
 )
 
@@ -25,7 +26,7 @@ const (
 )
 
 func colorFlag(flags *pflag.FlagSet, mode *colorMode, name, what string) {
-	choiceFlag(flags, mode, name, "colour "+what+"; auto: only on a terminal, and not if $NO_COLOR is set",
+	flagvalue.AddChoice(flags, mode, name, "colour "+what+"; auto: only on a terminal, and not if $NO_COLOR is set",
 		colorAuto, colorAlways, colorNever)
 }
 
@@ -57,8 +58,8 @@ const (
 )
 
 func (s *logSettings) addFlags(flags *pflag.FlagSet) {
-	choiceFlag(flags, &s.level, "log-level", "minimum level of messages to log", "info", "debug", "warn", "error")
-	choiceFlag(flags, &s.format, "log-format", "format of the log, which goes to stderr", logText, logJSON)
+	flagvalue.AddChoice(flags, &s.level, "log-level", "minimum level of messages to log", "info", "debug", "warn", "error")
+	flagvalue.AddChoice(flags, &s.format, "log-format", "format of the log, which goes to stderr", logText, logJSON)
 	colorFlag(flags, &s.color, "log-color", "the log, and print only the time of day")
 }
 

@@ -3,7 +3,7 @@
 //
 //	root.go, exit.go           the root command, exit codes
 //	arguments.go, escape.go    flags before the command; control characters on a terminal
-//	settings.go, values.go     flags, environment variables, configuration file; paths.go replaces ~
+//	settings.go, values.go     flags, environment variables, configuration file
 //	logging.go, repeats.go     the log: flags, colours, and a limit for repeated messages
 //	signals.go                 signals that must not end a node
 //	serve.go, demo.go          balsa serve and balsa demo

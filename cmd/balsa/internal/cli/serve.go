@@ -9,6 +9,7 @@ import (
 
 	"balsa/cmd/balsa/internal/server"
 	"balsa/cmd/internal/child"
+	"balsa/cmd/internal/flagvalue"
 	"balsa/kv"
 	"balsa/raft"
 	"balsa/rpc/certs"
@@ -145,7 +146,7 @@ all goroutines for a bug report, and exits.`,
 	flags.DurationVar(&cfg.Election, "election-timeout", cfg.Election, "minimum election timeout; each timeout is random, up to twice this value")
 	flags.BoolVar(&cfg.FastFailover, "fast-failover", cfg.FastFailover, "start an election as soon as the connection to the leader breaks, without waiting for the election timeout")
 	flags.IntVar(&cfg.LogRetention, "log-retention", cfg.LogRetention, "log `entries` to keep for slow followers, at most 64 MiB; a follower that is further behind receives a snapshot")
-	choiceFlag(flags, &detection, "log-loss-detection", "how often to sync log.marker, which reveals log entries lost by the disk: strict before each acknowledgement, lazy within about 50 ms", lossDetectionStrict, lossDetectionLazy)
+	flagvalue.AddChoice(flags, &detection, "log-loss-detection", "how often to sync log.marker, which reveals log entries lost by the disk: strict before each acknowledgement, lazy within about 50 ms", lossDetectionStrict, lossDetectionLazy)
 	flags.Var(&quota, "storage-quota", "size of the store above which the cluster accepts only deletions, as it does when disks are full; 0 means unlimited")
 	flags.Var(&rate, "snapshot-rate", "maximum amount of snapshot data to send per second; 0 means unlimited")
 	flags.DurationVar(&cfg.RequestTimeout, "request-timeout", cfg.RequestTimeout, "how long a request may wait for the cluster before it fails")

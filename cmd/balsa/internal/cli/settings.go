@@ -72,7 +72,10 @@ func fromEnvironment(cmd *cobra.Command, scope string) {
 				return usageErrorf(cmd, "%w", err)
 			}
 		}
-		if err := errors.Join(trimLists(flags), expandPaths(flags...)); err != nil {
+		if f := cmd.Flags().Lookup(tokenFileFlag); f != nil && f.Value.String() == standardStream {
+			return usageErrorf(cmd, "--%s %s: name a file: nodes read it again after each change, so it cannot be stdin or stdout", f.Name, f.Value)
+		}
+		if err := errors.Join(flagvalue.TrimLists(flags), flagvalue.ExpandPaths(flags...)); err != nil {
 			return usageErrorf(cmd, "%w", err)
 		}
 		return nil
@@ -142,32 +145,9 @@ func readEnvironment(flags []*pflag.Flag, scope string, given map[*pflag.Flag]bo
 	return nil
 }
 
-// trimLists removes the spaces around the items of lists, and empty items, as in "a, b,". A list
-// with only empty items stays invalid: without seeds, a node would start a new cluster.
-func trimLists(flags []*pflag.Flag) error {
-	for _, f := range flags {
-		list, ok := f.Value.(pflag.SliceValue)
-		if !ok || f.Value.Type() != "stringSlice" {
-			continue
-		}
-		var items []string
-		for _, item := range list.GetSlice() {
-			if item = strings.TrimSpace(item); item != "" {
-				items = append(items, item)
-			}
-		}
-		if len(items) > 0 {
-			if err := list.Replace(items); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
 // readConfig reads the file that the flag config names.
 func readConfig(cmd *cobra.Command, config *pflag.Flag, given map[*pflag.Flag]bool) error {
-	if err := expandPaths(config); err != nil {
+	if err := flagvalue.ExpandPaths(config); err != nil {
 		return err
 	}
 	in, err := openInput(cmd, config.Value.String())

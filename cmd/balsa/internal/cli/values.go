@@ -14,6 +14,7 @@ import (
 
 	"balsa/cmd/internal/checking"
 	"balsa/cmd/internal/english"
+	"balsa/cmd/internal/flagvalue"
 )
 
 // byteSize is a flag value: a number of bytes, with an optional unit such as MiB or MB.
@@ -94,31 +95,6 @@ func (id *ownID) Set(text string) error {
 	return nil
 }
 
-// choice is a flag value that accepts only the listed words, in upper or lower case.
-type choice struct {
-	value   *string
-	choices []string
-}
-
-func (c choice) Type() string   { return strings.Join(c.choices, "|") }
-func (c choice) String() string { return *c.value }
-
-func (c choice) Set(text string) error {
-	for _, word := range c.choices {
-		if strings.EqualFold(strings.TrimSpace(text), word) {
-			*c.value = word
-			return nil
-		}
-	}
-	return fmt.Errorf("invalid value %q: want one of %s", text, strings.Join(c.choices, ", "))
-}
-
-// choiceFlag adds a flag that accepts only the given words. The first is the default.
-func choiceFlag(flags *pflag.FlagSet, value *string, name, usage string, choices ...string) {
-	*value = choices[0]
-	flags.Var(choice{value, choices}, name, usage)
-}
-
 // outputFormat is the value of --output.
 type outputFormat = string
 
@@ -130,7 +106,7 @@ const (
 const outputFlag = "output"
 
 func addOutputFlag(flags *pflag.FlagSet, format *outputFormat) {
-	choiceFlag(flags, format, outputFlag, "format of the result, and of an error on stderr", outputText, outputJSON)
+	flagvalue.AddChoice(flags, format, outputFlag, "format of the result, and of an error on stderr", outputText, outputJSON)
 }
 
 func printJSON(w io.Writer, v any) error { return checking.PrintJSON(w, v) }

@@ -1,4 +1,4 @@
-package cli
+package flagvalue
 
 import (
 	"errors"
@@ -11,17 +11,14 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// expandPaths replaces ~ in the flags whose help calls their value a file or a directory. No shell
+// ExpandPaths replaces ~ in the flags whose help calls their value a file or a directory. No shell
 // does that in a configuration file, in a unit of systemd, or in --data-dir=~/balsa.
-func expandPaths(flags ...*pflag.Flag) error {
+func ExpandPaths(flags ...*pflag.Flag) error {
 	for _, f := range flags {
 		if kind, _ := pflag.UnquoteUsage(f); kind != "file" && kind != "directory" || f.Value.Type() != "string" {
 			continue
 		}
 		path, err := expandPath(f.Value.String())
-		if err == nil && f.Name == tokenFileFlag && path == standardStream {
-			err = errors.New("name a file: nodes read it again after each change, so it cannot be stdin or stdout")
-		}
 		if err == nil {
 			err = f.Value.Set(path)
 		}
