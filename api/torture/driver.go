@@ -210,7 +210,6 @@ func (d *driver) close() {
 	}
 	killer := time.AfterFunc(closeTimeout, d.process.kill)
 	defer killer.Stop()
-	d.process.errors.nextRequest() // a farewell explains no error
 	d.process.in.Close()
 	_ = d.wait() // all requests have been answered
 }

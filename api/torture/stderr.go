@@ -12,7 +12,7 @@ import (
 type stderrTail struct {
 	mu    sync.Mutex
 	line  *lastLine // shared with the errors of the current request
-	isNew bool      // the line has changed during this request
+	isNew bool      // the line was completed during this request
 }
 
 func newStderrTail() *stderrTail { return &stderrTail{line: &lastLine{}} }
@@ -20,7 +20,7 @@ func newStderrTail() *stderrTail { return &stderrTail{line: &lastLine{}} }
 func (s *stderrTail) Write(b []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.isNew = true
+	s.isNew = bytes.HasSuffix(b, []byte("\n"))
 	return s.line.Write(b)
 }
 

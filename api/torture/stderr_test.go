@@ -55,7 +55,9 @@ func TestErrorKeepsLineOfItsRequest(t *testing.T) {
 	s := newStderrTail()
 	err := s.attachTo(io.EOF)
 	s.nextRequest()
-	fmt.Fprintln(s, "not primary") // it has arrived late
+	fmt.Fprint(s, "not ") // it arrives late, and in pieces
+	s.nextRequest()
+	fmt.Fprintln(s, "primary")
 	s.nextRequest()
 	fmt.Fprintln(s, "connected")
 	if !strings.HasSuffix(err.Error(), "not primary") {
