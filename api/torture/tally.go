@@ -72,7 +72,7 @@ func (o origins) String() string {
 	return equation(o.Operations, term{o.recordedRequests() + o.Unrecorded, "requests"},
 		term{o.FurtherKeys, "further keys in lists and transactions"},
 		term{o.Expiries, "possible expiries"},
-		term{-o.Unrecorded, "requests that are not recorded"})
+		term{-o.Unrecorded, "requests not recorded (sessions, discarded keys)"})
 }
 
 // describeCounts returns the lines of the summary that lead from the requests to the checked operations.
