@@ -34,11 +34,12 @@ func (r *Run) await(ctx context.Context, attempt func() error) error {
 		if err == nil || isPermanent(err) {
 			return err
 		}
+		load.Pause(waiting, storeRetryPause) // first, so that a driver's stderr has arrived
 		if !warned && ctx.Err() == nil && (r.cluster == nil || time.Since(began) > usualStart) {
 			r.cfg.Logger.Warn("waiting for the store", "timeout", r.cfg.RecoveryTimeout, "error", err)
 			warned = true
 		}
-		if load.Pause(waiting, storeRetryPause); ctx.Err() != nil {
+		if ctx.Err() != nil {
 			return err
 		} else if waiting.Err() != nil {
 			return fmt.Errorf("%w; if the store needs more than %v to start, raise --recovery-timeout", err, r.cfg.RecoveryTimeout)
@@ -79,7 +80,7 @@ func (r *Run) awaitNodes(ctx context.Context) error {
 		switch {
 		case r.cluster != nil:
 			asking.Go(func() {
-				if err := r.await(ctx, func() error { return n.probe(ctx, r) }); err != nil {
+				if err := r.await(ctx, func() error { return r.reach(ctx, n) }); err != nil {
 					errs[i] = fmt.Errorf("torture: client %d cannot read from the store: %w", i, err)
 				}
 			})
@@ -90,4 +91,13 @@ func (r *Run) awaitNodes(ctx context.Context) error {
 	}
 	asking.Wait()
 	return cmp.Or(errs...)
+}
+
+// reach is a probe that lets a driver try the other nodes at once.
+func (r *Run) reach(ctx context.Context, n *node) error {
+	if d, ok := n.store.(*driver); ok {
+		_, err := d.doWithRetries(ctx, r.probeRequest(), history.NewRecorder(), r.cfg)
+		return err
+	}
+	return n.probe(ctx, r)
 }

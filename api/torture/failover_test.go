@@ -56,3 +56,13 @@ func TestKeysAreDeletedThroughLeader(t *testing.T) {
 		t.Errorf("%q were not deleted", r.leftovers)
 	}
 }
+
+func TestClientsFailOverWithinOneAttempt(t *testing.T) {
+	t.Parallel()
+	r := &Run{cfg: Config{Timeout: time.Minute, RecoveryTimeout: time.Hour}}
+	d := &driver{command: afterFollowers(history.Failed, driverFor(t, &valueStore{})), trace: io.Discard, errs: io.Discard}
+	defer d.close()
+	if err := r.reach(t.Context(), &node{store: d}); err != nil {
+		t.Error(err)
+	}
+}

@@ -96,8 +96,12 @@ func (w *worker) probe(ctx context.Context) {
 }
 
 func (n *node) probe(ctx context.Context, r *Run) error {
-	_, err := n.do(ctx, history.Input{Kind: history.Get, Key: history.Text(r.prefix + "probe")}, r.cfg.Timeout)
+	_, err := n.do(ctx, r.probeRequest(), r.cfg.Timeout)
 	return err
+}
+
+func (r *Run) probeRequest() history.Input {
+	return history.Input{Kind: history.Get, Key: history.Text(r.prefix + "probe")}
 }
 
 // finishTasks does all tasks after the clients have ended, or gives them up when the time is over.
