@@ -1,15 +1,12 @@
 package checking
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/signal"
-	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -204,21 +201,10 @@ func hint(h history.History, c history.Contradiction) string {
 		return `In a store with revisions, a deletion without "found" and a conflict without "revision" mean that the key did not exist.`
 	}
 	value, ok := c.ReadOfUnwritten()
-	if !ok {
+	if !ok || c.Reason != "" || h.Initial != nil {
 		return ""
 	}
 	shown := history.Output{Outcome: history.OK, Found: true, Value: value} // as in the lines above the hint
-	writes := []history.Kind{history.Put, history.Create, history.CompareAndSet}
-	for _, op := range h.Operations {
-		isFailedWrite := op.Output.Outcome == history.Failed && slices.Contains(writes, op.Input.Kind)
-		if isFailedWrite && op.Input.Key == c.Last.Input.Key && op.Input.Value == value && op.Call <= c.Last.Return {
-			return fmt.Sprintf("Client %s wrote %s, but its outcome was recorded as failed. If that is not certain, record it as unknown.",
-				cmp.Or(op.ClientName, strconv.Itoa(op.Client)), shown)
-		}
-	}
-	if h.Initial != nil {
-		return ""
-	}
 	argument := "'" + strings.ReplaceAll(string(value), "'", `'\''`) + "'"
 	if history.Printable(argument) != argument {
 		argument = "VALUE"
