@@ -19,7 +19,8 @@ type Report struct {
 	// Counts are the clients' requests. In the history, a list or a transaction is one operation
 	// for each key, and each key that may expire has a deletion that no client has sent.
 	load.Counts
-	// Checked is the number of the history's operations that were checked, as in [history.Verdict].
+	// Checked is the number of the history's operations that were checked, including stale reads.
+	// It excludes those whose result gives no information.
 	Checked int
 	// LongestGap is the longest time without a successful write.
 	LongestGap time.Duration

@@ -11,7 +11,7 @@ import (
 type tally struct {
 	All     origins `json:"all"`
 	Unknown origins `json:"unknown"`
-	// These operations are not in [Report.Checked].
+	// StaleReads are part of [Report.Checked], and the other operations are not.
 	StaleReads      int `json:"stale_reads"`
 	WithoutEffect   int `json:"without_effect"`
 	UnansweredReads int `json:"unanswered_reads"`
@@ -47,6 +47,7 @@ func (r *Report) count(k *key, h history.History) {
 			t.UnansweredReads++
 		case op.Input.Kind == history.StaleGet:
 			t.StaleReads++
+			r.Checked++
 		default:
 			r.Checked++
 		}
@@ -69,21 +70,23 @@ func (t *tally) countUnrecorded(requests load.Counts) {
 func (o origins) recordedRequests() int { return o.Operations - o.FurtherKeys - o.Expiries }
 
 func (o origins) String() string {
-	return equation(o.Operations, term{o.recordedRequests() + o.Unrecorded, "requests"},
+	return equation(o.Operations, term{o.recordedRequests() + o.Unrecorded, "of the clients"},
 		term{o.FurtherKeys, "further keys in lists and transactions"},
 		term{o.Expiries, "possible expiries"},
-		term{-o.Unrecorded, "requests not recorded (sessions, discarded keys)"})
+		term{-o.Unrecorded, "not recorded (sessions, discarded keys)"})
 }
 
 // describeCounts returns the lines of the summary that lead from the requests to the checked operations.
 func (r Report) describeCounts() []string {
 	t := r.tally
-	lines := []string{fmt.Sprintf("requests: %d, of which %d ok, %d in conflict, %d failed, %d with unknown outcome",
+	lines := []string{fmt.Sprintf("operations: %d, of which %d ok, %d in conflict, %d failed, %d with unknown outcome",
 		r.Operations, r.OK, r.Conflicts, r.Failed, r.Unknown)}
-	lines = append(lines, "operations: "+equation(t.All.Operations, term{r.Checked, "checked"},
-		term{t.StaleReads, "stale reads, checked separately"},
+	lines = append(lines, "in the history: "+equation(t.All.Operations, term{r.Checked, "checked"},
 		term{t.WithoutEffect, "without effect"},
 		term{t.UnansweredReads, "unanswered reads"}))
+	if t.StaleReads > 0 {
+		lines = append(lines, "  checked: "+equation(r.Checked, term{r.Checked - t.StaleReads, "for linearizability"}, term{t.StaleReads, "stale reads"}))
+	}
 	if t.All.Operations != r.Operations {
 		lines = append(lines, fmt.Sprint("  by origin: ", t.All))
 	}

@@ -47,7 +47,7 @@ func TestCountsAddUpAndMatchRecording(t *testing.T) {
 			}
 			var covered history.Coverage
 			covered.Add(h)
-			if v := history.Check(t.Context(), h, time.Minute); v.Checked != report.Checked || covered.String() != report.Covered.String() {
+			if v := history.Check(t.Context(), h, time.Minute); v.Checked+report.tally.StaleReads != report.Checked || covered.String() != report.Covered.String() {
 				t.Errorf("the recording is %v; %v:\n%v", v, covered, report)
 			}
 			if encoded, _ := json.Marshal(report); !strings.Contains(string(encoded), fmt.Sprintf(`"recorded":%d,`, len(h.Operations))) {

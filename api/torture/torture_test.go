@@ -70,7 +70,7 @@ func TestCorrectNodePassesEveryWorkload(t *testing.T) {
 			if err := report.Err(); err != nil {
 				t.Error(err)
 			}
-			if report.Operations < operations || report.Checked+report.tally.StaleReads < operations/4 || report.Unknown > 0 || len(report.History.Operations) == 0 {
+			if report.Operations < operations || report.Checked < operations/4 || report.Unknown > 0 || len(report.History.Operations) == 0 {
 				t.Errorf("%+v", report)
 			}
 			node.written.Range(func(key, _ any) bool {
@@ -128,7 +128,7 @@ func TestFaultyNodeIsDetected(t *testing.T) {
 			if len(keys) != 1 {
 				t.Errorf("the history has the operations of %d keys, want those of one", len(keys))
 			}
-			if report.Checked+report.tally.StaleReads < 100 {
+			if report.Checked < 100 {
 				t.Errorf("%d operations checked", report.Checked)
 			}
 		})

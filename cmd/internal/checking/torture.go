@@ -291,7 +291,7 @@ func (t *Torture) wait(run *torture.Run, end *ending) {
 }
 
 func describeProgress(r torture.Report, elapsed time.Duration) string {
-	return fmt.Sprintf("%v: requests: %d, %.0f per second, %d failed, %d unknown; leaders: %d, longest gap %v",
+	return fmt.Sprintf("%v: operations: %d, %.0f per second, %d failed, %d unknown; leaders: %d, longest gap %v",
 		elapsed.Round(time.Second), r.Operations, float64(r.Operations)/elapsed.Seconds(), r.Failed, r.Unknown,
 		r.Leaders, r.LongestGap.Round(time.Millisecond))
 }
