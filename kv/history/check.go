@@ -55,7 +55,8 @@ type Verdict struct {
 
 	// The rest is for explaining the result.
 	times      fileTimes
-	onlyStale  bool // only stale reads are wrong
+	assumption string // see History
+	onlyStale  bool   // only stale reads are wrong
 	store      store
 	operations []*Operation // on the object of Key, in the order of their calls
 	refutation *refutation  // nil if the wrong response can be any of them
@@ -98,7 +99,7 @@ func Check(ctx context.Context, h History, timeout time.Duration) Verdict {
 	if err := h.validate(); err != nil {
 		return Verdict{Err: err}
 	}
-	verdict := Verdict{Result: Linearizable, Stale: StaleReads(h), store: h.store(), times: h.fileTimes, recorded: h.Operations}
+	verdict := Verdict{Result: Linearizable, Stale: StaleReads(h), store: h.store(), times: h.fileTimes, assumption: h.assumption, recorded: h.Operations}
 	objects := objectsOf(h)
 	for _, o := range objects {
 		verdict.Checked += len(o.operations)

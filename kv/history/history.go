@@ -9,6 +9,8 @@ type History struct {
 	Events     []Event
 
 	fileTimes
+	// assumption says how an ambiguous file was read, in case that explains a contradiction.
+	assumption string
 }
 
 // Model selects how a history is checked. It depends on the objects that the store offers,

@@ -2,6 +2,7 @@ package history
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -64,11 +65,11 @@ func readJepsen(r io.Reader, size int64, initial *Text) (History, error) {
 	if text.Len() > MaxJepsen {
 		return History{}, fmt.Errorf("history: %w: %w", ErrFormat, errTooLarge)
 	}
-	s := survey{possible: slices.Clone(workloads), functions: map[Text]Text{}}
+	s := survey{possible: slices.Clone(workloads), functions: map[Text]Text{}, written: map[Text]bool{}, readByName: map[Text]bool{}}
 	if err := eachEntry(text.String(), s.add); err != nil {
 		return History{}, err
 	}
-	j := jepsen{workload: s.workload(), hasKeys: s.hasKeys(), clock: s.clock, pending: map[int]pendingCall{}, begun: map[string]int{}, processes: map[int]*process{}}
+	j := jepsen{workload: s.workload(), hasKeys: s.hasKeys(), namesAccounts: s.namesAccounts, clock: s.clock, pending: map[int]pendingCall{}, begun: map[string]int{}, processes: map[int]*process{}}
 	j.history = History{Model: j.workload.model, Initial: j.workload.initial, Operations: make([]Operation, 0, s.operations)}
 	if err := eachEntry(text.String(), j.add); err != nil {
 		return History{}, err
@@ -93,13 +94,16 @@ func readJepsen(r io.Reader, size int64, initial *Text) (History, error) {
 
 // jepsen converts a history, one entry after another.
 type jepsen struct {
-	workload workload
-	hasKeys  bool // the values are [key value]
-	history  History
-	names    clientNames
-	unclear  []int               // see [History.resolveNothings]
-	pending  map[int]pendingCall // of each process
-	begun    map[string]int      // the current event of each function of the nemesis
+	workload      workload
+	hasKeys       bool // the values are [key value]
+	namesAccounts bool // see survey
+	history       History
+	names         clientNames
+	unclear       []int               // see [History.resolveNothings]
+	pending       map[int]pendingCall // of each process
+	begun         map[string]int      // the current event of each function of the nemesis
+
+	firstLockValue Text // if it is a name, which may be that of the lock or of its holder
 
 	processes map[int]*process // those that have had a call
 	crashed   []int            // those that have crashed, and have no successor yet
@@ -148,6 +152,11 @@ func (j *jepsen) add(e jepsenEntry) error {
 	}
 	if pair := e.pair(); pair != nil && j.hasKeys && e.key == "" {
 		e.key, e.value = ednText(pair[0]), pair[1]
+	}
+	if e.kind == ":invoke" && e.f == ":acquire" && e.isBareName() {
+		if j.firstLockValue = cmp.Or(j.firstLockValue, ednText(e.value)); j.firstLockValue != ednText(e.value) {
+			j.history.assumption = "all operations count as using one lock. If :value is the lock's name, write [name nil]"
+		}
 	}
 	if err := j.follow(e, &op, time); err != nil {
 		return err
@@ -201,7 +210,11 @@ func (j *jepsen) answer(call pendingCall, e jepsenEntry) error {
 	}
 	op.Output.Outcome = OK
 	if key := cmp.Or(e.key, op.Input.Key); key != op.Input.Key || (j.hasKeys && e.key == "" && op.Input.Kind == Get && (e.value != nil || call.key == "")) {
-		return fmt.Errorf("the response is for key %s, but the request was for %s", shortened(cmp.Or(e.key, "nil")), shortened(op.Input.Key))
+		return fmt.Errorf("the response is for key %s, but the request was for %s; with several keys, each :value is [key value]",
+			shortened(cmp.Or(e.key, "nil")), shortened(op.Input.Key))
+	}
+	if list, _ := e.value.([]any); j.namesAccounts && e.f == ":read" && len(list) > 0 {
+		return errors.New("a list of balances is for the accounts 0, 1 and so on, but these have names: return {account balance, ...}")
 	}
 	if err := j.workload.result(op, e.value); err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -21,10 +22,15 @@ type survey struct {
 	// hasBareRead reports the same of a :read, whose call needs no value. findsNoValue reports that a
 	// :read has returned [key nil], so there are several objects nonetheless.
 	hasBareRead, findsNoValue bool
+	// written are the keys in the [key value] of other calls than :read, and readByName the values of
+	// the bare reads.
+	written, readByName map[Text]bool
 	// firstRead is the first result of a :read: if there is one object, and if there are several.
 	firstRead [2]any
 	// getsNil reports that a :get has returned a nothing other than "", or could do so after a :delete.
 	getsNil bool
+	// namesAccounts reports that a :transfer has an account that is not a number.
+	namesAccounts bool
 }
 
 // isClient reports whether an entry belongs to a client. In Jepsen, clients have numbers. Other
@@ -64,6 +70,18 @@ func (e jepsenEntry) pair() []any {
 	return pair
 }
 
+// maxSurveyedKeys limits the memory of a survey. The first keys show how a file is written.
+const maxSurveyedKeys = 1000
+
+// isBareName reports whether the value is a single word, and the entry has no other key.
+func (e jepsenEntry) isBareName() bool {
+	switch e.value.(type) {
+	case string, ednSymbol:
+		return e.key == "" && !isNothing(e.value)
+	}
+	return false
+}
+
 func (s *survey) add(e jepsenEntry) error {
 	switch {
 	case e.process == nil:
@@ -88,9 +106,15 @@ func (s *survey) add(e jepsenEntry) error {
 	values := [2]any{e.value, e.value}
 	if pair := e.pair(); pair != nil && e.key == "" {
 		values[1] = pair[1]
+		if e.f != ":read" && len(s.written) < maxSurveyedKeys {
+			s.written[ednText(pair[0])] = true
+		}
 		s.findsNoValue = s.findsNoValue || (e.f == ":read" && e.kind == ":ok" && pair[0] != nil && pair[1] == nil)
 	} else if pair == nil && e.kind == ":invoke" && e.f == ":read" {
 		s.hasBareRead = true
+		if e.isBareName() && len(s.readByName) < maxSurveyedKeys {
+			s.readByName[ednText(e.value)] = true
+		}
 	} else if pair == nil && e.kind == ":invoke" {
 		s.hasSingle = true
 	}
@@ -98,6 +122,10 @@ func (s *survey) add(e jepsenEntry) error {
 		if e.f == ":read" && e.kind == ":ok" && s.firstRead[i] == nil && !isNothing(v) {
 			s.firstRead[i] = v
 		}
+	}
+	if transfer, ok := values[1].(ednMap); ok && e.f == ":transfer" && transfer[":from"] != nil {
+		_, err := strconv.Atoi(string(accountName(ednText(transfer[":from"]))))
+		s.namesAccounts = s.namesAccounts || err != nil
 	}
 	s.getsNil = s.getsNil || e.f == ":delete" || (e.f == ":get" && (e.kind == ":ok" && isNothing(values[1]) && values[1] != "" || e.findsNoKey()))
 	if e.kind == ":invoke" || e.findsNoKey() {
@@ -118,7 +146,19 @@ func unsupported(e jepsenEntry) error {
 }
 
 // hasKeys reports whether the values are [key value].
-func (s *survey) hasKeys() bool { return !s.hasSingle && (!s.hasBareRead || s.findsNoValue) }
+func (s *survey) hasKeys() bool {
+	return !s.hasSingle && (!s.hasBareRead || s.findsNoValue || s.readsByName())
+}
+
+// readsByName reports whether the call of a :read has only the key, instead of [key nil].
+func (s *survey) readsByName() bool {
+	for key := range s.readByName {
+		if s.written[key] {
+			return true
+		}
+	}
+	return false
+}
 
 // workload returns the first workload that supports all operations.
 func (s *survey) workload() workload {

@@ -24,11 +24,8 @@ func (c *Contradiction) nameRefusedWrite(v Verdict) {
 	if write == nil || write.Output.Outcome == Conflict && !isWritten {
 		return
 	}
-	if c.Reason != "" {
-		c.Reason += "; "
-	}
-	c.Reason += fmt.Sprintf("%s wrote %s, but its outcome was recorded as %s. If that is not certain, record it as unknown",
-		write.client(), write.Input.Value.quoted(), write.Output.Outcome)
+	c.addReason(fmt.Sprintf("%s wrote %s, but its outcome was recorded as %s. If that is not certain, record it as unknown",
+		write.client(), write.Input.Value.quoted(), write.Output.Outcome))
 }
 
 func (o *Operation) isRefused() bool {

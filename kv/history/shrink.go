@@ -74,8 +74,16 @@ func (v Verdict) ContradictionContext(ctx context.Context) (Contradiction, bool)
 	c.times = v.times
 	if found {
 		c.nameRefusedWrite(v)
+		c.addReason(v.assumption)
 	}
 	return c, found
+}
+
+func (c *Contradiction) addReason(reason string) {
+	if c.Reason != "" && reason != "" {
+		c.Reason += "; "
+	}
+	c.Reason += reason
 }
 
 func (v Verdict) contradiction(ctx context.Context) (Contradiction, bool) {
