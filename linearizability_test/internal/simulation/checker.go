@@ -146,11 +146,11 @@ func (c *checker) replay(last raft.EntryID) (string, bool) {
 	}
 	defer s.Close()
 	if _, err := s.Apply(entries); err != nil {
-		panic(err)
+		return "an error: " + err.Error(), true
 	}
 	hash, err := hashOf(s)
 	if err != nil {
-		panic(err)
+		return "an error: " + err.Error(), true
 	}
 	return hash, true
 }

@@ -94,10 +94,14 @@ func (w *world) finish() {
 	if members = w.waitForAgreement("after the last writes"); members == nil {
 		return
 	}
+	reader := w.newClient(w.plan.clients)
 	for _, p := range members {
 		p.checkState()
 		w.checker.checkAcknowledged(p)
-		for _, key := range w.api.Keys() {
+		if reader.listShared(context.Background(), p) == nil {
+			w.violation("n%d rejects a list after the end of the faults", p.id)
+		}
+		for _, key := range append(w.api.Keys(), "absent") {
 			if !w.send(p, routes.For(history.Get)[0], history.Input{Kind: history.Get, Key: key}) {
 				w.violation("n%d rejects a read after the end of the faults", p.id)
 				return

@@ -26,6 +26,9 @@ type sample struct {
 	closed, opened            uint64 // sessions
 	revision                  uint64 // of the changed key
 
+	// timeout is that of the next reads and rewrites.
+	timeout time.Duration
+
 	// writer is the session of the writes, and last the latest of them.
 	writer *client
 	last   *routes.Operation
@@ -35,7 +38,7 @@ type sample struct {
 func (w *world) newSample() *sample {
 	prefix := history.Text(fmt.Sprintf("%s%d/", samplePrefix, w.samples.Add(1)))
 	s := &sample{
-		w: w, rng: w.source(), writer: w.newClient(0),
+		w: w, rng: w.source(), writer: w.newClient(0), timeout: requestTimeout,
 		changed: prefix + "changed", deleted: prefix + "deleted", created: prefix + "created",
 	}
 	s.writer.request.Session, s.closed = s.openSession(w.leader), s.openSession(w.leader)
@@ -98,6 +101,18 @@ func (s *sample) read(p *process, keys ...history.Text) (wait func() bool) {
 	}
 }
 
+// readBriefly reads the changed key, also together with a write, and gives up before a partition ends. A server
+// must then report the timeout, and not fall back on its own state.
+func (s *sample) readBriefly(p *process) (wait func() bool) {
+	brief := *s
+	brief.timeout = 50 * time.Millisecond
+	batch := []history.Input{{Kind: history.Put, Key: s.changed + "/other", Value: "other"}, {Kind: history.Get, Key: s.changed}}
+	brief.start(new(sync.WaitGroup), func(ctx context.Context) {
+		s.w.api.Batch(ctx, p.endpoint(), batch)
+	})
+	return brief.read(p, s.changed)
+}
+
 // fillCaches reads the old state, in case a layer of the process has a cache.
 func (s *sample) fillCaches(p *process) { s.read(p, s.changed, s.deleted, s.created)() }
 
@@ -154,10 +169,10 @@ func (s *sample) rewrite(p *process) (wait func()) {
 
 // start sends a request in the background. The run waits for it even if the round ends early.
 func (s *sample) start(group *sync.WaitGroup, request func(context.Context)) {
+	ctx, cancel := context.WithTimeout(context.Background(), s.timeout)
 	group.Add(1)
 	s.w.clients.Go(func() {
 		defer group.Done()
-		ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 		defer cancel()
 		request(ctx)
 	})

@@ -47,7 +47,7 @@ func (s Scenario) plan(rng *rand.Rand) plan {
 		voters: 3, clients: 12, keys: 3, thinkTime: 200 * time.Millisecond, largeValue: 600,
 		duration:  10 * time.Minute, // only a limit for the clients' patience
 		network:   quality{delay: 200 * time.Microsecond, jitter: 600 * time.Microsecond},
-		diskDelay: 500 * time.Microsecond, memTable: 256 << 10, usesRPC: true,
+		diskDelay: 500 * time.Microsecond, aftermath: 500 * time.Millisecond, memTable: 256 << 10, usesRPC: true,
 		limits: raft.Config{CacheBytes: pick(rng, 1000, 0)},
 	}
 	if s.adjust != nil {

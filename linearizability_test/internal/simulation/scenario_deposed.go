@@ -41,6 +41,7 @@ func depose(fault func(w *world, leader *process, followers []*process) []*proce
 		}
 		old.paused.Store(false)
 		time.Sleep(10 * time.Millisecond)
+		defer s.readBriefly(old)()
 		defer s.rewrite(old)()
 		time.Sleep(lateReplies)
 		w.net.setLag(old.id, 0)

@@ -1,10 +1,18 @@
 package simulation
 
+import (
+	"context"
+	"time"
+
+	"balsa/raft"
+	"balsa/raft/node"
+)
+
 const caughtUp = "a node missed changes and deletions, installed a snapshot, and was read through every route"
 
 // snapshotScenarios keep a server away until the log no longer has the entries that it needs.
 var snapshotScenarios = []Scenario{
-	{Name: "snapshot", Shows: caughtUp, Rounds: 4, round: (*world).catchUp, adjust: func(p *plan) {
+	{Name: "snapshot", Shows: caughtUp, Rounds: 6, round: (*world).catchUp, adjust: func(p *plan) {
 		shortLog(p)
 		p.expiringKeys = 3
 	}},
@@ -30,12 +38,26 @@ func (w *world) catchUp(n int) bool {
 	w.net.reset(away.id)
 	s.change(w.leaderBesides(away.id))
 	w.burst(150)
+	if n < 2 {
+		time.Sleep(2 * node.DefaultElection) // until it knows no leader
+		s.readBriefly(w.awaitStart(away.id))()
+	}
+	if n >= 4 {
+		// A new leader takes a new snapshot. Without further writes, the reads wait only for its installation.
+		w.load.quiet.Store(true)
+		defer w.load.quiet.Store(false)
+		w.insist("another leader", w.leaderBesides(away.id), func(ctx context.Context, p *process) bool {
+			return p.node.TransferLeadership(ctx, raft.None) == nil
+		})
+		w.net.setLag(away.id, 10*time.Millisecond)
+		defer w.net.setLag(away.id, 0)
+	}
 	installed := w.server(away.id).snapshots.Load()
 	w.net.setCuts(nil)
 	back()
 
 	w.startBurst(30)
-	s.readAll(w.awaitStart(away.id))() // while it catches up
+	s.read(w.awaitStart(away.id), s.changed, s.deleted, s.created)() // while it catches up
 	if n%4 >= 2 {
 		w.losePower(w.awaitStart(away.id))
 		w.restorePower(away)

@@ -1,9 +1,12 @@
 package simulation
 
 import (
+	"sync/atomic"
 	"time"
 
 	"balsa/linearizability_test/internal/routes"
+	"balsa/raft"
+	"balsa/raft/node"
 )
 
 // trafficScenarios disturb many concurrent requests.
@@ -16,6 +19,8 @@ var trafficScenarios = []Scenario{
 		Shows: "leadership was transferred during writes"},
 	{Name: "leader replaced during writes", Rounds: 6, round: (*world).replaceBusyLeader, adjust: func(p *plan) { p.audits = true },
 		Shows: "a leader was replaced while writes were pending, of which the followers had only some"},
+	{Name: "overwritten entries return", Rounds: 2, round: (*world).reviveEntries, adjust: func(p *plan) { p.voters = 5 },
+		Shows: "a second leader overwrote the first one's pending entries, and a third one committed them"},
 	{Name: "members change", Rounds: 1, round: (*world).changeMembers, adjust: func(p *plan) { p.spares, p.tail, p.maxLog = 2, 50, 100 },
 		Shows: "a series of membership changes was committed during writes"},
 }
@@ -40,6 +45,8 @@ func (w *world) slowNode(n int) bool {
 
 func (w *world) breakConnections(n int) bool {
 	if n == 3 {
+		// After a damaged length, a receiver waits for the rest of the frame for longer than a request may take.
+		defer w.net.resetIf(func(*connection) bool { return true })
 		w.net.setFlips(0.02)
 		defer w.net.setFlips(0)
 	}
@@ -79,6 +86,33 @@ func (w *world) replaceBusyLeader(n int) bool {
 	w.net.setCuts(nil)
 	w.burst(40)
 	return true
+}
+
+// reviveEntries follows the paper's Figure 8. The first leader must not report its writes as failed when they
+// vanish from its log, because one follower still has them.
+func (w *world) reviveEntries(int) bool {
+	w.load.quiet.Store(true)
+	first, followers := w.awaitLeader()
+	third, others := followers[0], followers[1:]
+	defer w.note(first, "in a minority")()
+	w.isolate(first, third)
+	w.sendSome(first)
+	w.sendSome(first)
+	var second atomic.Pointer[process]
+	for _, p := range others {
+		p.onSend.Store(new(func(m raft.Message) {
+			if _, leads := m.Body.(*raft.AppendEntries); leads && second.CompareAndSwap(nil, p) {
+				w.isolate(first, p)
+			}
+		}))
+		defer p.onSend.Store(nil)
+	}
+	w.await("a second leader", func() bool { return second.Load() != nil })
+	time.Sleep(5 * node.DefaultElection)
+	isRevived := third.node.Leader() == third.id
+	w.net.setCuts(nil)
+	time.Sleep(node.DefaultElection)
+	return isRevived
 }
 
 // sendSome sends a few operations without sessions, which would hide it if a write took effect twice. It waits

@@ -54,11 +54,16 @@ func simulate(t *testing.T, seed uint64, newPlan func(*rand.Rand) plan, b Bugs, 
 	o := Outcome{Violations: w.violations, History: w.recorder.History(), Log: w.lines, Seen: &w.seen, Answers: w.api.Answers()}
 	transactions := w.transactions.History()
 	transactions.Model, transactions.Events = history.Transactions, o.History.Events
-	if o.Verdict = history.Check(t.Context(), o.History, checkTimeout); o.Verdict.Result != history.Linearizable {
-		o.Violations = slices.Insert(o.Violations, 0, o.Verdict.String())
-	} else if v := history.Check(t.Context(), transactions, checkTimeout); v.Result != history.Linearizable {
-		o.History, o.Verdict = transactions, v
-		o.Violations = slices.Insert(o.Violations, 0, "the transactions: "+v.String())
+	o.Verdict = history.Check(t.Context(), o.History, checkTimeout)
+	subject := ""
+	if o.Verdict.Result == history.Linearizable {
+		if v := history.Check(t.Context(), transactions, checkTimeout); v.Result != history.Linearizable {
+			o.History, o.Verdict, subject = transactions, v, "the transactions: "
+		}
+	}
+	// A run that has ended early may have too few responses for a verdict.
+	if r := o.Verdict.Result; r == history.NotLinearizable || r == history.Undecided && len(o.Violations) == 0 {
+		o.Violations = slices.Insert(o.Violations, 0, subject+o.Verdict.String())
 	}
 	return o
 }

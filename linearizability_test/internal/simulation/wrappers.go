@@ -16,7 +16,7 @@ func (p *process) wait() {
 		return
 	}
 	select {
-	case <-time.After(p.w.upTo(longest)):
+	case <-time.After(time.Until(nextStep(time.Now().Add(p.w.upTo(longest))))):
 	case <-p.exited:
 	}
 }
@@ -104,6 +104,7 @@ func (m machineOf) Apply(entries []raft.Entry) ([]any, error) {
 }
 
 func (m machineOf) Install(sink node.SnapshotSink) error {
+	m.p.wait()
 	if err := m.State.Install(sink); err != nil {
 		return err
 	}
