@@ -210,11 +210,15 @@ func (c *checker) checkOldKey(old *oldKey, op history.Operation) {
 }
 
 func valueOf(read history.Output) string {
+	value := fmt.Sprintf("%.40q", read.Value)
+	if value != fmt.Sprintf("%q", read.Value) {
+		value += "..."
+	}
 	switch {
 	case read.Revision != 0:
-		return fmt.Sprintf("the value %.40q at revision %d", read.Value, read.Revision)
+		return fmt.Sprintf("the value %s at revision %d", value, read.Revision)
 	case read.Found || read.Value != "":
-		return fmt.Sprintf("the value %.40q", read.Value)
+		return "the value " + value
 	}
 	return "no value"
 }

@@ -1,6 +1,7 @@
 package torture
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -37,7 +38,7 @@ type Report struct {
 	Covered history.Coverage
 	// OldKeyReads is the number of successful reads of keys that the workload had left.
 	OldKeyReads int
-	// Verdict is the result for all keys, or for the first key with the worst result.
+	// Verdict is the result for all keys, or for a key with the worst result.
 	Verdict history.Verdict
 	// Violations describes the violations, such as a key that is not linearizable, a
 	// lost increment or a duplicate element. Those of the Verdict's key come first.
@@ -103,7 +104,8 @@ func (r Report) Err() error {
 }
 
 // add adds the result of one key. The history and the verdict of the report come from
-// the first key with the worst result.
+// a key with the worst result. Of those that are not linearizable, it takes the one with the fewest
+// operations, as [history.Check] does.
 func (r *Report) add(operations []history.Operation, v history.Verdict, violations, unclear []string) {
 	found := good
 	switch {
@@ -114,14 +116,15 @@ func (r *Report) add(operations []history.Operation, v history.Verdict, violatio
 	case len(unclear) > 0:
 		found = inconclusive
 	}
-	if found > r.worst {
+	isWorst := found > r.worst || found == notLinearizable && cmp.Or(cmp.Compare(v.AtKey, r.Verdict.AtKey), cmp.Compare(v.Key, r.Verdict.Key)) < 0
+	if isWorst {
 		r.Violations = firstFindings(violations, r.Violations)
 	} else {
 		r.Violations = firstFindings(r.Violations, violations)
 	}
 	r.Inconclusive = firstFindings(r.Inconclusive, unclear)
 	switch {
-	case found > r.worst:
+	case isWorst:
 		r.worst, r.Verdict, r.History.Operations = found, v, operations
 	case r.worst == good && len(r.History.Operations) < maxKeptOperations:
 		r.History.Operations = append(r.History.Operations, operations...)

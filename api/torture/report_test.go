@@ -1,7 +1,10 @@
 package torture
 
 import (
+	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -70,5 +73,41 @@ func TestOldKeyIsReportedOnce(t *testing.T) {
 	}
 	if len(c.report.Violations) != 1 {
 		t.Error(c.report.Violations)
+	}
+}
+
+func TestReportExplainsSameKeyAsCheck(t *testing.T) {
+	var report Report
+	var all history.History
+	for client, reads := range []int{3, 1, 2} {
+		var h history.History
+		for i := range int64(reads) {
+			h.Operations = append(h.Operations, history.Operation{
+				Client: client, Call: 2*i + 1, Return: 2*i + 2,
+				Input:  history.Input{Kind: history.Get, Key: history.Text(strconv.Itoa(client))},
+				Output: history.Output{Outcome: history.OK, Found: true, Value: "never written", Revision: 1},
+			})
+		}
+		verdict := history.Check(t.Context(), h, 0)
+		report.add(h.Operations, verdict, []string{verdict.String()}, nil)
+		all.Operations = append(all.Operations, h.Operations...)
+	}
+	if want := history.Check(t.Context(), all, 0); report.Verdict.Key != want.Key || want.Result != history.NotLinearizable {
+		t.Errorf("%v, want %v", report.Verdict, want)
+	}
+}
+
+func TestLongTextsAreCutVisibly(t *testing.T) {
+	var line lastLine
+	for _, part := range []string{"earlier\nTimeoutError: ", strings.Repeat("x", 900), strings.Repeat("x", 900), " refused\n\n"} {
+		fmt.Fprint(&line, part)
+	}
+	if got := line.String(); !regexp.MustCompile(`^TimeoutError: x+ \.\.\. x+ refused$`).MatchString(got) || len(got) > maxLastLine {
+		t.Errorf("the last line is %q", got)
+	}
+	for _, length := range []int{40, 41} {
+		if got := valueOf(history.Output{Value: history.Text(strings.Repeat("x", length))}); strings.HasSuffix(got, "...") != (length > 40) {
+			t.Errorf("a value of %d bytes appears as: %s", length, got)
+		}
 	}
 }

@@ -3,6 +3,7 @@ package torture
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"sync"
 
 	"balsa/kv/history"
@@ -65,7 +66,8 @@ func (e errorWithLine) Error() string {
 	return e.error.Error()
 }
 
-// lastLine keeps the end of the last line that is not blank.
+// lastLine keeps the last line that is not blank. It omits the middle of a long one, because errors have
+// their type at the beginning, and their cause often at the end.
 type lastLine struct{ text []byte }
 
 // maxLastLine limits the length of the line, in bytes.
@@ -74,8 +76,12 @@ const maxLastLine = 500
 func (l *lastLine) Write(b []byte) (int, error) {
 	l.text = append(l.text, b...)
 	complete := bytes.TrimRight(l.text, " \t\r\n")
-	start := max(bytes.LastIndexByte(complete, '\n')+1, len(complete)-maxLastLine)
-	l.text = bytes.Clone(l.text[start:])
+	line := l.text[bytes.LastIndexByte(complete, '\n')+1:]
+	if len(line) > maxLastLine {
+		const omitted, kept = " ... ", maxLastLine/2 - 3
+		line = slices.Concat(line[:kept], []byte(omitted), line[len(line)-kept:])
+	}
+	l.text = bytes.Clone(line)
 	return len(b), nil
 }
 
