@@ -147,7 +147,7 @@ const (
 )
 
 // doWithRetries sends a request to the same process until it finds a node that executes it: a new
-// process would begin at the same follower again. Other drivers look for the leader only when they
+// process would begin at the same follower again. But some drivers look for the leader only when they
 // start, so the retries leave most of the recovery timeout for new processes.
 func (d *driver) doWithRetries(ctx context.Context, in history.Input, recorder *history.Recorder, cfg Config) (history.Output, error) {
 	var firstAnswer time.Time

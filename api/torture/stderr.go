@@ -31,7 +31,7 @@ func (s *stderrTail) String() string {
 	return s.line.String()
 }
 
-// nextRequest keeps further lines out of the errors so far, unless these still wait for theirs.
+// nextRequest freezes the line that earlier errors show. If no line has arrived for them yet, they get the next one.
 func (s *stderrTail) nextRequest() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 type tally struct {
 	All     origins `json:"all"`
 	Unknown origins `json:"unknown"`
-	// StaleReads are part of [Report.Checked], and the other operations are not.
+	// StaleReads are part of [Report.Checked], but the next two are not.
 	StaleReads      int `json:"stale_reads"`
 	WithoutEffect   int `json:"without_effect"`
 	UnansweredReads int `json:"unanswered_reads"`

@@ -143,7 +143,8 @@
 //
 // A step is ["read","x"], ["write","x","5"] or ["append","x","5"]. In a bank, it is
 // ["read","x"] or ["add","x","-5"]. In a file, the results of the steps that write can be left out.
-// A set or list that does not exist is empty, and such a counter or account is 0.
+// A set or list that does not exist is empty, and such a counter is 0. Without an initial value, the
+// first read of an account shows its balance, so read the accounts before the first transfer.
 //
 // The first line can contain "initial":"0", the value that each key has at the start.
 //

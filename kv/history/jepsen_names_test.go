@@ -2,6 +2,7 @@ package history
 
 import (
 	"fmt"
+	"reflect"
 	"regexp"
 	"strings"
 	"testing"
@@ -33,6 +34,9 @@ func TestNamesOutsideOfPairs(t *testing.T) {
 	} {
 		file := strings.Join(c.lines, "\n") + "\n"
 		h, err := ReadJepsen(strings.NewReader(file))
+		if again, _ := ReadJepsen(strings.NewReader(file)); !reflect.DeepEqual(h, again) {
+			t.Errorf("two readings differ:\n%s", file)
+		}
 		got := fmt.Sprint(err)
 		if err == nil {
 			verdict := Check(t.Context(), h, 0)

@@ -15,7 +15,7 @@ type heapGuard struct {
 	limit int64
 
 	mu       sync.Mutex        // held during a collection, so that the other searches wait too
-	base     int64             // the live heap before the current searches
+	base     int64             // the heap without the current searches
 	searches map[*search]int64 // with their estimated sizes
 	evicted  *search           // must stop to free its memory
 }
@@ -30,24 +30,33 @@ const stepsPerMeasurement = 512
 func (g *heapGuard) allows(s *search, size int64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if len(g.searches) == 0 {
-		g.base = heapBytes(liveHeap)
+	heap := heapBytes()
+	if len(g.searches) == 0 || heap < g.base {
+		g.base = heap
 	}
 	g.searches[s] = size
 	// A fifth of the limit is for the runtime's overhead. A tenth is for garbage, or else one
 	// collection would follow the other.
-	if g.evicted == nil && heapBytes(wholeHeap)-g.base > g.limit/10*8 {
-		runtime.GC()
-		if heapBytes(liveHeap)-g.base > g.limit/10*7 {
-			g.evicted = s
-			for other, size := range g.searches {
-				if size > g.searches[g.evicted] {
-					g.evicted = other
-				}
-			}
+	if g.evicted == nil && heap-g.base > g.limit/10*8 {
+		if runtime.GC(); heapBytes()-g.base > g.limit/10*7 {
+			g.evictLargest()
 		}
 	}
 	return g.evicted != s
+}
+
+// maxUnderestimate is the factor by which a search may be larger than its estimate.
+const maxUnderestimate = 4096
+
+func (g *heapGuard) evictLargest() {
+	for s, size := range g.searches {
+		if size > max(g.searches[g.evicted], g.limit/maxUnderestimate) {
+			g.evicted = s
+		}
+	}
+	if g.evicted == nil {
+		g.base = heapBytes() // it is the rest of the program that has grown
+	}
 }
 
 func (g *heapGuard) release(s *search) {
@@ -57,18 +66,14 @@ func (g *heapGuard) release(s *search) {
 		g.evicted = nil
 	}
 	delete(g.searches, s)
-	if len(g.searches) == 0 && heapBytes(liveHeap)-g.base > g.limit/32 {
+	if len(g.searches) == 0 && heapBytes()-g.base > g.limit/32 {
 		runtime.GC() // or the next search would take these searches' memory for the base
 	}
 }
 
-const (
-	liveHeap  = "/gc/heap/live:bytes"                // at the last collection
-	wholeHeap = "/memory/classes/heap/objects:bytes" // including garbage
-)
-
-func heapBytes(metric string) int64 {
-	sample := []metrics.Sample{{Name: metric}}
+// heapBytes returns the size of the heap, including garbage.
+func heapBytes() int64 {
+	sample := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 	metrics.Read(sample)
 	return int64(sample[0].Value.Uint64())
 }

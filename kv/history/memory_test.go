@@ -71,9 +71,10 @@ func TestProcessKeepsMemoryLimit(t *testing.T) {
 		}
 	}
 
-	// The rest of the program does not count.
-	other := make([]byte, 2*limit)
+	// The rest of the program does not count, even if no collection has seen it yet.
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	runtime.GC()
+	other := make([]byte, 2*limit)
 	if v := Check(t.Context(), busy(0, 10, 2000, 1_000_000), 0); v.Result != Linearizable {
 		t.Errorf("in a large program: %s", v)
 	}

@@ -81,21 +81,19 @@ func (s search) find(ctx context.Context) (_ Result, used []*Operation) {
 		if stopped = stopped || ctx.Err() != nil; stopped {
 			return false, nil
 		}
-		if steps++; steps%stepsPerMeasurement == 0 && !guard.allows(&s, sets*each) {
-			stopped = true
-			return false, nil
-		}
+		steps++
+		stopped = steps%stepsPerMeasurement == 0 && !guard.allows(&s, sets*each)
 		possible, next := step(state, input, output)
 		if possible {
 			if input.(*request).endMark {
 				complete = state.(*progress).used
 			}
 			sets++
-			stopped = sets*each > s.memory
-			if s.slow != nil && (stopped || sets > slow) {
-				s.slow()
-				s.slow = nil
-			}
+			stopped = stopped || sets*each > s.memory
+		}
+		if s.slow != nil && (stopped || sets > slow) {
+			s.slow()
+			s.slow = nil
 		}
 		return possible, next
 	}

@@ -14,8 +14,8 @@ import (
 // fileTimes is how explanations show times, so that the reader can find them in the file.
 type fileTimes = filetime.Field
 
-// format is the inverse of [clock.convert].
-func (c clock) format(t int64) string {
+// Text is the inverse of [clock.convert].
+func (c clock) Text(t int64) string {
 	if !c.hasFraction {
 		return strconv.FormatInt(t, 10)
 	}
@@ -56,7 +56,7 @@ func (f *fileReader) shownTimes() fileTimes {
 	if hasDurations && f.clock.notation == asNumber && f.clock.first.whole < int64(time.Hour) {
 		return fileTimes{}
 	}
-	return filetime.With(filetime.Notation{Text: f.clock.format, HasDurations: hasDurations})
+	return filetime.With(filetime.Notation{Clock: f.clock, HasDurations: hasDurations})
 }
 
 // movedEntries are the entries of a Jepsen file whose times in the history were made up, to
@@ -83,19 +83,27 @@ func (m *movedEntries) add(e jepsenEntry, time, now int64) {
 
 // shownTimes names an entry's place in the file wherever that has decided the order.
 func (m movedEntries) shownTimes(c clock, operations []Operation) fileTimes {
-	return filetime.With(filetime.Notation{HasDurations: c.hasDurations(operations), Text: func(t int64) string {
-		i, isMoved := sort.Find(len(m.moved), func(i int) int { return cmp.Compare(t, m.moved[i].now) })
-		if !isMoved {
-			return c.format(t)
-		}
-		e := m.moved[i]
-		place := fmt.Sprintf("line %d", e.line)
-		if m.sharesLines {
-			place = fmt.Sprintf("entry %d", e.number)
-		}
-		if e.hasTime {
-			return fmt.Sprintf("%s (%s)", c.format(e.time), place)
-		}
-		return place
-	}})
+	return filetime.With(filetime.Notation{HasDurations: c.hasDurations(operations), Clock: jepsenClock{c, m}})
+}
+
+type jepsenClock struct {
+	clock   clock
+	entries movedEntries
+}
+
+func (j jepsenClock) Text(t int64) string {
+	c, m := j.clock, j.entries
+	i, isMoved := sort.Find(len(m.moved), func(i int) int { return cmp.Compare(t, m.moved[i].now) })
+	if !isMoved {
+		return c.Text(t)
+	}
+	e := m.moved[i]
+	place := fmt.Sprintf("line %d", e.line)
+	if m.sharesLines {
+		place = fmt.Sprintf("entry %d", e.number)
+	}
+	if e.hasTime {
+		return fmt.Sprintf("%s (%s)", c.Text(e.time), place)
+	}
+	return place
 }

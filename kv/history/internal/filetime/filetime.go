@@ -7,7 +7,8 @@ import "time"
 // Notation shows the times of a history as its file has them. Nil stands for nanoseconds since the
 // start of the recording.
 type Notation struct {
-	Text func(t int64) string
+	// Clock is no function, because two histories from the same file must be deeply equal.
+	Clock interface{ Text(t int64) string }
 	// HasDurations reports that the difference between two times is known to be in nanoseconds.
 	HasDurations bool
 }
@@ -17,7 +18,7 @@ func (n *Notation) Format(t int64) string {
 	if n == nil {
 		return time.Duration(t).String()
 	}
-	return n.Text(t)
+	return n.Clock.Text(t)
 }
 
 // Duration returns the length of a period, rounded to three digits, or "" if the unit is not known.
