@@ -19,6 +19,7 @@ import (
 // startRouteClients adds clients that use every route for keys, because those of package torture use only the
 // routes of the Go client. stop waits until each route has answered.
 func (s *testRun) startRouteClients(seed uint64) (stop func()) {
+	s.routeHistory = s.run.Recorder().Sibling()
 	clients := routes.NewClients(s.routeHistory, func(n routes.Node, err error) {
 		if errors.Is(err, routes.ErrMalformed) {
 			s.t.Errorf("n%d: %v", n.ID, err)
@@ -64,11 +65,14 @@ func useRoutes(ctx context.Context, clients *routes.Clients, n routes.Node, rng 
 	}
 }
 
-// checkRoutes checks the history of these clients.
+// checkRoutes checks the history of these clients, if the run had them.
 func (s *testRun) checkRoutes() *failure {
+	if s.routeHistory == nil {
+		return nil
+	}
 	h := s.routeHistory.History()
 	h.Events = s.run.Recorder().History().Events
-	if verdict := history.Check(s.t.Context(), h, 0); verdict.Result != history.Linearizable {
+	if verdict := history.Check(s.t.Context(), h, 3*time.Minute); verdict.Result != history.Linearizable {
 		return &failure{verdict.String(), h, verdict, s.logs()}
 	}
 	return nil

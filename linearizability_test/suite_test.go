@@ -214,7 +214,6 @@ func (s *testRun) execute(c combination, seed uint64) (report torture.Report, lo
 	}
 	defer func() { report = s.run.Stop(s.t.Context()) }() // even if the nemesis ends the test
 
-	s.routeHistory = s.run.Recorder().Sibling()
 	if c.quick {
 		defer s.startRouteClients(seed)()
 	}

@@ -11,6 +11,9 @@ import (
 	"balsa/linearizability_test/level"
 )
 
+// otherClients matches what watches and sessions report if a server has lost a command.
+const otherClients = "the watch|answers its retry|no fault explains"
+
 // planted maps bugs to patterns that the output of a failed run must match.
 var planted = map[string]struct {
 	bugs     simulation.Bugs
@@ -22,13 +25,13 @@ var planted = map[string]struct {
 		// committed entries. If the tail markers have survived, servers know that their
 		// logs have lost entries, and no server without them becomes leader. Then no
 		// acknowledged write is lost, but the cluster has no leader, which would delete expired keys.
-		"has lost an acknowledged write|not linearizable|another server has applied|does not start|broken invariant|both lead in term|there is no leader|could not count to|after the end of its lifetime",
+		"has lost an acknowledged write|not linearizable|another server has applied|does not start|broken invariant|both lead in term|there is no leader|could not count to|after the end of its lifetime|forgotten its vote|" + otherClients,
 	},
 	"reads without confirmation": {simulation.Bugs{StaleReads: true}, "not linearizable"},
 	"a state machine that mixes up commands": {
 		simulation.Bugs{WrongCommandAt: 2},
 		// If it loses the command that opens a session, the next write in it fails.
-		"has state|has the state|not linearizable|could not count to|session expired or unknown|too early|after the end of its lifetime",
+		"has state|has the state|not linearizable|could not count to|session expired or unknown|too early|after the end of its lifetime|" + otherClients,
 	},
 	"retries with a new serial number": {simulation.Bugs{Renumbers: true}, "could not count to"},
 	"transactions without comparisons": {simulation.Bugs{ComparesNothing: true}, "the transactions: not linearizable"},

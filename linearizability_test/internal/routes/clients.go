@@ -29,7 +29,7 @@ type Clients struct {
 func NewClients(recorder *history.Recorder, onError func(Node, error)) *Clients {
 	return &Clients{
 		recorder: recorder, onError: onError,
-		known: versions{ofKey: map[history.Text][]version{}}, answers: map[string]int{},
+		known: versions{ofKey: map[history.Text][]version{}, sent: map[history.Text]map[version]bool{}}, answers: map[string]int{},
 	}
 }
 
@@ -54,6 +54,9 @@ type Operation struct {
 
 // Begin records the call of an operation, for the first client that is idle.
 func (cs *Clients) Begin(route Route, in history.Input, idempotencyKey string) *Operation {
+	if c := (call{Input: in}); c.writes() {
+		cs.known.addSent(in.Key, version{exists: !c.deletes(), value: in.Value})
+	}
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	client := slices.Index(cs.busy, false)
@@ -145,11 +148,16 @@ func (cs *Clients) Revision() uint64 {
 	return cs.known.highest
 }
 
-// Keys returns the keys that have an acknowledged write.
+// Keys returns the keys that a client has tried to write.
 func (cs *Clients) Keys() []history.Text {
 	cs.known.mu.Lock()
 	defer cs.known.mu.Unlock()
-	return slices.Sorted(maps.Keys(cs.known.ofKey))
+	return slices.Sorted(maps.Keys(cs.known.sent))
+}
+
+// Acknowledged tells the watches about a put that belongs to another history.
+func (cs *Clients) Acknowledged(key, value string, revision uint64) {
+	cs.known.add(history.Text(key), version{revision, true, history.Text(value)})
 }
 
 // Answers returns how many operations each route has answered. It omits those that have answered none.

@@ -62,8 +62,10 @@ func (c call) get(ctx context.Context, r Request) (history.Output, error) {
 		return noInformation, err
 	case response.Status == http.StatusNotFound: // the response to HEAD has no body with a problem
 		return notFound, nil
-	case response.Status >= http.StatusBadRequest:
+	case response.Status == http.StatusServiceUnavailable, response.Status == http.StatusTooManyRequests:
 		return noInformation, errors.New(http.StatusText(response.Status))
+	case response.Status >= http.StatusBadRequest:
+		return noInformation, wire.NewProblem(wire.Internal, "HEAD: "+http.StatusText(response.Status))
 	}
 	revision, err := strconv.ParseUint(strings.Trim(response.Header.Get("ETag"), `"`), 10, 64)
 	switch {
@@ -113,8 +115,8 @@ func compare(ctx context.Context, c call) (history.Output, error) {
 func poll(ctx context.Context, c call) (history.Output, error) {
 	old := c.known.previous(c.Key)
 	result, err := Call[wire.Changes](ctx, c.node, Request{Path: fmt.Sprintf("/api/watch?wait=0s&key=%s&after=%d", c.Key, old.index)})
-	if len(result.Changes) > 0 {
-		return noInformation, err
+	if len(result.Changes) > 0 || IsProblem(err, wire.Compacted) {
+		return noInformation, nil
 	}
 	return c.known.read(c.Key, old.revision()), err
 }

@@ -28,6 +28,17 @@ type versions struct {
 	mu      sync.Mutex
 	ofKey   map[history.Text][]version // by index
 	highest uint64
+	// sent also contains the writes without an acknowledgement. They have no index.
+	sent map[history.Text]map[version]bool
+}
+
+func (vs *versions) addSent(key history.Text, v version) {
+	vs.mu.Lock()
+	defer vs.mu.Unlock()
+	if vs.sent[key] == nil {
+		vs.sent[key] = map[version]bool{}
+	}
+	vs.sent[key][v] = true
 }
 
 func (vs *versions) add(key history.Text, v version) {

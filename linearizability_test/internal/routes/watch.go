@@ -69,6 +69,13 @@ func (w *watch) read(stream []byte) error {
 func (w *watch) compare(known *versions) error {
 	known.mu.Lock()
 	defer known.mu.Unlock()
+	for key, changes := range w.reported {
+		for _, v := range changes {
+			if sent, isOurs := known.sent[key]; isOurs && !sent[version{exists: v.exists, value: v.value}] {
+				return fmt.Errorf("the watch reports a change of %q at revision %d that no client has made", key, v.index)
+			}
+		}
+	}
 	for key, acknowledged := range known.ofKey {
 		for _, v := range acknowledged {
 			if w.after < v.index && v.index <= w.until && w.selects(key) && !slices.Contains(w.reported[key], v) {

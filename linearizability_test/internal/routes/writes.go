@@ -30,7 +30,7 @@ func writeBytes(ctx context.Context, c call) (history.Output, error) {
 	return c.write(ctx, c.bytesRequest())
 }
 
-// writeIfAny adds a condition that makes no difference, except that the node must read the key first.
+// writeIfAny adds a revision to If-Match, if there is one. The only difference is that the node must read the key first.
 func writeIfAny(ctx context.Context, c call) (history.Output, error) {
 	r := c.bytesRequest()
 	if r.IfMatch != "" {

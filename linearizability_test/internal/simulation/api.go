@@ -55,7 +55,7 @@ func (p *process) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 	response := recordedResponse{httptest.NewRecorder()}
 	response.Code = 0
 	p.api().ServeHTTP(response, r)
-	if p.stopped.Load() || response.Code == 0 { // a handler may abandon a request that has ended
+	if p.stopped.Load() || response.Code == 0 && r.Context().Err() != nil { // a handler may abandon a request that has ended
 		return nil, errBroken
 	}
 	return response.Result(), nil
@@ -77,7 +77,7 @@ func (w *world) send(p *process, route routes.Route, in history.Input) bool {
 
 // problemsOfFaults are the problems with which a correct server may answer the clients' requests.
 var problemsOfFaults = []string{
-	wire.OutcomeUnknown, wire.NoLeader, wire.NoQuorum, wire.Busy, wire.Stopping, wire.NotReady, wire.RevisionNotReached, wire.Compacted,
+	wire.OutcomeUnknown, wire.NoLeader, wire.NoQuorum, wire.Busy, wire.Stopping, wire.NotReady, wire.RevisionNotReached,
 }
 
 // checkError reports an error that no fault explains.

@@ -50,7 +50,7 @@ func (c *client) run() {
 	}
 }
 
-// chooseProcess lets half of the clients stay with one server. The others soon all wait for a server that is
+// chooseProcess lets half of the clients stay with one server. Otherwise, all would soon wait for a server that is
 // cut off.
 func (c *client) chooseProcess() *process {
 	if all := c.w.all(); c.id%2 == 0 {
@@ -157,8 +157,11 @@ func (c *client) attempt(ctx context.Context, op *routes.Operation, p *process) 
 // behind. The client does not wait for the result.
 func (c *client) readBack(key history.Text) {
 	in := history.Input{Kind: history.Get, Key: key}
-	if c.rng.IntN(8) == 0 {
+	switch c.rng.IntN(10) {
+	case 0:
 		in = c.w.api.StaleRead(key)
+	case 1:
+		in.Kind = history.StaleGet
 	}
 	if p, route := c.w.anyProcess(c.rng), routes.RandomRoute(c.rng, in.Kind); p != nil {
 		c.w.clients.Go(func() { c.w.send(p, route, in) })

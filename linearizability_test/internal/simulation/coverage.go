@@ -57,6 +57,7 @@ func (s *Coverage) Missing() []string {
 		"membership changes":           s.changes.Load(),
 		"disk failures":                s.diskFailures.Load(),
 		"states compared":              s.statesChecked.Load(),
+		"watches checked":              s.watchesChecked.Load(),
 		"partitions":                   s.partitions.Load(),
 		"acknowledged writes checked":  s.acknowledged.Load(),
 		"repeated requests in the log": min(s.repeated.Load(), s.copies.Load()),

@@ -85,7 +85,11 @@ func (in inbound) OfferSnapshot(ctx context.Context, offer node.SnapshotOffer) (
 	if err != nil {
 		return node.Position{}, err
 	}
-	return in.p.node.OfferSnapshot(ctx, offer)
+	position, err := in.p.node.OfferSnapshot(ctx, offer)
+	if position.Offset > 0 {
+		in.p.w.seen.resumedSnapshots.Add(1)
+	}
+	return position, err
 }
 
 func (in inbound) SnapshotChunk(ctx context.Context, id node.SnapshotID, chunk node.Chunk) error {

@@ -80,16 +80,18 @@ func (s *sample) write(at func() *process, in history.Input) (revision uint64) {
 }
 
 // read reads keys through every route at the same time. The result waits for the responses, and reports whether
-// the process has answered.
+// all routes have answered.
 func (s *sample) read(p *process, keys ...history.Text) (wait func() bool) {
 	var all sync.WaitGroup
-	var answered atomic.Bool
+	var failed atomic.Bool
 	for _, key := range keys {
 		for _, in := range []history.Input{{Kind: history.Get, Key: key}, s.w.api.StaleRead(key)} {
 			for _, route := range routes.For(in.Kind) {
 				s.start(&all, func(ctx context.Context) {
-					if s.w.api.Do(ctx, p.endpoint(), route, in).Outcome == history.OK {
-						answered.Store(true)
+					op := s.w.api.Begin(route, in, "")
+					defer op.End()
+					if !op.Send(ctx, p.endpoint()) {
+						failed.Store(true)
 					}
 				})
 			}
@@ -97,7 +99,7 @@ func (s *sample) read(p *process, keys ...history.Text) (wait func() bool) {
 	}
 	return func() bool {
 		all.Wait()
-		return answered.Load()
+		return !failed.Load()
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 
 const deposed = "a deposed leader that did not know it yet was asked through every route"
 
-// deposedScenarios replace a leader without its knowledge. Each defeats another shortcut for reads.
+// deposedScenarios replace a leader without its knowledge. Each defeats a different shortcut for reads.
 var deposedScenarios = []Scenario{
 	{Name: "leader cut off with a follower", Shows: deposed, Rounds: 2, round: depose((*world).cutOffMinority), adjust: func(p *plan) { p.voters = 5 }},
 	{Name: "leader misses its transfer", Shows: deposed, Rounds: 4, round: depose((*world).transferUnheard)},

@@ -9,7 +9,7 @@ import (
 // powerScenarios lose all data that was not synced.
 var powerScenarios = []Scenario{
 	{Name: "power fails everywhere", Rounds: 8, round: (*world).blackout,
-		Shows: "all nodes lost power during writes, and only one of those that had the writes came back"},
+		Shows: "all nodes lost power right after writes, and only one of those that had them came back"},
 	{Name: "power fails at the leader", Rounds: 4, round: (*world).loseLeader,
 		Shows: "the leader lost power right after a write, and the others were read during the election"},
 	{Name: "power fails at a vote", Rounds: 4, round: (*world).loseVoter,
@@ -55,7 +55,7 @@ func (w *world) blackout(n int) bool {
 	first, second := s.readAll(w.restorePower(survivor)), s.read(w.restorePower(behind), s.changed)
 	answered := first() && second()
 	w.restorePower(absent)
-	return answered
+	return answered && !survivor.hangs.Load() // otherwise, no write has reached its disk in time
 }
 
 // loseLeader crashes the leader before the followers know that its last entry is committed. Their disks are

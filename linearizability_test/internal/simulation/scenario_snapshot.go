@@ -16,13 +16,18 @@ var snapshotScenarios = []Scenario{
 		shortLog(p)
 		p.expiringKeys = 3
 	}},
-	{Name: "snapshot interrupted", Shows: caughtUp, Rounds: 3, round: (*world).catchUp, adjust: func(p *plan) {
+	{Name: "snapshot interrupted", Shows: caughtUp, Rounds: 3, round: (*world).catchUpWithBreaks, adjust: func(p *plan) {
 		shortLog(p)
 		p.largeValue, p.network.breaks, p.crashesInRecovery = 120_000, 0.3, true
 	}},
 }
 
 func shortLog(p *plan) { p.tail, p.maxLog, p.audits = 10, 30, true }
+
+// catchUpWithBreaks counts no round until a transfer has been interrupted.
+func (w *world) catchUpWithBreaks(n int) bool {
+	return w.catchUp(n) && w.seen.brokenSnapshots.Load() > 0
+}
 
 // catchUp isolates a follower or the leader, which also has entries that must be replaced.
 func (w *world) catchUp(n int) bool {

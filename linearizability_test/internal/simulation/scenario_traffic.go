@@ -18,9 +18,9 @@ var trafficScenarios = []Scenario{
 	{Name: "leadership moves", Rounds: 12, round: (*world).moveLeadership,
 		Shows: "leadership was transferred during writes"},
 	{Name: "leader replaced during writes", Rounds: 6, round: (*world).replaceBusyLeader, adjust: func(p *plan) { p.audits = true },
-		Shows: "a leader was replaced while writes were pending, of which the followers had only some"},
+		Shows: "a leader was replaced while it received writes"},
 	{Name: "overwritten entries return", Rounds: 2, round: (*world).reviveEntries, adjust: func(p *plan) { p.voters = 5 },
-		Shows: "a second leader overwrote the first one's pending entries, and a third one committed them"},
+		Shows: "a second leader reached only the first, whose pending entries survived on the third leader"},
 	{Name: "members change", Rounds: 1, round: (*world).changeMembers, adjust: func(p *plan) { p.spares, p.tail, p.maxLog = 2, 50, 100 },
 		Shows: "a series of membership changes was committed during writes"},
 }

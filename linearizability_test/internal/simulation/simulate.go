@@ -24,7 +24,7 @@ type Outcome struct {
 	// Log contains the faults and the messages of all servers.
 	Log  []string
 	Seen *Coverage
-	// Answers counts the answered requests by route.
+	// Answers counts the answered operations by route.
 	Answers map[string]int
 }
 

@@ -49,10 +49,15 @@ func (c *client) transact(ctx context.Context, p *process) {
 		steps, results = append(steps, []any{"write", listed[i].name, value}), append(results, nil)
 	}
 	c.record(p, steps, func() (history.Output, error) {
-		_, err := p.endpoint().Send(ctx, routes.Request{Method: http.MethodPost, Path: "/api/txn", Body: t, IdempotencyKey: c.nextRequest()})
+		result, err := routes.Call[wire.TxnResult](ctx, p.endpoint(), routes.Request{Method: http.MethodPost, Path: "/api/txn", Body: t, IdempotencyKey: c.nextRequest()})
 		if routes.IsProblem(err, wire.PreconditionFailed) {
 			c.w.seen.conflicts.Add(1)
 			return history.Output{Outcome: history.Failed}, nil
+		}
+		if err == nil {
+			for _, op := range t.Then {
+				c.w.api.Acknowledged(op.Key, *op.Value, result.Revision)
+			}
 		}
 		return history.Output{Outcome: history.OK, Values: history.ListOf(results...)}, err
 	})

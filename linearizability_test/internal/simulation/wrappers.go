@@ -47,8 +47,8 @@ func (l logOf) Save(writes []raft.Write) error {
 	return err
 }
 
-// SyncMarker completes the writes that were saved. So the server must survive with what the disk contains
-// when it returns, as long as no later write completes.
+// SyncMarker is the last step of a write. If the disk hangs right after it, the server may acknowledge nothing
+// newer, so a copy of the disk from this moment must contain everything that it has acknowledged.
 func (l logOf) SyncMarker() error {
 	l.p.waitWhileHung()
 	saved := l.p.saved.Load()
