@@ -137,9 +137,18 @@ func TestPlantedBugsAreFound(t *testing.T) {
 					node.Program = program
 				}
 			}
-			_, _, failed := p.run(t, seed())
-			if failed == nil {
-				t.Fatalf("the suite passes, want %q", p.expected)
+			// Some bugs show in only one of about 30 faults, so a run can miss them.
+			const maxRuns = 5
+			var failed *failure
+			for run := uint64(0); failed == nil; run++ {
+				if run == maxRuns {
+					t.Fatalf("the suite passes %d runs, want %q", maxRuns, p.expected)
+				}
+				var s *testRun
+				s, _, failed = p.run(t, seed()+run)
+				for _, node := range s.nodes {
+					node.kill()
+				}
 			}
 			text, _ := failed.explain()
 			if t.Log(text); !regexp.MustCompile(p.expected).MatchString(text) {

@@ -129,8 +129,8 @@ func (c *client) one(ctx context.Context, p *process) {
 	}
 	op := c.w.api.Begin(route, in, request)
 	answered := c.attempt(ctx, op, p)
-	if other := c.w.anyProcess(c.rng); !answered && request != "" && other != nil {
-		answered = c.attempt(ctx, op, other)
+	if next := c.chooseProcess(); !answered && request != "" && next != nil {
+		answered = c.attempt(ctx, op, next)
 	}
 	op.End()
 	if !answered {
@@ -147,7 +147,7 @@ func (c *client) one(ctx context.Context, p *process) {
 func (c *client) attempt(ctx context.Context, op *routes.Operation, p *process) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if c.rng.IntN(12) == 0 {
+	if c.rng.IntN(6) == 0 {
 		defer time.AfterFunc(c.w.upTo(8*c.w.plan.network.delay), cancel).Stop()
 	}
 	return op.Send(ctx, p.endpoint())
