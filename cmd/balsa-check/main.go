@@ -85,8 +85,11 @@ func flagName(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 // tidyValues accepts spaces in lists, and ~ in paths.
 func tidyValues(cmd *cobra.Command, _ []string) error {
 	var given []*pflag.Flag
-	cmd.Flags().Visit(func(f *pflag.Flag) { given = append(given, f) })
-	return errors.Join(flagvalue.TrimLists(given), flagvalue.ExpandPaths(given...))
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		given = append(given, f)
+		_ = flagvalue.ExpandPaths(f) // a path such as $run.html stays as it is, because scripts may rely on that
+	})
+	return flagvalue.TrimLists(given)
 }
 
 func newTorture(output *string) *cobra.Command {

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/spf13/cobra"
 )
 
 const (
@@ -123,5 +125,16 @@ func TestFlagsWorkAsInBalsa(t *testing.T) {
 		if run(c.args, strings.NewReader(header+put1+put2+readOf1), &out, &out); !strings.Contains(out.String(), c.want) {
 			t.Errorf("%q: want %q:\n%s", c.args, c.want, &out)
 		}
+	}
+}
+
+func TestPathThatLooksLikeVariableIsAccepted(t *testing.T) {
+	var cmd cobra.Command
+	path := cmd.Flags().String("visualize", "", "`file` for the timeline")
+	if err := cmd.ParseFlags([]string{"--visualize", "$run.html"}); err != nil {
+		t.Fatal(err)
+	}
+	if err := tidyValues(&cmd, nil); err != nil || *path != "$run.html" {
+		t.Errorf("path %q, error %v", *path, err)
 	}
 }
