@@ -60,7 +60,7 @@ type Renaming func(NodeID) NodeID
 //
 //   - the time: ticks are not encoded, because the model checker can let any amount of
 //     time pass. The exceptions are whether the leader still waits before it requests
-//     another snapshot, and before it sends commitIndex again.
+//     another snapshot, and before it sends commitIndex or small entries.
 //   - the content of log entries, and which of them are in memory. The terms and
 //     configurations of the log are encoded.
 //   - the numbers of writes.
@@ -166,7 +166,8 @@ func (e *stateEncoder) leader(c *Core) {
 		p := c.peers[id]
 		e.node(id)
 		e.number(uint64(p.match), uint64(p.next), uint64(p.state), p.round, uint64(p.flow.commitSent), uint64(p.room), uint64(len(p.flow.window)))
-		e.flag(p.probeSent, p.sendingSnapshot, p.loading, p.heartbeatDue, c.now < p.snapshotRetryAt, c.now < p.flow.nextCommitAt)
+		e.flag(p.probeSent, p.sendingSnapshot, p.loading, p.heartbeatDue, c.now < p.snapshotRetryAt, c.now < p.flow.nextCommitAt,
+			!c.cfg.SendAtOnce && p.flow.sentIn(c.now))
 		for _, sent := range p.flow.window {
 			e.number(uint64(sent.last))
 		}

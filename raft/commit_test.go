@@ -276,6 +276,14 @@ func TestFewEntriesWaitForReply(t *testing.T) {
 	if n := countEntries(s.do(), 2); n != 3 {
 		t.Errorf("%d entries were sent after the reply, want the 3 that waited", n)
 	}
+	propose(10)
+	if quiet := s.QuietTicks(); quiet != 0 {
+		t.Errorf("the leader may sleep for %d ticks while an entry waits", quiet)
+	}
+	s.Tick()
+	if n := countEntries(s.do(), 2); n != 1 {
+		t.Errorf("%d entries were sent after a tick without a reply, want the one that waited", n)
+	}
 	if n := propose(smallMessage); n != 1 {
 		t.Errorf("%d large entries were sent while others are on their way, want 1", n)
 	}

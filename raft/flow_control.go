@@ -85,9 +85,17 @@ const smallMessage = 64 << 10
 // wait while another message is on its way to the follower. They are sent together with
 // those that arrive until its reply. So under load, the followers get few large messages
 // instead of many small ones, and write them to disk with fewer syncs.
+//
+// They wait until the next tick at most. Waiting for a distant follower's reply would add
+// half a round trip to the average write.
 func (c *Core) canWait(p *progress, entries []Entry, end Index) bool {
-	return !c.cfg.SendAtOnce && len(p.flow.window) > 0 &&
+	return !c.cfg.SendAtOnce && p.flow.sentIn(c.now) &&
 		entries[len(entries)-1].Index == end && entriesSize(entries) < smallMessage
+}
+
+// sentIn reports whether the newest message in the window was sent in the given tick.
+func (f *flowControl) sentIn(tick uint64) bool {
+	return len(f.window) > 0 && f.window[len(f.window)-1].tick == tick
 }
 
 // commitIndexDue reports whether a follower must be told the new commitIndex, although

@@ -28,7 +28,7 @@ func (c *Core) atRest() bool {
 		return false
 	}
 	for _, p := range c.peers {
-		if p.state == needsSnapshot || p.room != RoomForAll || p.flow.commitSent < c.commitIndex {
+		if p.state == needsSnapshot || p.room != RoomForAll || p.flow.commitSent < c.commitIndex || p.flow.sentIn(c.now) {
 			return false
 		}
 	}

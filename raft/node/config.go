@@ -83,7 +83,7 @@ type Config struct {
 	// ones are dropped, as a network would do. Default 64 MiB.
 	MaxInboxBytes int
 	// Limits are the limits of the core; see raft.Config. Only CacheBytes and the
-	// fields that begin with Max are used.
+	// fields that begin with Max are used. The default of MaxWindowMessages grows with Election.
 	Limits raft.Config
 
 	// Logger receives changes of role, leader and configuration and the progress of
