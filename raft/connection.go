@@ -14,13 +14,13 @@ func (c *Core) ConnectionLost(id NodeID) {
 		c.peers[id].connectionLost()
 	case c.role == Follower && c.leader == id && c.mayCampaign():
 		c.leaderLost("connection to the leader lost")
-		c.electionTimeout = min(c.electionTimeout, c.electionElapsed+1+c.turn(id)*turnTicks)
+		c.electionTimeout = min(c.electionTimeout, c.electionElapsed+1+c.turn(id)*c.turnTicks())
 	}
 }
 
-// turnTicks is how long a follower waits for each follower whose turn is earlier. At the
-// usual 10 ms per tick, this is enough unless the disks are slow.
-const turnTicks = 2
+// turnTicks returns how long a follower waits for each follower whose turn is earlier. That one
+// needs a head start of more than a round trip, and an election timeout lasts about ten (§5.6).
+func (c *Core) turnTicks() int { return max(2, c.cfg.ElectionTicks/8) }
 
 // turn returns the number of followers that start an election before this one when all
 // of them lose the connection to the leader. The leader's process has probably died, so
@@ -28,10 +28,8 @@ const turnTicks = 2
 // the same moment, and would split the vote if they started together (§5.2). So they
 // take turns, in the order of their IDs.
 func (c *Core) turn(leader NodeID) int {
-	before, _ := slices.BinarySearch(c.members, c.id)
-	if leader < c.id {
-		before--
-	}
+	followers := slices.DeleteFunc(c.otherVoters(), func(id NodeID) bool { return id == leader })
+	before, _ := slices.BinarySearch(followers, c.id)
 	return before
 }
 

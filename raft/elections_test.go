@@ -116,7 +116,7 @@ func TestFollowersCampaignInTurnsAfterLeaderCrash(t *testing.T) {
 		}
 		term := dead.Term()
 		dead.becomeFollower(term, None)
-		for range turnTicks {
+		for range 2 {
 			tickAll(servers)
 		}
 		if leader := leaderOf(servers); leader == nil || leader.Term() != term+1 {
