@@ -20,6 +20,8 @@ type conn struct {
 	// stall is how long a write, or the arrival of the rest of a frame, may make no
 	// progress.
 	stall time.Duration
+	// roundTrip is how long the answer to the hello took, on the dialling side.
+	roundTrip time.Duration
 	// disconnectReason is set if this node ends the connection deliberately: see
 	// disconnect.go.
 	disconnectReason atomic.Pointer[Refusal]

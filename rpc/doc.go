@@ -39,7 +39,7 @@
 //     AppendEntriesReply uses a later call (open_calls.go).
 //   - Snapshots. [Transport.SendSnapshot] opens a connection for each transfer. It
 //     offers the snapshot, and the receiver replies with the position to start from.
-//     Chunks follow, a few of them in flight at a time, at no more than
+//     Chunks follow, many of them in flight at a time, at no more than
 //     [Config.SnapshotRate] bytes per second. The reply to the last call confirms that
 //     the whole snapshot is on disk. Neither side holds more than one chunk in memory
 //     (snapshot.go). The receiving node decides which chunks belong together, and

@@ -75,7 +75,8 @@ func (t *Transport) AbandonForwarded(to raft.NodeID) {
 
 var errAbandoned = errors.New("the node has not answered, and no longer leads")
 
-// forwarder holds the connection for commands to one peer. The first command opens it.
+// forwarder holds the connection for commands to one peer. The first command opens it, unless
+// [Transport.Connect] has.
 type forwarder struct {
 	peer *peer
 
@@ -102,24 +103,16 @@ func (f *forwarder) connection(ctx context.Context) (_ *forwardConn, abandoned <
 		if abandoned == nil {
 			abandoned = f.abandoned
 		}
-		if f.current != nil && !f.current.ending() {
+		if f.isConnected() {
 			defer f.mu.Unlock()
 			return f.current, abandoned, nil
 		}
-		if f.attempt == nil {
-			if time.Now().Before(f.notBefore) {
-				defer f.mu.Unlock()
-				return nil, nil, fmt.Errorf("%w: %w", ErrUnreachable, f.failure)
-			}
-			f.attempt = make(chan struct{})
-			if !f.peer.t.start(f.connect) {
-				f.attempt = nil
-				f.mu.Unlock()
-				return nil, nil, node.ErrStopped
-			}
-		}
+		err := f.beginAttempt()
 		attempt := f.attempt
 		f.mu.Unlock()
+		if err != nil {
+			return nil, nil, err
+		}
 		select {
 		case <-attempt:
 		case <-abandoned:
@@ -130,11 +123,37 @@ func (f *forwarder) connection(ctx context.Context) (_ *forwardConn, abandoned <
 	}
 }
 
+// connectEarly begins to connect before there is a command.
+func (f *forwarder) connectEarly() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.isConnected() {
+		_ = f.beginAttempt() // the first command reports a failure
+	}
+}
+
+// isConnected reports whether commands can be sent. The caller must hold f.mu.
+func (f *forwarder) isConnected() bool { return f.current != nil && !f.current.ending() }
+
+// beginAttempt makes sure that a connection attempt is in progress. The caller must hold f.mu.
+func (f *forwarder) beginAttempt() error {
+	switch {
+	case f.attempt != nil:
+		return nil
+	case time.Now().Before(f.notBefore):
+		return fmt.Errorf("%w: %w", ErrUnreachable, f.failure)
+	case !f.peer.t.start(f.connect):
+		return node.ErrStopped
+	}
+	f.attempt = make(chan struct{})
+	return nil
+}
+
 // connect makes one attempt to connect. If it succeeds, it writes the forwarded
 // commands until the connection breaks.
 func (f *forwarder) connect() {
 	t := f.peer.t
-	c, err := f.peer.connect(t.ctx, classCommands)
+	c, err := t.connectTo(t.ctx, classCommands, f.peer.id)
 	f.peer.report(err)
 	var made *forwardConn
 	if err == nil {

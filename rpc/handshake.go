@@ -164,11 +164,12 @@ func checksumMatches(b []byte) bool {
 // dialHandshake performs the handshake on the dialling side, within the deadline of
 // ctx. If both sides accept each other, it returns the connection to use from now on, and the
 // identity of the peer.
-func (t *Transport) dialHandshake(ctx context.Context, tcp net.Conn, c class, to raft.NodeID) (net.Conn, Identity, error) {
+func (t *Transport) dialHandshake(ctx context.Context, tcp net.Conn, c class, to raft.NodeID) (*conn, Identity, error) {
 	interrupt := context.AfterFunc(ctx, func() { tcp.SetDeadline(time.Unix(1, 0)) })
 	self := t.identity()
 	nc, err := t.secure(tcp, tls.Client)
 	var a answer
+	began := time.Now()
 	if err == nil {
 		a, err = exchangeHello(nc, hello{class: c, from: self, to: to})
 	}
@@ -197,7 +198,9 @@ func (t *Transport) dialHandshake(ctx context.Context, tcp net.Conn, c class, to
 		t.rejectAccepted(nc, r)
 		return nil, a.from, r
 	}
-	return nc, a.from, nil
+	connection := newConn(t.ctx, nc, a.from, t.limits.stallTimeout(c))
+	connection.roundTrip = time.Since(began)
+	return connection, a.from, nil
 }
 
 func exchangeHello(nc net.Conn, h hello) (answer, error) {

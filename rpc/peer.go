@@ -30,10 +30,11 @@ type peer struct {
 func newPeer(t *Transport, id raft.NodeID) *peer {
 	p := &peer{t: t, id: id}
 	p.sender = sender{
-		peer:   p,
-		wake:   make(chan struct{}, 1),
-		redial: make(chan struct{}, 1),
-		pause:  backoff{min: t.limits.BackoffMin, max: t.limits.BackoffMax},
+		peer:    p,
+		wake:    make(chan struct{}, 1),
+		connect: make(chan struct{}, 1),
+		redial:  make(chan struct{}, 1),
+		pause:   backoff{min: t.limits.BackoffMin, max: t.limits.BackoffMax},
 	}
 	p.forwarder = forwarder{
 		abandoned: make(chan struct{}),
@@ -50,13 +51,13 @@ func (p *peer) resetBackoff() {
 	p.forwarder.resetBackoff()
 }
 
-// connect opens a connection to the peer.
-func (p *peer) connect(ctx context.Context, c class) (*conn, error) {
-	addrs := p.t.config.Resolver(p.id)
+// connectTo opens a connection to a peer.
+func (t *Transport) connectTo(ctx context.Context, c class, id raft.NodeID) (*conn, error) {
+	addrs := t.config.Resolver(id)
 	if len(addrs) == 0 {
-		return nil, unknownAddress(p.id)
+		return nil, unknownAddress(id)
 	}
-	connection, _, err := p.t.connect(ctx, c, p.id, addrs)
+	connection, _, err := t.connect(ctx, c, id, addrs)
 	return connection, err
 }
 
@@ -99,12 +100,13 @@ func (t *Transport) dial(ctx context.Context, c class, to raft.NodeID, addr stri
 	if err != nil {
 		return nil, Identity{}, err
 	}
-	nc, who, err := t.dialHandshake(ctx, tcp, c, to)
+	connection, who, err := t.dialHandshake(ctx, tcp, c, to)
 	if err != nil {
 		tcp.Close()
 		return nil, who, fmt.Errorf("handshake with %s: %w", addr, err)
 	}
-	return newConn(t.ctx, nc, who, t.limits.stallTimeout(c)), who, nil
+	t.roundTrips.add(who.Node, connection.roundTrip)
+	return connection, who, nil
 }
 
 // connectionEvent is the result of a connection attempt.

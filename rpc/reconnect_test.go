@@ -213,3 +213,22 @@ func TestConnectionThatEndsAtOnceIsNoWarning(t *testing.T) {
 		t.Error("it is a warning")
 	}
 }
+
+func TestEarlyConnectionsAreUsedAndRenewed(t *testing.T) {
+	d := newDirectory()
+	a := start(t, d, 1, &host{})
+	for run := range uint64(2) {
+		b := start(t, d, 2, &host{})
+		eventually(t, "both connections are open", func() bool {
+			a.Connect(2)
+			return b.Stats().Connections == 2
+		})
+		d.set(2, "127.0.0.1:1") // no further connection can be made
+		a.Connect(2)
+		sendUntil(t, a, b, run+1)
+		if _, _, err := a.Forward(t.Context(), 2, []byte("x")); err != nil {
+			t.Error(err)
+		}
+		b.Close()
+	}
+}

@@ -52,13 +52,15 @@ func countReplies(messages []raft.Message) int {
 }
 
 // sender sends Raft messages to one peer. It has a bounded queue and a goroutine that
-// empties it. While earlier calls wait for their reply, new messages collect in the
+// empties it. While it writes a call, or while too many wait for a reply, new messages collect in the
 // queue, and are then sent together in one call. So batches grow with the load, and on an
 // idle connection no message waits.
 type sender struct {
 	peer *peer
 	// wake is signalled when a message was queued.
 	wake chan struct{}
+	// connect is signalled by [Transport.Connect].
+	connect chan struct{}
 	// redial is signalled when the peer has connected to this node. A signal that
 	// arrives while the sender is not waiting causes one early attempt to connect.
 	redial chan struct{}
@@ -131,10 +133,10 @@ func (s *sender) drop() {
 	s.waiting, s.bytes = s.waiting[:0], 0
 }
 
-// run is the sender's goroutine. It connects when there is a message to send.
+// run is the sender's goroutine. It connects when a connection is needed.
 func (s *sender) run(ctx context.Context) {
-	for s.waitForMessage(ctx) {
-		c, err := s.peer.connect(ctx, classRaft)
+	for s.waitUntilNeeded(ctx) {
+		c, err := s.peer.t.connectTo(ctx, classRaft, s.peer.id)
 		s.peer.report(err)
 		if err != nil {
 			s.drop()
@@ -157,13 +159,14 @@ func (s *sender) serve(c *conn) {
 	t := s.peer.t
 	release := t.track(c)
 	t.links.up(s.peer.id)
+	early := s.isEmpty()
 	replied := s.stream(c)
 	release()
 	if _, refused := errors.AsType[*Refusal](c.cause()); !refused { // release has reported that
 		t.log.Debug("connection to peer lost", "peer", s.peer.id, "error", c.cause())
 	}
 	t.connectionLost(s.peer.id, c.cause())
-	if replied {
+	if replied || early { // an early connection may never have carried a call
 		s.pause.reset()
 	} else {
 		// The peer accepted the connection but replied to nothing. Without a pause,
@@ -172,21 +175,25 @@ func (s *sender) serve(c *conn) {
 	}
 }
 
-// waitForMessage returns true when a message is queued, and false when ctx ends.
-func (s *sender) waitForMessage(ctx context.Context) bool {
-	for {
-		s.mu.Lock()
-		waiting := len(s.waiting)
-		s.mu.Unlock()
-		if waiting > 0 {
-			return ctx.Err() == nil
-		}
+// waitUntilNeeded returns true when a message is queued or the host asks for a connection, and
+// false when ctx ends.
+func (s *sender) waitUntilNeeded(ctx context.Context) bool {
+	for s.isEmpty() {
 		select {
 		case <-s.wake:
+		case <-s.connect:
+			return ctx.Err() == nil
 		case <-ctx.Done():
 			return false
 		}
 	}
+	return ctx.Err() == nil
+}
+
+func (s *sender) isEmpty() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.waiting) == 0
 }
 
 // backOff waits before the next connection attempt.

@@ -11,12 +11,12 @@ import (
 	"balsa/raft/node"
 )
 
-// snapshotWindow is how many chunks may wait for an acknowledgement. Four chunks of the
-// usual size sustain the default rate if the round trip, including the receiver's disk,
-// takes at most 16 ms. They wait in the buffers of the two kernels: the sending process
-// holds one chunk, both as data and as an encoded frame, and the receiving process
+// snapshotWindow is how many chunks may wait for an acknowledgement. At the usual chunk size,
+// it sustains the default rate over a round trip of 500 ms. So in practice TCP sets the limit,
+// from what the connection delivers. The chunks wait in the network and in the two kernels: the
+// sending process holds one, both as data and as an encoded frame, and the receiving process
 // holds one.
-const snapshotWindow = 4
+const snapshotWindow = 128
 
 // SendSnapshot implements node.Transport. Each call opens its own connection: compared
 // with a snapshot the handshake costs nothing, and the end of ctx can simply close the
@@ -67,7 +67,7 @@ type transfer struct {
 
 // beginTransfer connects to a peer. The connection is closed when ctx ends.
 func (p *peer) beginTransfer(ctx context.Context) (*transfer, error) {
-	c, err := p.connect(ctx, classSnapshot)
+	c, err := p.t.connectTo(ctx, classSnapshot, p.id)
 	if ctx.Err() == nil {
 		p.report(err)
 	}
@@ -141,8 +141,9 @@ func (s *transfer) chunks(id node.SnapshotID, source node.SnapshotSource, sent f
 		if err := s.sleep(s.pace.pause(len(chunk.Data), time.Now())); err != nil {
 			return err
 		}
-		// The chunk is encoded before call returns, so its data can be reused.
-		call := s.call(methodChunk, &chunkBody{ID: id, Chunk: chunk})
+		body := &chunkBody{ID: id, Chunk: chunk}
+		call := s.call(methodChunk, body)
+		*body = chunkBody{} // it has been encoded, and the pending call must not keep it in memory
 		call.offset = chunk.Offset + uint64(len(chunk.Data))
 		waiting = append(waiting, call)
 		last = chunk.Last

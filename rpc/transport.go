@@ -35,14 +35,15 @@ var (
 
 // Transport connects a node to its peers. All methods are safe for concurrent use.
 type Transport struct {
-	config   Config
-	limits   Limits
-	log      *slog.Logger
-	inbound  inboundConnections
-	outbound connections
-	links    links
-	refused  rejectionLog
-	received receivedCounters
+	config     Config
+	limits     Limits
+	log        *slog.Logger
+	inbound    inboundConnections
+	outbound   connections
+	links      links
+	refused    rejectionLog
+	received   receivedCounters
+	roundTrips roundTrips
 
 	// ctx ends at Close, with the cause node.ErrStopped. It closes every connection.
 	ctx     context.Context
@@ -72,6 +73,16 @@ func New(config Config) (*Transport, error) {
 	t.ctx, t.end = context.WithCancelCause(context.Background())
 	t.running.Go(t.accept)
 	return t, nil
+}
+
+// Connect opens the connections for Raft messages and forwarded commands to a peer, so that their
+// first use does not have to wait for a handshake. It does not block, and makes one attempt for each
+// connection that is not open.
+func (t *Transport) Connect(id raft.NodeID) {
+	if p := t.peer(id); p != nil {
+		signal(p.sender.connect)
+		p.forwarder.connectEarly()
+	}
 }
 
 // Close closes the listener and all connections, and waits for all goroutines of the

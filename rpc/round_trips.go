@@ -1,0 +1,69 @@
+package rpc
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"balsa/raft"
+	"balsa/raft/node"
+)
+
+// Each handshake measures one round trip: from the hello to its answer. Calls cannot serve this
+// purpose, because their replies wait for a disk or for other nodes.
+
+const (
+	// roundTripSamples is how many measurements are kept for each peer. The shortest one counts,
+	// because a busy machine can only make a round trip look longer.
+	roundTripSamples = 3
+	// maxRoundTrip is more than any distance explains. A peer that takes longer was suspended.
+	maxRoundTrip = time.Second
+)
+
+// RoundTrip returns the round-trip time to the most distant node that this one has connected to, or
+// zero if there is none. It is at most a second. Use it to extend timeouts: a new connection takes up
+// to three round trips, for TCP, TLS and the handshake, and its first call takes a fourth.
+func (t *Transport) RoundTrip() time.Duration {
+	t.roundTrips.mu.Lock()
+	defer t.roundTrips.mu.Unlock()
+	return t.roundTrips.longest
+}
+
+// Ping measures one round trip to a peer, over a new connection. Its error wraps [ErrUnreachable].
+func (t *Transport) Ping(ctx context.Context, id raft.NodeID) (time.Duration, error) {
+	ctx, release := t.untilClosed(ctx)
+	defer release()
+	c, err := t.connectTo(ctx, classQuestion, id)
+	if err != nil {
+		return 0, fmt.Errorf("%w: %w", ErrUnreachable, err)
+	}
+	c.fail(node.ErrStopped)
+	return c.roundTrip, nil
+}
+
+// roundTrips holds the latest measurements.
+type roundTrips struct {
+	mu      sync.Mutex
+	samples map[raft.NodeID][]time.Duration
+	longest time.Duration
+}
+
+func (r *roundTrips) add(id raft.NodeID, sample time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if sample > maxRoundTrip {
+		return
+	}
+	if r.samples == nil {
+		r.samples = make(map[raft.NodeID][]time.Duration)
+	}
+	if r.samples[id] = append(r.samples[id], sample); len(r.samples[id]) > roundTripSamples {
+		r.samples[id] = r.samples[id][1:]
+	}
+	r.longest = 0
+	for _, samples := range r.samples {
+		r.longest = max(r.longest, slices.Min(samples))
+	}
+}
