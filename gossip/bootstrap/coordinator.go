@@ -55,8 +55,9 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// askTimeout limits how long a node waits for the answers to one question.
-const askTimeout = 2 * time.Second
+// askTimeout limits how long a node waits for the answers to one question. Connecting and asking
+// take four round trips, of up to a second each.
+const askTimeout = 5 * time.Second
 
 // Coordinator runs the bootstrap protocol on one node. Its methods are safe for
 // concurrent use.

@@ -31,6 +31,7 @@
 //	join.go       joining an existing cluster
 //	member.go     the Raft node and the autopilot, once this server belongs to a cluster
 //	peers.go      messages and requests from other nodes
+//	              connections.go connects voters in advance; distance.go measures round trips
 //	leave.go      leaving the cluster, and removing a member from it
 //	copied.go     stopping a copy of another node; restored_twice.go stops a second restore
 //

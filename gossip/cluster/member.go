@@ -47,6 +47,8 @@ func (s *Server) StartNode(state node.StateMachine, wasApplied raft.EntryID) (*n
 	m := &member{node: n, autopilot: pilot}
 	m.running, m.endRunning = context.WithCancel(s.running)
 	s.member.Store(m)
+	m.run(func(ctx context.Context) { s.connectVoters(ctx, n) })
+	m.run(s.watchDistances)
 	if s.guarded() != nil {
 		s.guardMember(m)
 	}

@@ -26,7 +26,7 @@ type report struct {
 	} `json:"members,omitempty"`
 }
 
-// reportTimeout is how long a node may take to answer.
+// reportTimeout is how long a node may take to answer, in addition to the round trips.
 const reportTimeout = time.Second
 
 // completeReport adds the facts about this node to the report of the service.
@@ -57,7 +57,7 @@ func mergeObjects(a, b []byte) []byte {
 
 // askReport asks another member for its report.
 func (s *Server) askReport(ctx context.Context, id raft.NodeID) (r report, err error) {
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout+4*s.Transport.RoundTrip())
 	defer cancel()
 	encoded, err := s.Transport.AskReport(ctx, id)
 	if err != nil || len(encoded) == 0 {

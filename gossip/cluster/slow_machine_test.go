@@ -76,6 +76,12 @@ func (w *warningLog) Write(line []byte) (int, error) {
 	return w.lines.Write(line)
 }
 
+func (w *warningLog) String() string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.lines.String()
+}
+
 func (w *warningLog) attach(cfg *Config) {
 	cfg.Logger = slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: slog.LevelWarn}))
 }
@@ -83,9 +89,7 @@ func (w *warningLog) attach(cfg *Config) {
 func (w *warningLog) await(t *testing.T, text string) {
 	t.Helper()
 	for ctx := testContext(t); ; time.Sleep(10 * time.Millisecond) {
-		w.mu.Lock()
-		lines := w.lines.String()
-		w.mu.Unlock()
+		lines := w.String()
 		if strings.Contains(lines, text) {
 			return
 		}

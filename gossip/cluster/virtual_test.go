@@ -18,14 +18,16 @@ func inBubble(t *testing.T, test func(*testing.T)) {
 	})
 }
 
-// All tests share one network, but no address is used twice.
+// Most tests share one network, but no address is used twice.
 var (
 	network = memnet.New()
 	hosts   atomic.Uint32
 )
 
 // inMemory returns the settings for one start of a node on that network.
-func inMemory(cfg Config) Config {
+func inMemory(cfg Config) Config { return onNetwork(network, cfg) }
+
+func onNetwork(network *memnet.Network, cfg Config) Config {
 	n := hosts.Add(1)
 	host := fmt.Sprintf("127.%d.%d.%d", byte(n>>16), byte(n>>8), byte(n))
 	port := network.Listen(host + ":21001")

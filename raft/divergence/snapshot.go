@@ -92,7 +92,7 @@ func (d *Detector) CheckSnapshot(ctx context.Context, offer node.SnapshotOffer, 
 // The sender of a snapshot waits for the reply to its offer during these attempts.
 const (
 	senderAttempts = 3
-	senderTimeout  = 3 * time.Second
+	senderTimeout  = 5 * time.Second // four round trips, of up to a second each
 )
 
 // askSender returns the report of the sender of a snapshot. It is empty if the sender does not

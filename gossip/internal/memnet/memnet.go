@@ -16,6 +16,9 @@ import (
 // Network connects nodes inside one process, so that tests can run in a synctest
 // bubble, where hours pass in milliseconds. Links can be cut.
 type Network struct {
+	// RoundTrip is the round-trip time of every link. Set it before the first use.
+	RoundTrip time.Duration
+
 	mu        sync.Mutex
 	endpoints map[string]*Endpoint // by address
 	cut       func(a, b string) bool
@@ -84,9 +87,18 @@ func (e *Endpoint) WriteTo(b []byte, addr string) (time.Time, error) {
 	if to == nil || cut {
 		return now, nil
 	}
-	select {
-	case to.packets <- &memberlist.Packet{Buf: slices.Clone(b), From: net.UDPAddrFromAddrPort(e.addr), Timestamp: now}:
-	default:
+	delay := e.network.RoundTrip / 2
+	packet := &memberlist.Packet{Buf: slices.Clone(b), From: net.UDPAddrFromAddrPort(e.addr), Timestamp: now.Add(delay)}
+	deliver := func() {
+		select {
+		case to.packets <- packet:
+		default:
+		}
+	}
+	if delay == 0 {
+		deliver()
+	} else {
+		time.AfterFunc(delay, deliver)
 	}
 	return now, nil
 }
@@ -107,11 +119,19 @@ func (e *Endpoint) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if to == nil {
 		return nil, fmt.Errorf("dial %s: connection refused", addr)
 	}
-	near, far := net.Pipe()
+	if e.network.RoundTrip > 0 {
+		select {
+		case <-time.After(e.network.RoundTrip): // TCP's handshake
+		case <-ctx.Done():
+			return nil, fmt.Errorf("dial %s: timeout", addr)
+		}
+	}
+	near, far := e.network.pipe(e.addr.String(), addr)
 	select {
 	case to.streams <- far:
 		return near, nil
 	case <-ctx.Done():
+		_, _ = near.Close(), far.Close()
 		return nil, fmt.Errorf("dial %s: timeout, because the other side does not accept it", addr)
 	}
 }

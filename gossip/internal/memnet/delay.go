@@ -1,0 +1,62 @@
+package memnet
+
+import (
+	"bytes"
+	"net"
+	"time"
+)
+
+// maxSegments is how many writes can be on their way in one direction. A writer should never have to wait:
+// it may hold a mutex, and virtual time does not advance while a goroutine waits for one.
+const maxSegments = 4096
+
+// segment is the data of one write. It is nil at the end of the stream.
+type segment struct {
+	data    []byte
+	arrival time.Time
+}
+
+// pipe returns the two ends of a connection between two addresses. If the network has a delay, goroutines
+// carry the data. They end soon after both ends are closed.
+func (n *Network) pipe(from, to string) (dialed, accepted net.Conn) {
+	if n.RoundTrip == 0 {
+		return net.Pipe()
+	}
+	dialed, near := net.Pipe()
+	accepted, far := net.Pipe()
+	n.carry(from, to, near, far)
+	n.carry(to, from, far, near)
+	return dialed, accepted
+}
+
+// carry copies one direction of a connection, half a round trip late. Once it meets a cut link, it stays silent.
+func (n *Network) carry(from, to string, source, destination net.Conn) {
+	segments := make(chan segment, maxSegments)
+	go func() {
+		defer close(segments)
+		buffer := make([]byte, 64<<10)
+		for {
+			size, err := source.Read(buffer)
+			arrival := time.Now().Add(n.RoundTrip / 2)
+			if err != nil {
+				segments <- segment{nil, arrival}
+				return
+			}
+			segments <- segment{bytes.Clone(buffer[:size]), arrival}
+		}
+	}()
+	go func() {
+		silent := false
+		for s := range segments {
+			time.Sleep(time.Until(s.arrival))
+			_, cut := n.route(from, to)
+			switch silent = silent || cut; {
+			case silent:
+			case s.data == nil:
+				_ = destination.Close()
+			default:
+				_, _ = destination.Write(s.data) // if it was closed, the other direction reports that
+			}
+		}
+	}()
+}
