@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"time"
 
 	"balsa/raft"
 )
@@ -19,6 +20,15 @@ type Forwarder interface {
 	// Forward returns soon after ctx ends, and passes the deadline of ctx to the other
 	// node. Neither side modifies the command, and both may keep it.
 	Forward(ctx context.Context, to raft.NodeID, command []byte) (reply []byte, sent bool, err error)
+}
+
+// roundTrip returns the round-trip time to the most distant node, if the forwarder measures it, as the
+// transport of package rpc does.
+func (s *Store) roundTrip() time.Duration {
+	if f, ok := s.forwarder.(interface{ RoundTrip() time.Duration }); ok {
+		return f.RoundTrip()
+	}
+	return 0
 }
 
 // reserveForwarder is a [Forwarder] that has a reserve of its own, like the transport of package rpc.

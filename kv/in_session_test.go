@@ -131,6 +131,31 @@ func TestRequestMovesOnFromSilentLeader(t *testing.T) {
 	})
 }
 
+// farWire is a connection with round trips of 300 ms, to a leader that is as far from its followers.
+type farWire struct{}
+
+func (farWire) RoundTrip() time.Duration { return 300 * time.Millisecond }
+
+func (w farWire) Forward(ctx context.Context, _ raft.NodeID, command []byte) ([]byte, bool, error) {
+	select {
+	case <-time.After(2 * w.RoundTrip()):
+		return replies(applied(4))(ctx, command)
+	case <-ctx.Done():
+		return nil, true, ctx.Err()
+	}
+}
+
+func TestRequestWaitsForFarLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		s := NewStore(openMem(t), &fakeNode{answers: []answer{notLeader(2)}}, farWire{}, StoreOptions{})
+		if _, err := s.InSession(RequestID{1, 1}).Put(ctx, []byte("k"), nil); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // A follower learns with the read index that the entry is committed. Otherwise, it would
 // have to wait for the leader's next message.
 func TestMinRevisionReadAsksLeader(t *testing.T) {

@@ -86,7 +86,7 @@ func (s *State) isOverdue(item Item) bool {
 // deleteOverdue submits a command that names an overdue key, and reports whether it was applied. It has
 // no effect if the key was written again. It is submitted alone, so that it can use the [reserve].
 func (s *Store) deleteOverdue(ctx context.Context, key []byte, revision uint64) bool {
-	ctx, cancel := context.WithTimeout(ctx, overdueWait)
+	ctx, cancel := context.WithTimeout(ctx, overdueWait+2*s.roundTrip())
 	defer cancel()
 	deletion := newSubmission(command{kind: commandCompareAndDelete, key: key, expected: raft.Index(revision)})
 	return s.submitAll(ctx, []*submission{deletion}) == nil && deletion.outcome.wasApplied()

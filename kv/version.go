@@ -194,7 +194,8 @@ func (s *Store) awaitVersion(ctx context.Context, needed StateVersion) error {
 	if needed <= max(firstVersion, StateVersion(s.state.version.Load())) {
 		return nil
 	}
-	waiting, cancel := context.WithTimeout(ctx, versionWait)
+	wait := versionWait + 8*s.roundTrip() // the leader asks each member over a new connection, perhaps twice
+	waiting, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	var missedSince time.Time
 	for waited := false; ; {
@@ -214,7 +215,7 @@ func (s *Store) awaitVersion(ctx context.Context, needed StateVersion) error {
 			missedSince = s.rise.firstMiss()
 		case !waited:
 			waited = s.state.AwaitApplied(waiting, applied.Index+1) != nil
-		case raising, ctx.Err() != nil && time.Since(missedSince) < versionWait:
+		case raising, ctx.Err() != nil && time.Since(missedSince) < wait:
 			return raft.ErrNoLeader
 		default:
 			return ErrUnknownCommand

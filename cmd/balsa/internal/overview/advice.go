@@ -94,7 +94,7 @@ func checkNetwork(from *node, to []*node) wire.Advice {
 	}
 	return wire.Advice{
 		Title: title,
-		Text:  Sentence(fmt.Sprintf("%s gets no answer from %s", name(from.ID), join(addresses, "or"))),
+		Text:  Sentence(fmt.Sprintf("%s gets no answer from %s. A firewall or a wrong MTU can cause that", name(from.ID), join(addresses, "or"))),
 	}
 }
 
@@ -225,10 +225,11 @@ func (c *cluster) restart(n *node) []wire.Advice {
 	case Rejected: // its process runs, so it does not help to start or remove the node
 		return []wire.Advice{{Title: "Check the process at " + n.RPCAddr, Text: Sentence(n.refusal)}}
 	case Silent:
-		title = "Restart " + name(n.ID)
-		text = fmt.Sprintf("its process accepts connections at %s, but does not answer. It may be suspended", n.RPCAddr)
+		title = fmt.Sprintf("Restart %s, or check the network", name(n.ID))
+		text = fmt.Sprintf("its process accepts connections at %s, but does not answer. It may be suspended, "+
+			"or the network may drop large packets because of a wrong MTU", n.RPCAddr)
 	default:
-		text = fmt.Sprintf("there is no connection to %s. Check the machine and the network", n.RPCAddr)
+		text = fmt.Sprintf("there is no connection to %s. Check the machine, the network and the firewall", n.RPCAddr)
 	}
 	steps := []wire.Advice{{Title: title, Text: Sentence(text)}}
 	if c.canChange() {

@@ -166,6 +166,7 @@ func situations() []situation {
 		{"two nodes have the same ID", threeVoters().reporting(2, func(r *Report) {
 			r.Conflicts = []string{"two nodes claim ID 3: one at 10.0.3.13:20001 with data directory A, one at 10.0.3.14:20001 with data directory B; stop the wrong one, and start it with an ID that no node has used"}
 		}), 1},
+		{"the timeouts are too short", threeVoters().reporting(1, farFrom(3, 160)).reporting(2, farFrom(3, 240)), 1},
 		{"a single node sees another cluster", voters(1).reporting(1, otherCluster), 1},
 		{"three voters see another cluster", threeVoters().reporting(2, otherCluster).reporting(3, otherCluster), 1},
 
@@ -189,6 +190,7 @@ func situations() []situation {
 		{"an election", leaderless(threeVoters(), second), 1},
 		{"voters do not reach each other", leaderless(threeVoters(), minute).reporting(1, func(r *Report) { r.Unreachable = []uint64{2, 3} }), 2},
 		{"an election without a reason", leaderless(threeVoters(), minute), 2},
+		{"the timeouts are too short for an election", leaderless(threeVoters(), minute).reporting(2, farFrom(3, 600)), 2},
 		{"an election needs lost entries", blocked, 2},
 		{"a voter has lost its disk, and the others elect no leader", leaderless(threeVoters(), minute).wipe(1), 2},
 		{"the only voter has lost entries", leaderless(voters(1), minute).reporting(1, recovering), 1},

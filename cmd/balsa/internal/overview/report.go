@@ -50,6 +50,8 @@ type Report struct {
 	// Conflicts describe problems that only an operator can solve, such as two nodes with the
 	// same ID or a certificate that expires soon.
 	Conflicts []string `json:"conflicts,omitempty"`
+	// Timeouts is set if a voter is too far away for the timeouts of the node.
+	Timeouts TimeoutAdvice `json:"timeouts,omitzero"`
 	// OtherCluster lists the gossip addresses of nodes that belong to another cluster with the same
 	// name.
 	OtherCluster []string `json:"other_cluster,omitempty"`
@@ -107,6 +109,8 @@ type Input struct {
 	// Removed is the reason that a member gave for rejecting this node, if it was removed from
 	// the cluster.
 	Removed string
+	// Election is the election timeout of this node.
+	Election time.Duration
 }
 
 // Answer is the result of asking another node for its report.

@@ -281,3 +281,13 @@ func (f *fakeCluster) input(self uint64) Input {
 	}
 	return in
 }
+
+func farFrom(id, ms int64) func(*Report) {
+	return func(r *Report) {
+		r.Timeouts = TimeoutAdvice{
+			Problem:    fmt.Sprintf("a round trip from node %d to node %d takes %dms, which is too long for the election timeout of 300ms", r.NodeID, id, ms),
+			Flags:      fmt.Sprintf("--heartbeat-interval %dms --election-timeout %vs", ms+10, float64(ms+10)/100),
+			ElectionMS: 10 * (ms + 10),
+		}
+	}
+}

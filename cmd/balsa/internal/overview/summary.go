@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"balsa/api/wire"
 	"balsa/cmd/internal/english"
@@ -14,7 +13,7 @@ import (
 // Build returns the overview of the cluster that results from the input.
 func Build(in Input) wire.Overview {
 	c := newCluster(in)
-	conclusion := c.conclude()
+	conclusion := c.withTimeoutAdvice(c.conclude())
 	o := wire.Overview{
 		NodeID: in.Self.NodeID, ClusterID: in.Self.ClusterID, ClusterName: in.Self.ClusterName,
 		Severity: conclusion.severity, Heading: conclusion.heading, Text: sentences(conclusion.reasons),
@@ -200,13 +199,10 @@ func (c *cluster) recoveringVoters() []*node {
 	return c.filter(func(n *node) bool { return c.leader == nil && n.votes() && n.condition == recovering })
 }
 
-// electionTime is how long the voters may take to elect a leader before it counts as an outage.
-const electionTime = 5 * time.Second
-
 // noLeader concludes if there is no leader although a majority of the voters responds.
 func (c *cluster) noLeader() conclusion {
 	lost := c.leaderLostAt()
-	if lost != 0 && c.now-lost < electionTime.Milliseconds() {
+	if lost != 0 && c.now-lost < c.electionTime().Milliseconds() {
 		return conclusion{
 			severity: wire.SeverityAttention,
 			heading:  "Writes wait: the voters are electing a leader.",

@@ -58,8 +58,6 @@ const (
 )
 
 const (
-	// silence is the time without contact after which a node counts as unreachable.
-	silence = time.Second
 	// stalledWrite is the duration from which a disk write counts as stalled. It is well above
 	// that of a slow write on a busy machine.
 	stalledWrite = 2 * time.Second
@@ -217,8 +215,8 @@ func (c *cluster) diagnose(n *node) (condition, int64) {
 		}
 		return unreachable, n.StatusSince
 	}
-	heard := n == c.leader || contact >= 0 && contact < silence.Milliseconds() && n.hasAcknowledged()
-	silent := contact >= silence.Milliseconds()
+	heard := n == c.leader || contact >= 0 && contact < c.silence().Milliseconds() && n.hasAcknowledged()
+	silent := contact >= c.silence().Milliseconds()
 	switch {
 	case n.responds && n.report.State == StateDiverged:
 		return diverged, 0

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"time"
 
+	"balsa/cmd/balsa/internal/overview"
 	"balsa/cmd/internal/shell"
 	"balsa/gossip/cluster"
 	"balsa/kv"
@@ -50,4 +52,25 @@ func ExplainCertificates(files certs.Files, err error) error {
 		return fmt.Errorf("%w; for files with other names, set --ca-file, --cert-file and --key-file", err)
 	}
 	return err
+}
+
+// timeoutAdvice returns the zero value unless a voter is too far away for the timeouts.
+func (s *server) timeoutAdvice() overview.TimeoutAdvice {
+	problem, heartbeat, election := s.cluster.TimeoutAdvice()
+	if problem == "" {
+		return overview.TimeoutAdvice{}
+	}
+	return overview.TimeoutAdvice{Problem: problem, Flags: s.cfg.timeoutFlags(heartbeat, election), ElectionMS: election.Milliseconds()}
+}
+
+// timeoutFlags returns the flags that set these timeouts, and raise the settings that depend on them.
+func (c Config) timeoutFlags(heartbeat, election time.Duration) string {
+	flags := fmt.Sprintf("--heartbeat-interval %v --election-timeout %v", heartbeat, election)
+	if failover := min(2*election+5*heartbeat, maxRequestTimeout); c.RequestTimeout < failover {
+		flags += fmt.Sprintf(" --request-timeout %v", failover)
+	}
+	if c.Election = election; c.StabilizationTime < c.contactTimeout() {
+		flags += fmt.Sprintf(" --stabilization-time %v", c.contactTimeout())
+	}
+	return flags
 }

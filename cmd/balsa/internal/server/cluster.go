@@ -55,7 +55,7 @@ func (s clusterView) Ready(ctx context.Context) error {
 	if m == nil {
 		return errors.New(s.describeWaiting())
 	}
-	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout+3*s.transport.RoundTrip()) // a follower's read takes up to three
 	defer cancel()
 	_, readErr := m.node.ReadIndex(ctx)
 	status, err := s.Status(context.WithoutCancel(ctx))
@@ -111,9 +111,9 @@ func (s clusterView) Status(ctx context.Context) (wire.ClusterStatus, error) {
 	out.Learners = numbers(status.Configuration.Learners())
 	out.Members = mergeMembers(status, m.node.TickInterval(), s.gossip.Members())
 	out.Receiving = addSnapshots(out.Members, m.node.Snapshots())
-	addCatchUp(out.Members, status)
+	addCatchUp(out.Members, status, s.cfg.Election)
 	s.addAutopilotNotes(out.Members)
-	out.State, out.Message = describeState(status, out, s.unreachablePeers())
+	out.State, out.Message = describeState(status, out, s.unreachablePeers(), s.cfg.Election)
 	if problem := s.describeMissingFile(); problem != "" {
 		out.State, out.Message = stateFilesMissing, problem
 	}
@@ -122,6 +122,9 @@ func (s clusterView) Status(ctx context.Context) (wire.ClusterStatus, error) {
 	}
 	if damage := s.damage.Load(); damage != nil {
 		out.Message += "; warning: " + *damage
+	}
+	if advice := s.timeoutAdvice(); advice.Problem != "" {
+		out.Message += "; warning: " + advice.Problem + ": start all nodes with " + advice.Flags
 	}
 	out.Message += s.conflicts()
 	return out, nil
@@ -181,13 +184,13 @@ func addSnapshots(members []wire.Member, snapshots []node.SnapshotProgress) *wir
 }
 
 // addCatchUp adds the progress of the members that are catching up.
-func addCatchUp(members []wire.Member, status raft.Status) {
+func addCatchUp(members []wire.Member, status raft.Status, election time.Duration) {
 	for i := range members {
 		m := &members[i]
 		switch {
 		case m.Snapshot != nil:
 			m.CaughtUp = new(m.Snapshot.Percent())
-		case m.MatchIndex == nil, *m.MatchIndex == 0 && *m.LastContactMS >= silentThreshold.Milliseconds():
+		case m.MatchIndex == nil, *m.MatchIndex == 0 && *m.LastContactMS >= overview.Silence(election).Milliseconds():
 			// Its log is unknown: a new leader begins with a matchIndex of 0.
 		case *m.MatchIndex+overview.CatchUpThreshold < uint64(status.LastIndex):
 			m.CaughtUp = new(int(100 * *m.MatchIndex / uint64(status.LastIndex)))
@@ -205,7 +208,7 @@ func numbers(ids []raft.NodeID) []uint64 {
 
 // describeState returns the state of a member as a constant and as a sentence. unreachable
 // contains the nodes to which it cannot connect.
-func describeState(status raft.Status, cluster wire.ClusterStatus, unreachable map[uint64]bool) (state, message string) {
+func describeState(status raft.Status, cluster wire.ClusterStatus, unreachable map[uint64]bool, election time.Duration) (state, message string) {
 	voters, members := status.Configuration.Voters(), cluster.Members
 	switch r := cluster.Receiving; {
 	case status.RecoverTo != raft.EntryID{}:
@@ -220,7 +223,7 @@ func describeState(status raft.Status, cluster wire.ClusterStatus, unreachable m
 		return stateCatchingUp, fmt.Sprintf("following node %d and catching up: entry %d of %d",
 			status.Leader, status.LastApplied, status.LeaderCommit)
 	case status.Role == raft.Leader:
-		return stateReady, fmt.Sprintf("leading %s%s%s", english.Count(len(voters), "voter"), describePending(cluster), silentMembers(members))
+		return stateReady, fmt.Sprintf("leading %s%s%s", english.Count(len(voters), "voter"), describePending(cluster), silentMembers(members, election))
 	case status.Leader != raft.None:
 		return stateReady, fmt.Sprintf("following node %d%s", status.Leader, learnerSuffix(status))
 	case !status.Configuration.IsVoter(status.ID):
@@ -271,17 +274,14 @@ func describePending(cluster wire.ClusterStatus) string {
 	return text
 }
 
-// silentThreshold is the time without a response after which the leader reports a member.
-const silentThreshold = time.Second
-
 // silentMembers lists the members that have not responded to the leader for a while.
-func silentMembers(members []wire.Member) string {
+func silentMembers(members []wire.Member, election time.Duration) string {
 	var names []string
 	for _, m := range members {
 		if m.LastContactMS == nil {
 			continue
 		}
-		if since := time.Duration(*m.LastContactMS) * time.Millisecond; since >= silentThreshold {
+		if since := time.Duration(*m.LastContactMS) * time.Millisecond; since >= overview.Silence(election) {
 			names = append(names, fmt.Sprintf("no response from node %d for %v", m.ID, since.Round(100*time.Millisecond)))
 		}
 	}

@@ -32,7 +32,7 @@ func (s clusterView) View(ctx context.Context) (wire.Overview, error) {
 	if err != nil {
 		return wire.Overview{}, err
 	}
-	return overview.Build(overview.Input{Self: own, Others: others.answers, Removed: others.removed}), nil
+	return overview.Build(overview.Input{Self: own, Others: others.answers, Removed: others.removed, Election: s.cfg.Election}), nil
 }
 
 // Report returns the report of this node to another member.
@@ -57,7 +57,7 @@ func (s *server) report(ctx context.Context) (overview.Report, error) {
 	r := overview.Report{
 		ClusterStatus: status, InstanceID: gossip.UUID(s.logStore.Identity().InstanceID).String(),
 		DataDir: s.cfg.DataDir, ClusterName: s.cfg.ClusterName, Time: time.Now().UnixMilli(), Autopilot: s.cfg.Autopilot,
-		Version: s.cfg.Version, KnownVersion: uint32(s.cfg.StateVersion),
+		Version: s.cfg.Version, KnownVersion: uint32(s.cfg.StateVersion), Timeouts: s.timeoutAdvice(),
 	}
 	if dir, err := filepath.Abs(r.DataDir); err == nil {
 		r.DataDir = dir
@@ -146,7 +146,7 @@ type round struct {
 const (
 	// reportInterval is the minimum time between the beginnings of two rounds with the same members.
 	reportInterval = time.Second
-	// reportTimeout is how long a node may take to answer.
+	// reportTimeout is how long a node may take to answer, in addition to the round trips.
 	reportTimeout = time.Second
 	// maxAsked limits the number of nodes that are asked.
 	maxAsked = 50
@@ -194,7 +194,7 @@ func (r *reports) currentRound() *round {
 
 // ask asks all other members at the same time.
 func (r *reports) ask(ctx context.Context, into *round) {
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout+4*r.transport.RoundTrip())
 	defer cancel()
 	ids := r.otherMembers(into.configuration)
 	ids = ids[:min(len(ids), maxAsked)]

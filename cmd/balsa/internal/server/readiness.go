@@ -8,7 +8,7 @@ import (
 
 const (
 	// leaderlessAfter is how long there may be no leader until that is logged. An election takes
-	// less.
+	// less, unless the election timeout is long.
 	leaderlessAfter = 3 * time.Second
 	// reminderInterval is the time between two messages about a node that is not ready.
 	reminderInterval = time.Minute
@@ -18,6 +18,8 @@ const (
 // /readyz returns, now and then.
 type readinessLog struct {
 	log *slog.Logger
+	// election is the election timeout.
+	election time.Duration
 	// ready is what the log says.
 	ready bool
 	// state is the current state, or "" if the node is ready.
@@ -28,7 +30,7 @@ type readinessLog struct {
 
 // watchReadiness logs the readiness of this server until ctx ends.
 func (s *server) watchReadiness(ctx context.Context) {
-	r := readinessLog{log: s.log}
+	r := readinessLog{log: s.log, election: s.cfg.Election}
 	for {
 		if status, err := (clusterView{s}).Status(ctx); err == nil {
 			r.observe(ctx, time.Now(), status.State, status.Message)
@@ -64,7 +66,7 @@ func (r *readinessLog) observe(ctx context.Context, now time.Time, state, messag
 		r.state, r.next = state, now.Add(reminderInterval) // other messages report how the other states begin
 		switch state {
 		case stateElecting:
-			r.next = now.Add(leaderlessAfter)
+			r.next = now.Add(max(leaderlessAfter, 2*r.election))
 		case stateDiverged:
 			r.next = now
 		}

@@ -45,6 +45,14 @@ func runWithHealthPort(t *testing.T) (api, health string) {
 // runNode runs a node until its result is called, or the test ends.
 func runNode(t *testing.T, cfg Config) (a Addresses, stop func()) {
 	t.Helper()
+	a, stop = startNode(t, cfg)
+	waitReady(t, "http://"+a.API)
+	return a, stop
+}
+
+// startNode does the same, but does not wait until the node is ready.
+func startNode(t *testing.T, cfg Config) (a Addresses, stop func()) {
+	t.Helper()
 	listening, ended := make(chan Addresses, 1), make(chan error, 1)
 	cfg.Listening = func(a Addresses) { listening <- a }
 	ctx, cancel := context.WithCancel(t.Context())
@@ -61,7 +69,6 @@ func runNode(t *testing.T, cfg Config) (a Addresses, stop func()) {
 		}
 	}
 	t.Cleanup(stop)
-	waitReady(t, "http://"+a.API)
 	return a, stop
 }
 

@@ -81,18 +81,18 @@ func TestStatusExplainsUnreadyNode(t *testing.T) {
 	cluster := wire.ClusterStatus{
 		Members: mergeMembers(status, 0, []gossip.Member{seen(1, 1, gossip.StatusAlive), seen(2, 2, gossip.StatusLeft)}),
 	}
-	if state, message := describeState(status, cluster, nil); state != stateElecting ||
+	if state, message := describeState(status, cluster, nil, 0); state != stateElecting ||
 		message != "no leader: an election needs 2 of 3 voters; unreachable voters: node 2 (left), node 3 (dead)" {
 		t.Errorf("without a leader: %s, %s", state, message)
 	}
 	status.Leader = 2
-	if state, message := describeState(status, cluster, nil); state != stateReady || message != "following node 2" {
+	if state, message := describeState(status, cluster, nil, 0); state != stateReady || message != "following node 2" {
 		t.Errorf("a follower: %s, %s", state, message)
 	}
 	status.Role, status.Leader = raft.Leader, 1
 	status.Peers = []raft.PeerStatus{{ID: 2, TicksSinceReply: 1}, {ID: 3, TicksSinceReply: 250}}
 	cluster.Members = mergeMembers(status, 10*time.Millisecond, nil)
-	if state, message := describeState(status, cluster, nil); state != stateReady || message != "leading 3 voters; no response from node 3 for 2.5s" {
+	if state, message := describeState(status, cluster, nil, 0); state != stateReady || message != "leading 3 voters; no response from node 3 for 2.5s" {
 		t.Errorf("a leader: %s, %s", state, message)
 	}
 }
@@ -120,7 +120,7 @@ func TestStatusShowsCatchUpProgress(t *testing.T) {
 	} {
 		s, c := status, wire.ClusterStatus{}
 		test.change(&s, &c)
-		if state, message := describeState(s, c, nil); state+": "+message != test.want {
+		if state, message := describeState(s, c, nil, 0); state+": "+message != test.want {
 			t.Errorf("%s: %s; want %s", state, message, test.want)
 		}
 	}
@@ -132,7 +132,7 @@ func TestStatusShowsCatchUpProgress(t *testing.T) {
 	sent := snapshot
 	sent.To = 4
 	addSnapshots(members, []node.SnapshotProgress{sent})
-	addCatchUp(members, status)
+	addCatchUp(members, status, 0)
 	if m := members[1]; m.CaughtUp == nil || *m.CaughtUp != 43 {
 		t.Errorf("n2 has 4300 of 10000 entries: %v", m.CaughtUp)
 	}
@@ -191,7 +191,7 @@ func TestCatchUpIsUnknownWithoutReply(t *testing.T) {
 		{MatchIndex: new(uint64(0)), LastContactMS: new(int64(5000))},
 		{MatchIndex: new(uint64(0)), LastContactMS: new(int64(10))},
 	}
-	addCatchUp(members, raft.Status{LastIndex: 100_000})
+	addCatchUp(members, raft.Status{LastIndex: 100_000}, 0)
 	if members[0].CaughtUp != nil || members[1].CaughtUp == nil {
 		t.Errorf("%+v, want a percentage only for the member that replies", members)
 	}

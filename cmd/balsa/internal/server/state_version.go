@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
 	"balsa/gossip"
@@ -17,6 +19,10 @@ const NoAnswer = "the leader gets no answer"
 
 // versionInterval is the time between two attempts to raise the state version.
 const versionInterval = time.Second
+
+// versionTimeout is how long a node may take to report its version, in addition to the round trips. The distance
+// of a node that wants to join is unknown until the first handshake, so this time must be enough for one.
+const versionTimeout = 2 * time.Second
 
 // raiseVersion raises the state version to the highest one that all members know, while this node
 // leads. It returns once the state has the highest one that this program knows.
@@ -43,16 +49,17 @@ func (s *server) raiseVersion(ctx context.Context, m *member) {
 // member that does not answer may run an older program.
 func (s *server) tryRaiseVersion(ctx context.Context, m *member, current kv.StateVersion) {
 	index, configuration := m.node.Configuration() // before the questions: another member may join meanwhile
-	common := s.cfg.StateVersion
-	for _, member := range configuration.Members {
-		if member.ID == s.cfg.ID {
-			continue
+	known := make([]kv.StateVersion, len(configuration.Members))
+	var asking sync.WaitGroup
+	for i, member := range configuration.Members {
+		if known[i] = s.cfg.StateVersion; member.ID != s.cfg.ID {
+			asking.Go(func() { known[i], _ = s.askVersion(ctx, member) }) // 0 after an error
 		}
-		known, err := s.askVersion(ctx, member)
-		if err != nil || known <= current {
-			return
-		}
-		common = min(common, known)
+	}
+	asking.Wait()
+	common := min(s.cfg.StateVersion, slices.Min(known))
+	if common <= current {
+		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.RequestTimeout)
 	defer cancel()
@@ -79,7 +86,7 @@ func (s *server) checkVersion(ctx context.Context, candidate raft.Member) error 
 
 // askVersion asks a node for the highest state version that its program knows.
 func (s *server) askVersion(ctx context.Context, node raft.Member) (kv.StateVersion, error) {
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	ctx, cancel := context.WithTimeout(ctx, versionTimeout+4*s.transport.RoundTrip())
 	defer cancel()
 	answer, err := s.reports.askOne(ctx, node.ID, s.cluster.AddressesOf(node)...)
 	if refusal, ok := errors.AsType[*rpc.Refusal](err); ok && refusal.Code == rpc.WrongCluster && refusal.Peer.Cluster == ([16]byte{}) {

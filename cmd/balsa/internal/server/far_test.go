@@ -1,0 +1,106 @@
+package server
+
+import (
+	"context"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"balsa/api/client"
+	"balsa/api/wire"
+	"balsa/gossip/cluster"
+	"balsa/linearizability_test/level"
+	"balsa/raft"
+)
+
+// farRoundTrip makes a question take longer than a second, even without TLS.
+const farRoundTrip = 400 * time.Millisecond
+
+// farConn puts the whole round trip into the direction of the requests.
+type farConn struct{ net.Conn }
+
+func (c farConn) Write(b []byte) (int, error) {
+	time.Sleep(farRoundTrip)
+	return c.Conn.Write(b)
+}
+
+func TestClusterWithAFarVoter(t *testing.T) {
+	level.CI(t)
+	var farAddrs sync.Map
+	var seeds []string
+	start := func(id raft.NodeID, founders int, far bool) Addresses {
+		cfg := singleNodeConfig(t)
+		cfg.ID, cfg.BootstrapExpect, cfg.Seeds, cfg.StateVersion = id, founders, seeds, DefaultConfig().StateVersion
+		cfg.HeartbeatInterval, cfg.Election = 100*time.Millisecond, time.Second
+		if far {
+			cfg.Election, cfg.StabilizationTime = time.Minute, time.Hour // so that a near node leads
+		}
+		cfg.AdjustCluster = func(c *cluster.Config) error {
+			farAddrs.Store(c.RPC.Listener.Addr().String(), far)
+			c.RPC.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+				conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+				if other, _ := farAddrs.Load(addr); err != nil || other == far {
+					return conn, err
+				}
+				time.Sleep(farRoundTrip)
+				return farConn{conn}, nil
+			}
+			return nil
+		}
+		a, _ := startNode(t, cfg)
+		seeds = append(seeds, a.Gossip)
+		return a
+	}
+	near := start(1, 3, false)
+	start(2, 3, false)
+	start(3, 3, true)
+	waitReady(t, "http://"+near.API)
+
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	c, err := client.New(client.Config{Addresses: []string{near.API}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	session, err := c.OpenSession(ctx, time.Minute)
+	if err != nil {
+		t.Fatalf("the first session of the new cluster: %v", err)
+	}
+	defer func() { _ = session.Close(ctx) }()
+	lock, err := session.Lock(ctx, []byte("first"), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := lock.Unlock(ctx); err != nil {
+		t.Error(err)
+	}
+
+	waitReady(t, "http://"+start(4, 0, true).API)
+	for {
+		o, err := c.View(ctx)
+		if err != nil {
+			t.Fatalf("no overview has the reports of the far nodes, and advice about the timeouts: %v", err)
+		}
+		silent := slices.ContainsFunc(o.Members, func(m wire.MemberReport) bool { return !m.Responds })
+		if !silent && o.Severity == wire.SeverityAttention && strings.Contains(o.Text, "too long for the election timeout of 1s") {
+			break
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	waitReady(t, "http://"+near.API)
+}
+
+func TestAdviceIncludesSettingsThatDependOnTheTimeouts(t *testing.T) {
+	for heartbeat, want := range map[time.Duration]string{
+		170 * time.Millisecond: "--heartbeat-interval 170ms --election-timeout 1.7s",
+		600 * time.Millisecond: "--heartbeat-interval 600ms --election-timeout 6s --request-timeout 15s --stabilization-time 12s",
+	} {
+		if got := DefaultConfig().timeoutFlags(heartbeat, 10*heartbeat); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
