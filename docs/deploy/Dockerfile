@@ -14,6 +14,6 @@ COPY --from=build --chown=65532:65532 /image /
 USER 65532:65532
 WORKDIR /data
 VOLUME /data
-ENV BALSA_DATA_DIR=/data
+ENV BALSA_DATA_DIR=/data BALSA_RESTORE_DATA_DIR=/data BALSA_RECOVER_DATA_DIR=/data
 ENTRYPOINT ["/balsa"]
 CMD ["serve"]
