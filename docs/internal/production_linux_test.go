@@ -20,15 +20,44 @@ import (
 	"balsa/linearizability_test/level"
 )
 
+// checkFirewalls checks that the firewalls drop no packets from nodes, but do drop those from ops. A
+// working cluster would not prove the former, because gossip falls back to TCP when UDP is blocked.
+const checkFirewalls = `
+unused_drop_rules() { ssh root@$1 nft list table inet balsa | grep -c 'packets 0 .* drop'; }
+for host in db1 db2 db3 db5; do [ "$(unused_drop_rules $host)" = 2 ]; done
+ssh root@ops 'echo >/dev/udp/10.0.0.1/9000; ! timeout 1 bash -c ": >/dev/tcp/10.0.0.1/21001"'
+until [ "$(unused_drop_rules db1)" = 0 ]; do ssh root@ops '! timeout 1 bash -c ": >/dev/tcp/10.0.0.1/9000"'; done
+`
+
+// moveNode follows "Moving nodes to other addresses" in operations.md.
+const moveNode = `
+ssh root@db2 'systemctl stop balsa && ip address flush dev eth0 &&
+  ip address add 10.0.0.222/24 dev eth0 && ip address add 10.0.0.22/24 dev eth0'
+allow_node db2 10.0.0.22
+update_firewalls db1 db2 db3 db5
+rm certs/node2/node.crt
+balsa cert node 2 10.0.0.22 db2
+scp certs/node2/node.crt root@db2:/etc/balsa/certs
+for host in db1 db2 db3 db5; do ssh root@$host sed --in-place s/10.0.0.2:/10.0.0.22:/ /etc/balsa/balsa.toml; done
+ssh root@db2 systemctl start balsa
+balsa put moved yes --endpoints 10.0.0.22:8080 --timeout 1m
+balsa status --endpoints 10.0.0.22:8080 --wait 1m
+`
+
 // TestProductionCommands runs all commands of production.md, on machines that consist of namespaces. It
 // needs root.
 func TestProductionCommands(t *testing.T) {
 	level.Night(t)
+	if out, err := exec.Command("unshare", "--mount", "--net", "sh", "-c", "ip link && nft list tables").CombinedOutput(); err != nil {
+		t.Skipf("this test needs ip, nft and the right to create namespaces: %v: %s", err, out)
+	}
 	script := productionCommands(t)
 	// The nodes on the new machines must be able to answer, too.
 	script += "until balsa get hello --endpoints 10.0.0.3:8080 && balsa get hello --endpoints 10.0.0.5:8080; do sleep 0.2; done\n"
 	script += "[ \"$(balsa get late || echo $?)\" = 3 ]\n" // it was written after the backup that was restored
 	script += "for host in db1 db2 db3 db5; do ssh root@$host '! grep bootstrap-expect /etc/balsa/balsa.toml'; done\n"
+	script += "for host in db1 db2 db3 db5; do ssh root@$host grep election-timeout /etc/balsa/balsa.toml; done\n"
+	script += checkFirewalls + moveNode
 
 	dir := build(t)
 	absolute := func(path string) string {
@@ -74,9 +103,13 @@ func productionCommands(t *testing.T) string {
 	}
 	commands := script.String()
 	for command, before := range map[string]string{
-		"balsa remove 3\n": "machine 3 db3\n", // which replaces the machine with an empty one
-		"empty_node() {":   "until balsa put late write --endpoints 10.0.0.3:8080; do sleep 0.2; done\nmachine 1 db1\ninstall_node 1\n",
-		"install_node 5\n": "machine 5 db5\n",
+		"install_node() {": "echo 'election-timeout = \"500ms\"' >>common.toml\n",
+		"allow_node db3 ":  "machine 3 db3\n", // which replaces the machine with an empty one
+		"empty_node() {": "until balsa put late write --endpoints 10.0.0.3:8080; do sleep 0.2; done\n" +
+			"machine 1 db1\nmachine 2 db2\n" +
+			"allow_node db1 10.0.0.1\nupdate_firewalls db3\ninstall_node 1\n" +
+			"allow_node db2 10.0.0.2\nupdate_firewalls db1 db3\ninstall_node 2\n",
+		"allow_node db5 ": "machine 5 db5\n",
 		// Around the renewal of the clients' certificates.
 		"for name in alice ops; do\n":     "cp /run/ops/etc/balsa/certs/client.crt expiring.crt\n",
 		"balsa cert ca --certs-dir new\n": "if cmp expiring.crt /run/ops/etc/balsa/certs/client.crt; then exit 1; fi\nbalsa get hello\n",
