@@ -194,15 +194,13 @@ func (r *reports) currentRound() *round {
 
 // ask asks all other members at the same time.
 func (r *reports) ask(ctx context.Context, into *round) {
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout+4*r.transport.RoundTrip())
-	defer cancel()
 	ids := r.otherMembers(into.configuration)
 	ids = ids[:min(len(ids), maxAsked)]
 	into.answers = make([]overview.Answer, len(ids))
 	errs := make([]error, len(ids))
 	var all sync.WaitGroup
 	for i, id := range ids {
-		all.Go(func() { into.answers[i], errs[i] = r.askOne(ctx, id) })
+		all.Go(func() { into.answers[i], errs[i] = r.askOne(ctx, reportTimeout, id) })
 	}
 	all.Wait()
 	for _, err := range errs {
@@ -242,7 +240,10 @@ func (r *reports) otherMembers(configuration raft.Configuration) []raft.NodeID {
 	return append(voters, learners...)
 }
 
-func (r *reports) askOne(ctx context.Context, id raft.NodeID, addrs ...string) (overview.Answer, error) {
+// askOne gives a node the given time to answer, and four round trips for the connection and the question.
+func (r *reports) askOne(ctx context.Context, timeout time.Duration, id raft.NodeID, addrs ...string) (overview.Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout+4*r.transport.RoundTrip())
+	defer cancel()
 	answer := overview.Answer{ID: uint64(id)}
 	encoded, err := r.transport.AskReport(ctx, id, addrs...)
 	report := new(overview.Report)

@@ -86,9 +86,7 @@ func (s *server) checkVersion(ctx context.Context, candidate raft.Member) error 
 
 // askVersion asks a node for the highest state version that its program knows.
 func (s *server) askVersion(ctx context.Context, node raft.Member) (kv.StateVersion, error) {
-	ctx, cancel := context.WithTimeout(ctx, versionTimeout+4*s.transport.RoundTrip())
-	defer cancel()
-	answer, err := s.reports.askOne(ctx, node.ID, s.cluster.AddressesOf(node)...)
+	answer, err := s.reports.askOne(ctx, versionTimeout, node.ID, s.cluster.AddressesOf(node)...)
 	if refusal, ok := errors.AsType[*rpc.Refusal](err); ok && refusal.Code == rpc.WrongCluster && refusal.Peer.Cluster == ([16]byte{}) {
 		return 1, nil // programs that know only this version do not answer before they have joined
 	}
