@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"balsa/cmd/balsa-compare/internal/server"
@@ -107,7 +106,7 @@ func (cl *cluster) startNode(ctx context.Context, n node) error {
 	}
 	defer log.Close()
 	command.Stdout, command.Stderr = log, log
-	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // a node must not outlive this program
+	killWithParent(command)
 	if err := command.Start(); err != nil {
 		return err
 	}

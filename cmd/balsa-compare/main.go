@@ -2,7 +2,8 @@
 // README.md.
 //
 // Reading order: rows.go (what is compared), turns.go (the rounds), measure.go (one measurement),
-// systems.go, cluster.go and usage.go (the processes), the loads in keys.go, watch.go, list.go, lock.go,
+// systems.go, cluster.go, platform_linux.go and usage.go (the processes),
+// the loads in keys.go, watch.go, list.go, lock.go,
 // catch_up.go and fill.go, stores.go and go_clients.go (clients), figures.go, table.go and chart.go (output).
 // The programs in servers are the nodes of all systems but balsa's store.
 package main
@@ -107,17 +108,4 @@ func compareFromFlags(ctx context.Context) error {
 
 func (o options) shrinkNote() string {
 	return fmt.Sprintf("A trial: the watchers, waiters and keys in the names were divided by %d.", o.shrink)
-}
-
-// checkDisk returns an error if fsync does nothing in a directory.
-func checkDisk(directory string) error {
-	const tmpfs = 0x01021994
-	var fs syscall.Statfs_t
-	if err := syscall.Statfs(directory, &fs); err != nil {
-		return err
-	}
-	if fs.Type == tmpfs {
-		return fmt.Errorf("%s is in memory, where fsync takes no time: set -data to a directory on a disk", directory)
-	}
-	return nil
 }
