@@ -15,11 +15,16 @@ import (
 const lastKey = "last"
 
 func prepareCatchUp(ctx context.Context, o options, c *contestant) error {
+	return prepareNewNodes(ctx, c, contents{keys: o.shrunk(1_000_000), size: c.load.size})
+}
+
+// prepareNewNodes writes a state, which a new node gets in each measurement.
+func prepareNewNodes(ctx context.Context, c *contestant, state contents) error {
 	db, err := c.openDatabase()
 	if err != nil {
 		return err
 	}
-	state, id := contents{o.shrunk(1_000_000), c.load.size}, nodes
+	id := nodes
 	c.once = func(ctx context.Context) (result, error) {
 		id++
 		r, err := c.catchUp(ctx, db, state, c.node(id))
@@ -37,7 +42,7 @@ func prepareCatchUp(ctx context.Context, o options, c *contestant) error {
 // catchUp adds a learner with an empty disk, measures the time until it serves all keys, and
 // removes it again.
 func (cl *cluster) catchUp(ctx context.Context, db database, state contents, n node) (r result, err error) {
-	own, err := cl.reserveEndpoints(nodes)
+	own, err := cl.reserveEndpoints(n.ID)
 	if err != nil {
 		return r, err
 	}
@@ -62,7 +67,7 @@ func (cl *cluster) catchUp(ctx context.Context, db database, state contents, n n
 		os.RemoveAll(n.Directory)
 	}()
 	stopWrites := keepWriting(ctx, db) // without writes, a node of etcd may never get ready after a snapshot
-	learner, err := awaitLastKey(ctx, cl.system, own.API)
+	learner, err := cl.awaitLastKey(ctx, own.API)
 	r.median = time.Since(began)
 	if err == nil {
 		defer learner.close()
@@ -81,7 +86,7 @@ func (cl *cluster) catchUp(ctx context.Context, db database, state contents, n n
 }
 
 // awaitLastKey returns a client of a new node when that has caught up.
-func awaitLastKey(ctx context.Context, s system, address string) (database, error) {
+func (cl *cluster) awaitLastKey(ctx context.Context, address string) (database, error) {
 	// Both clients pause between their attempts, so each attempt here is short. etcd's would also
 	// pause for a second if the port were closed.
 	const interval, attemptTime = 10 * time.Millisecond, 50 * time.Millisecond
@@ -91,7 +96,7 @@ func awaitLastKey(ctx context.Context, s system, address string) (database, erro
 			break
 		}
 	}
-	db, err := connect(s, []string{address})
+	db, err := cl.connect([]string{address})
 	if err != nil {
 		return nil, err
 	}

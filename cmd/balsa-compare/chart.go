@@ -6,6 +6,7 @@ import (
 	"html"
 	"math"
 	"runtime"
+	"slices"
 	"strings"
 )
 
@@ -78,6 +79,9 @@ func drawChart(o options, all []comparison) []byte {
 	c.drawLegend()
 	c.drawAxes(bottom)
 	note := fmt.Sprintf("Three nodes and all clients share %d cores. Medians of %d rounds; the fill has one.", runtime.NumCPU(), o.rounds)
+	if slices.ContainsFunc(all, func(c comparison) bool { return c.load.far }) {
+		note += " Across regions, the snapshot has one, and failovers have more."
+	}
 	if o.shrink > 1 {
 		note = o.shrinkNote()
 	}

@@ -50,6 +50,16 @@ func TestEachRivalHasTableThatShowsAllLosses(t *testing.T) {
 	}
 }
 
+func TestTableShowsSingleSystem(t *testing.T) {
+	_, all := example()
+	all[0].ours, all[1].theirs = nil, nil
+	var got strings.Builder
+	writeTables(&got, all[:2])
+	if want := "| 64 clients write 128 bytes | | 4,000/s | |\n| 64 clients read (<old>) | 8,000/s | | |\n"; !strings.HasSuffix(got.String(), want) {
+		t.Errorf("the table is\n%s", &got)
+	}
+}
+
 func TestChartShowsLossesLikeWins(t *testing.T) {
 	var chart struct {
 		Description string `xml:"desc"`

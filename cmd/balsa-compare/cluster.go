@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,7 +25,8 @@ const nodes = server.Nodes
 type node struct {
 	server.Node
 	// Joins contains the addresses of a node that joins the running cluster, or is nil.
-	Joins *endpoints
+	Joins   *endpoints
+	PeerTLS bool
 }
 
 // endpoints are the addresses of one node.
@@ -37,6 +39,8 @@ func (n node) own() endpoints {
 	return endpoints{n.API[n.ID-1], n.Peer[n.ID-1], n.Gossip[n.ID-1]}
 }
 
+func (n node) logFile() string { return n.Directory + ".log" }
+
 // cluster is a system with three running processes.
 type cluster struct {
 	server.Addresses
@@ -45,18 +49,28 @@ type cluster struct {
 	directory string
 	ports     ports.Set
 	processes []*exec.Cmd
-	leader    int // position of the leader
+	leader    int         // position of the leader
+	regions   *regions    // nil on loopback
+	tls       *tls.Config // for clients, or nil
+	http      http.Client
 }
 
 // startCluster starts a system with empty disks, and waits until it has a leader.
-func startCluster(ctx context.Context, o options, s subject, flags []string) (*cluster, error) {
+func startCluster(ctx context.Context, o options, s subject, flags []string, far bool) (*cluster, error) {
 	directory, err := os.MkdirTemp(o.data, "cluster-")
 	if err != nil {
 		return nil, err
 	}
 	cl := &cluster{subject: s, flags: flags, directory: directory}
+	if far {
+		if err := cl.useRegions(o.roundTrip); err != nil {
+			cl.stop()
+			return nil, err
+		}
+	}
+	cl.http.Transport = &http.Transport{TLSClientConfig: cl.tls.Clone(), ForceAttemptHTTP2: true}
 	for i := range nodes {
-		e, err := cl.reserveEndpoints(i)
+		e, err := cl.reserveEndpoints(i + 1)
 		if err != nil {
 			cl.stop()
 			return nil, err
@@ -78,15 +92,22 @@ func startCluster(ctx context.Context, o options, s subject, flags []string) (*c
 }
 
 func (cl *cluster) node(id int) node {
-	return node{Node: server.Node{ID: id, Directory: filepath.Join(cl.directory, strconv.Itoa(id)), Addresses: cl.Addresses, Lazy: cl.mode == "lazy"}}
+	return node{
+		Node:    server.Node{ID: id, Directory: filepath.Join(cl.directory, strconv.Itoa(id)), Addresses: cl.Addresses, Lazy: cl.mode == "lazy"},
+		PeerTLS: cl.regions != nil,
+	}
 }
 
 // reserveEndpoints reserves the ports of a node, on an IP address of its own.
-func (cl *cluster) reserveEndpoints(position int) (e endpoints, err error) {
+func (cl *cluster) reserveEndpoints(id int) (e endpoints, err error) {
+	position := min(id-1, nodes) // new nodes take each other's place
 	for _, address := range []*string{&e.API, &e.Peer, &e.Gossip} {
 		if *address, err = cl.ports.Reserve(fmt.Sprint("127.0.0.", position+2)); err != nil {
 			return e, err
 		}
+	}
+	if cl.regions != nil {
+		return cl.regions.addHost(id, e.API)
 	}
 	return e, nil
 }
@@ -99,15 +120,27 @@ func (cl *cluster) startNode(ctx context.Context, n node) error {
 	if err != nil {
 		return err
 	}
+	if cl.regions != nil {
+		further, err := cl.regionArguments(n)
+		if err != nil {
+			return err
+		}
+		arguments = append(arguments, further...)
+	}
 	command := exec.CommandContext(ctx, cl.program, append(arguments, cl.flags...)...)
-	log, err := os.Create(n.Directory + ".log")
+	log, err := os.Create(n.logFile())
 	if err != nil {
 		return err
 	}
 	defer log.Close()
 	command.Stdout, command.Stderr = log, log
 	killWithParent(command)
-	if err := command.Start(); err != nil {
+	if cl.regions != nil {
+		err = cl.regions.start(n.ID, command)
+	} else {
+		err = command.Start()
+	}
+	if err != nil {
 		return err
 	}
 	cl.processes = append(cl.processes, command)
@@ -138,15 +171,6 @@ func (cl *cluster) isLeader(ctx context.Context, address string) bool {
 	if cl.system == etcd {
 		method, path = http.MethodPost, "/v3/maintenance/status"
 	}
-	request, err := http.NewRequestWithContext(ctx, method, "http://"+address+path, strings.NewReader("{}"))
-	if err != nil {
-		return false
-	}
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return false // the node is still starting
-	}
-	defer response.Body.Close()
 	var s struct {
 		server.Status
 		// etcd returns its own ID and that of the leader.
@@ -155,8 +179,30 @@ func (cl *cluster) isLeader(ctx context.Context, address string) bool {
 		}
 		Leader string
 	}
-	err = json.NewDecoder(response.Body).Decode(&s)
+	err := cl.call(ctx, method, address+path, "{}", &s) // fails while the node is starting
 	return err == nil && (s.Role == "leader" || s.Leader != "" && s.Leader == s.Header.ID)
+}
+
+// call sends JSON to a URL that lacks its scheme, and decodes the response.
+func (cl *cluster) call(ctx context.Context, method, url, body string, decoded any) error {
+	scheme := "http://"
+	if cl.tls != nil {
+		scheme = "https://"
+	}
+	request, err := http.NewRequestWithContext(ctx, method, scheme+url, strings.NewReader(body))
+	if err != nil {
+		return err
+	}
+	request.Header.Set("Content-Type", "application/json")
+	response, err := cl.http.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return errors.New(response.Status)
+	}
+	return json.NewDecoder(response.Body).Decode(decoded)
 }
 
 // logs returns the end of each node's log.
@@ -177,6 +223,9 @@ func (cl *cluster) stop() {
 	}
 	for _, p := range cl.processes {
 		p.Wait() // it was killed, so it returns an error
+	}
+	if cl.regions != nil {
+		cl.regions.Close()
 	}
 	cl.ports.Release()
 	os.RemoveAll(cl.directory)

@@ -38,6 +38,43 @@ func TestEachSystemAndOperationIsMeasured(t *testing.T) {
 	}
 }
 
+func TestEachLoadIsMeasuredAcrossRegions(t *testing.T) {
+	if err := checkRegions(); err != nil {
+		t.Skip(err)
+	}
+	o := options{rounds: 1, duration: 450 * time.Millisecond, roundTrip: 60 * time.Millisecond, data: t.TempDir(), programs: []string{""}, modes: []string{"strict"}}
+	rows, err := selectRows("26-29") // row 25 differs only in its numbers
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range rows {
+		t.Run(r.load.name, func(t *testing.T) {
+			all, err := compare(t.Context(), o, []row{r})
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, got := range []result{all[0].ours[0], all[0].theirs[0]} {
+				if got.median < o.roundTrip || r.load == farWriters && got.roundTrips < 1 { // impossible on any machine
+					t.Errorf("result %#v", got)
+				}
+			}
+		})
+	}
+}
+
+func TestTransferTimeIgnoresFailedAttempt(t *testing.T) {
+	log := []byte(`{"ts":"2026-01-01T00:01:01.000000Z","msg":"sending database snapshot"}
+{"ts":"2026-01-01T00:01:02.000000Z","msg":"sending database snapshot"}
+{"ts":"2026-01-01T00:01:03.000000Z","msg":"sent database snapshot to writer"}
+{"ts":"2026-01-01T01:01:07.000000+0100","msg":"sent database snapshot"}`)
+	if got, err := transferTime(log); got != 5*time.Second {
+		t.Errorf("got %s and error %v, want 5s", got, err)
+	}
+	if _, err := transferTime(nil); err == nil {
+		t.Error("a round without a snapshot has not failed")
+	}
+}
+
 func TestEachNumberSelectsOneRow(t *testing.T) {
 	for number := 1; number <= len(table); number++ {
 		if rows, err := selectRows(strconv.Itoa(number)); err != nil || len(rows) != 1 || rows[0].number != number {

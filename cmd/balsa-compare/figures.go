@@ -17,6 +17,8 @@ type figure struct {
 var (
 	throughput = &figure{unit: "/s", rate: true, value: func(r result) float64 { return r.perSecond }}
 	latency    = &figure{unit: " ms", value: func(r result) float64 { return r.median.Seconds() * 1e3 }}
+	seconds    = &figure{unit: " s", value: func(r result) float64 { return r.median.Seconds() }}
+	roundTrips = &figure{unit: " round trips", value: func(r result) float64 { return r.roundTrips }}
 	p99        = &figure{name: "p99", unit: " ms", value: func(r result) float64 { return r.p99.Seconds() * 1e3 }}
 	slowest    = &figure{name: "slowest write", unit: " ms", value: func(r result) float64 { return r.slowest.Seconds() * 1e3 }}
 	memory     = &figure{name: "memory", unit: " MiB", value: func(r result) float64 { return float64(r.memory) / (1 << 20) }}
@@ -47,7 +49,9 @@ func (c comparison) advantages(f *figure) (ratios []float64) {
 }
 
 // has reports whether the load has a figure. Nodes at rest have no latency, for example.
-func (c comparison) has(f *figure) bool { return len(c.theirs) > 0 && f.of(c.theirs) > 0 }
+func (c comparison) has(f *figure) bool {
+	return len(c.ours) > 0 && len(c.theirs) > 0 && f.of(c.theirs) > 0
+}
 
 // label describes a figure of the comparison in words.
 func (c comparison) label(f *figure) string {

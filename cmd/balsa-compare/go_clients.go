@@ -53,7 +53,7 @@ const (
 
 // openDatabase returns a new client, which sends its requests to the leader.
 func (c *contestant) openDatabase() (database, error) {
-	db, err := connect(c.system, slices.Concat(c.API[c.leader:], c.API[:c.leader]))
+	db, err := c.connect(slices.Concat(c.API[c.leader:], c.API[:c.leader]))
 	if err == nil {
 		c.cleanUps = append(c.cleanUps, db.close)
 	}
@@ -61,9 +61,9 @@ func (c *contestant) openDatabase() (database, error) {
 }
 
 // connect returns a client that uses the first address. balsa's follows the leader to the others.
-func connect(s system, addresses []string) (database, error) {
-	if s == balsaStore {
-		c, err := client.New(client.Config{Addresses: addresses})
+func (cl *cluster) connect(addresses []string) (database, error) {
+	if cl.system == balsaStore {
+		c, err := client.New(client.Config{Addresses: addresses, TLS: cl.tls})
 		return balsaClient{c}, err
 	}
 	c, err := clientv3.New(clientv3.Config{Endpoints: addresses[:1]})
@@ -240,7 +240,7 @@ func (c etcdClient) list(ctx context.Context, prefix string, visit func(key, val
 }
 
 func (c etcdClient) admit(ctx context.Context, n node) (uint64, error) {
-	response, err := c.MemberAddAsLearner(ctx, []string{"http://" + n.own().Peer})
+	response, err := c.MemberAddAsLearner(ctx, []string{n.peerURL(n.own().Peer)})
 	if err != nil && strings.Contains(err.Error(), "unhealthy cluster") { // for its first five seconds
 		return 0, fmt.Errorf("%w: %w", errTooEarly, err)
 	}

@@ -109,7 +109,7 @@ func prepareKeys(ctx context.Context, o options, c *contestant, operation func(*
 	// A single client would take long to write all keys, so others help it.
 	writers := c.load.clients
 	if writers == 1 {
-		writers = 64
+		writers = min(64, o.keys)
 	}
 	stores, err := c.openStores(o, writers)
 	if err != nil {

@@ -2,13 +2,26 @@ package main
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
+	"math/rand/v2"
 )
 
 // contents is a large state that does not change: the number of its keys, and the size of its values.
-type contents struct{ keys, size int }
+type contents struct {
+	keys, size int
+	// random gives each key its own random bytes. Otherwise, large values overlap, and could be compressed together.
+	random bool
+}
 
 func (c contents) value(key int) string {
+	if c.random {
+		var seed [32]byte
+		binary.BigEndian.PutUint64(seed[:], uint64(key))
+		value := make([]byte, c.size)
+		rand.NewChaCha8(seed).Read(value)
+		return string(value)
+	}
 	start := key * 131 % (len(text()) - c.size)
 	return text()[start : start+c.size]
 }
@@ -60,7 +73,7 @@ func prepareList(ctx context.Context, o options, c *contestant) error {
 	if err != nil {
 		return err
 	}
-	state := contents{o.shrunk(100_000), c.load.size}
+	state := contents{keys: o.shrunk(100_000), size: c.load.size}
 	c.steps = []step{state.lister(db)}
 	return state.fill(ctx, db)
 }

@@ -2,9 +2,9 @@
 // README.md.
 //
 // Reading order: rows.go (what is compared), turns.go (the rounds), measure.go (one measurement),
-// systems.go, cluster.go, platform_linux.go and usage.go (the processes),
-// the loads in keys.go, watch.go, list.go, lock.go,
-// catch_up.go and fill.go, stores.go and go_clients.go (clients), figures.go, table.go and chart.go (output).
+// systems.go, cluster.go, regions.go, platform_linux.go and usage.go (the processes),
+// the loads in keys.go, watch.go, list.go, lock.go, catch_up.go, fill.go, snapshot.go and failover.go,
+// stores.go and go_clients.go (clients), figures.go, table.go and chart.go (output).
 // The programs in servers are the nodes of all systems but balsa's store.
 package main
 
@@ -16,6 +16,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -35,6 +36,9 @@ type options struct {
 	// programs and modes are the variants of balsa. The program "" is built from this repository.
 	programs, modes []string
 	storeFlags      []string
+	// systems are the only ones to measure. Empty means all.
+	systems   []system
+	roundTrip time.Duration // between regions
 }
 
 // shrunk returns a number of a load after -shrink, which leaves at least 2.
@@ -64,7 +68,12 @@ func compareFromFlags(ctx context.Context) error {
 	programs := flag.String("balsa", "", "`programs` of balsa's store to measure, separated by commas (default: build it from this repository)")
 	modes := flag.String("modes", "strict", "`values` of balsa's --log-loss-detection to measure, separated by commas")
 	nodeFlags := flag.String("balsa-flags", "", "further `flags` for the nodes of balsa's store, separated by spaces")
-	selected := flag.String("rows", fmt.Sprintf("1-%d", len(table)), "`rows` to measure, such as 1,3-5; README.md lists them")
+	flag.DurationVar(&o.roundTrip, "round-trip", 160*time.Millisecond, "`time` of a round trip between the nodes in the rows 25 to 29, from 1ms to 500ms")
+	flag.Func("systems", "`names` of the only systems to measure, such as balsa or etcd, separated by commas (default: all)", func(names string) (err error) {
+		o.systems, err = selectSystems(names)
+		return err
+	})
+	selected := flag.String("rows", loopbackRows, "`rows` to measure, such as 1,3-5; README.md lists them")
 	flag.Parse()
 	rows, err := selectRows(*selected)
 	if err != nil {
@@ -75,6 +84,22 @@ func compareFromFlags(ctx context.Context) error {
 	}
 	if o.rounds < 1 || o.shrink < 1 || o.keys < 64 || o.duration <= 0 {
 		return errors.New("want at least 1 for -rounds and -shrink, at least 64 for -keys, and more than 0 for -duration")
+	}
+	if o.roundTrip < time.Millisecond || o.roundTrip > 500*time.Millisecond {
+		return fmt.Errorf("invalid -round-trip %s: want 1ms to 500ms", o.roundTrip)
+	}
+	if *chart != "" && len(o.systems) > 0 {
+		return errors.New("a chart needs both sides of each row: omit -chart or -systems")
+	}
+	rows = slices.DeleteFunc(rows, func(r row) bool { return !o.measures(r.pair.ours) && !o.measures(r.pair.theirs) })
+	if len(rows) == 0 {
+		return errors.New("none of the rows has one of the systems: change -rows or -systems")
+	}
+	far := slices.ContainsFunc(rows, func(r row) bool { return r.load.far })
+	if far {
+		if err := checkRegions(); err != nil {
+			return err
+		}
 	}
 	o.programs, o.modes, o.storeFlags = strings.Split(*programs, ","), strings.Split(*modes, ","), strings.Fields(*nodeFlags)
 	for _, mode := range o.modes {
@@ -100,6 +125,9 @@ func compareFromFlags(ctx context.Context) error {
 		fmt.Println(o.shrinkNote())
 	}
 	writeTables(os.Stdout, all)
+	if far {
+		fmt.Printf("\n%s\n", o.regionsNote())
+	}
 	if *chart != "" {
 		err = errors.Join(err, os.WriteFile(*chart, drawChart(o, all), 0o644))
 	}

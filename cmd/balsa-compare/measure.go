@@ -22,9 +22,13 @@ type load struct {
 	// brief shortens a measurement and its warm-up to a third. It is for loads that write too little
 	// to cause flushes, snapshots or compactions.
 	brief bool
-	// long means that a measurement takes minutes, and cannot be repeated on the same cluster. The
-	// load has only one round.
+	// long means that a measurement takes too long to repeat. The load has only one round.
 	long bool
+	// far puts each node in its own region.
+	far bool
+	// failover means that each round needs new clusters. There are almost twice as many rounds, because election
+	// timeouts are random.
+	failover bool
 	// flags are further arguments for the nodes of a system.
 	flags map[system][]string
 }
@@ -33,6 +37,7 @@ type load struct {
 type result struct {
 	perSecond   float64       // successful operations
 	median, p99 time.Duration // latency
+	roundTrips  float64       // the mean latency, in round trips between regions
 	slowest     time.Duration // only of the fill
 	written     int           // bytes that a node writes to its disk per operation, or per key of the fill
 	memory      int           // the most bytes that a node has had in memory since its start
@@ -82,7 +87,7 @@ func start(ctx context.Context, o options, s subject, l *load) (*contestant, err
 	if s.system == balsaStore {
 		flags = slices.Concat(flags, o.storeFlags)
 	}
-	cl, err := startCluster(ctx, o, s, flags)
+	cl, err := startCluster(ctx, o, s, flags, l.far)
 	if err != nil {
 		return nil, err
 	}
@@ -189,6 +194,11 @@ func (c *contestant) run(ctx context.Context, o options) (result, error) {
 	all := slices.Concat(latencies...)
 	r := newResult(len(all), all, duration, before, after, c.leader)
 	r.written = (written - writtenBefore) / nodes / max(len(all), 1)
+	if c.load.far {
+		for _, took := range all {
+			r.roundTrips += took.Seconds() / o.roundTrip.Seconds() / float64(len(all))
+		}
+	}
 	return r, nil
 }
 

@@ -11,8 +11,8 @@ import (
 type pair struct {
 	title        string
 	ours, theirs system
-	// rival means that users could choose either. The table then also shows where balsa has the higher
-	// p99 or needs more memory.
+	// rival marks the main table for a system that users could choose instead. It also shows where balsa has
+	// the higher p99 or needs more memory.
 	rival bool
 }
 
@@ -22,6 +22,7 @@ var (
 	againstHashicorp  = pair{"The library and hashicorp/raft", balsaLibrary, hashicorp, true}
 	againstCeiling    = pair{"The library and the ceiling", balsaLibrary, ceiling, false}
 	againstLibrary    = pair{"The store and the library", balsaStore, balsaLibrary, false}
+	acrossRegions     = pair{"The store and etcd in three regions", balsaStore, etcd, false}
 )
 
 // steadyEtcd makes etcd delete old values, as balsa does. Otherwise its file and its memory would grow with the
@@ -50,6 +51,16 @@ var (
 	longQueue     = &load{name: "200 clients pass a lock on", prepare: prepareLock, clients: 200, brief: true}
 	newNode       = &load{name: "a new node gets a million keys", prepare: prepareCatchUp, size: 128}
 	fill          = &load{name: "4 clients add 2.5 million keys", prepare: prepareFill, size: 128, long: true, flags: map[system][]string{balsaStore: {"--memory", "128MiB"}}}
+)
+
+// The loads with a delay between the nodes.
+var (
+	oneFarWriter = &load{name: "one client writes at the leader", prepare: prepareFarWrites, clients: 1, size: 128, goClient: true, brief: true, far: true}
+	farWriters   = &load{name: "8 clients write at the leader", prepare: prepareFarWrites, clients: 8, size: 128, goClient: true, brief: true, far: true}
+	// Values of this size nearly fill etcd's pages, so both snapshots have about the same size.
+	snapshot     = &load{name: "a snapshot of 100 MiB reaches a node", prepare: prepareSnapshot, size: 8000, long: true, far: true, flags: snapshotFlags}
+	silentLeader = &load{name: "writes pause after the leader's host goes silent", prepare: prepareSilentLeader, far: true, failover: true}
+	killedLeader = &load{name: "writes pause after a quiet leader is killed", prepare: prepareKilledLeader, far: true, failover: true}
 )
 
 // row is a load, and the figures that its pair is compared in.
@@ -89,7 +100,16 @@ var table = []row{
 	{6, againstCeiling, singleWrites, []*figure{latency}},
 
 	{24, againstLibrary, smallWrites, []*figure{throughput}},
+
+	{25, acrossRegions, oneFarWriter, []*figure{roundTrips}},
+	{26, acrossRegions, farWriters, []*figure{roundTrips}},
+	{27, acrossRegions, snapshot, []*figure{seconds}},
+	{28, acrossRegions, silentLeader, []*figure{seconds}},
+	{29, acrossRegions, killedLeader, []*figure{seconds}},
 }
+
+// loopbackRows are the default, because the others need root's rights.
+const loopbackRows = "1-24"
 
 // selectRows parses a list of numbers such as 1,3-5, and returns these rows in the order of the table.
 func selectRows(numbers string) ([]row, error) {

@@ -25,7 +25,9 @@ func (c *contestant) openStores(o options, n int) (stores []store, err error) {
 	if c.load.goClient {
 		// As both documentations recommend, the whole program shares one Go client.
 		shared := 1
-		if c.system == etcd {
+		if c.load.far {
+			shared = n // balsa's client would combine the writes, and hide how the leader sends them
+		} else if c.system == etcd {
 			shared = o.etcdClients
 		}
 		for range shared {

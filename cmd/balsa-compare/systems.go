@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -27,6 +28,21 @@ var (
 	hashicorp    = system{"hashicorp/raft", "./servers/hashicorp"}
 	ceiling      = system{"the ceiling", "./servers/ceiling"}
 )
+
+// selectSystems parses a list of programs' names, such as balsa,etcd.
+func selectSystems(names string) (selected []system, err error) {
+	all := []system{balsaStore, balsaLibrary, etcd, dragonboat, hashicorp, ceiling}
+	for name := range strings.SplitSeq(names, ",") {
+		i := slices.IndexFunc(all, func(s system) bool { return path.Base(s.source) == name })
+		if i < 0 {
+			return nil, fmt.Errorf("unknown system %q: want balsa, library, etcd, dragonboat, hashicorp or ceiling", name)
+		}
+		selected = append(selected, all[i])
+	}
+	return selected, nil
+}
+
+func (o options) measures(s system) bool { return len(o.systems) == 0 || slices.Contains(o.systems, s) }
 
 // subject is a system, or a variant of balsa.
 type subject struct {
@@ -98,12 +114,20 @@ func storeArguments(n node, mode string) []string {
 	return arguments
 }
 
+// peerURL returns etcd's form of an address for traffic between nodes.
+func (n node) peerURL(address string) string {
+	if n.PeerTLS {
+		return "https://" + address
+	}
+	return "http://" + address
+}
+
 func etcdArguments(n node) []string {
 	var members []string
 	for i, address := range n.Peer {
-		members = append(members, fmt.Sprintf("node%d=http://%s", i+1, address))
+		members = append(members, fmt.Sprintf("node%d=%s", i+1, n.peerURL(address)))
 	}
-	api, peer, state := "http://"+n.own().API, "http://"+n.own().Peer, "new"
+	api, peer, state := "http://"+n.own().API, n.peerURL(n.own().Peer), "new"
 	if n.Joins != nil {
 		members, state = append(members, fmt.Sprintf("node%d=%s", n.ID, peer)), "existing"
 	}

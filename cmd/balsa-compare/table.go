@@ -35,8 +35,13 @@ func (c comparison) shownFigures() []*figure {
 }
 
 func (c comparison) cells(f *figure) string {
-	if len(c.theirs) == 0 {
+	switch {
+	case len(c.ours) == 0 && len(c.theirs) == 0:
 		return "| | failed"
+	case len(c.theirs) == 0: // left out by -systems
+		return number(f.of(c.ours)) + f.unit + " | |"
+	case len(c.ours) == 0:
+		return "| " + number(f.of(c.theirs)) + f.unit + " |"
 	}
 	ratios := c.advantages(f)
 	text := fmt.Sprintf("%s%s | %s%s | **%.2f**", number(f.of(c.ours)), f.unit, number(f.of(c.theirs)), f.unit, median(ratios))

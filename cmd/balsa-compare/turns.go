@@ -39,6 +39,9 @@ func compare(ctx context.Context, o options, rows []row) ([]comparison, error) {
 	for _, c := range all {
 		loads = appendNew(loads, c.load)
 		for _, s := range []subject{c.us, c.them} {
+			if !o.measures(s.system) {
+				continue
+			}
 			if err := o.build(ctx, s); err != nil {
 				return nil, err
 			}
@@ -56,7 +59,7 @@ func compare(ctx context.Context, o options, rows []row) ([]comparison, error) {
 		}
 		for i, c := range all {
 			if c.load == l {
-				all[i].ours, all[i].theirs = results[slices.Index(subjects[l], c.us)], results[slices.Index(subjects[l], c.them)]
+				all[i].ours, all[i].theirs = results[c.us], results[c.them]
 			}
 		}
 	}
@@ -73,30 +76,47 @@ func appendNew[T comparable](all []T, element T) []T {
 
 // takeTurns starts all subjects, and measures one after the other in each round. It returns the
 // results of each subject in the complete rounds, even if a later round fails.
-func takeTurns(ctx context.Context, o options, l *load, subjects []subject) (results [][]result, err error) {
-	results = make([][]result, len(subjects))
-	contestants := make([]*contestant, len(subjects))
+func takeTurns(ctx context.Context, o options, l *load, subjects []subject) (results map[subject][]result, err error) {
+	results = make(map[subject][]result)
+	measure := make([]func(context.Context, options) (result, error), len(subjects))
 	for i, s := range subjects {
-		if contestants[i], err = start(ctx, o, s, l); err != nil {
+		if l.failover {
+			measure[i] = func(ctx context.Context, o options) (result, error) { return measureNewCluster(ctx, o, s, l) }
+			continue
+		}
+		c, err := start(ctx, o, s, l)
+		if err != nil {
 			return results, fmt.Errorf("%s: %w", s, err)
 		}
-		defer contestants[i].stop()
+		defer c.stop()
+		measure[i] = c.measure
 	}
 	if l.long {
 		o.rounds = 1
+	} else if l.failover {
+		o.rounds = 2*o.rounds - 1
 	}
 	for round := range o.rounds {
 		latest := make([]result, len(subjects))
 		for turn := range subjects {
 			i := (round + turn) % len(subjects) // another one is the first in each round
-			if latest[i], err = contestants[i].measure(ctx, o); err != nil {
+			if latest[i], err = measure[i](ctx, o); err != nil {
 				return results, fmt.Errorf("round %d, %s: %w", round+1, subjects[i], err)
 			}
 			fmt.Fprintf(os.Stderr, "%s, round %d, %s: %s\n", l.name, round+1, subjects[i], latest[i])
 		}
 		for i, r := range latest {
-			results[i] = append(results[i], r)
+			results[subjects[i]] = append(results[subjects[i]], r)
 		}
 	}
 	return results, nil
+}
+
+func measureNewCluster(ctx context.Context, o options, s subject, l *load) (result, error) {
+	c, err := start(ctx, o, s, l)
+	if err != nil {
+		return result{}, err
+	}
+	defer c.stop()
+	return c.measure(ctx, o)
 }
