@@ -230,6 +230,7 @@ func (a *inboundConnections) admit(in *inbound, limits Limits) *Refusal {
 	if older != nil {
 		a.delete(older)
 		older.fail(errReplaced)
+		in.t.closeUnused(in.peer.Node)
 	}
 	if len(a.known) >= limits.Connections {
 		full := refuse(TooManyConnections, "node %s already has the maximum of %d connections; check which processes connect to it",

@@ -47,6 +47,7 @@ func (e unsentError) Unwrap() error { return e.error }
 // WriteRequest implements [netrpc.ClientCodec]. net/rpc calls it for one
 // request at a time.
 func (c *clientCodec) WriteRequest(r *netrpc.Request, args any) error {
+	c.unused.Store(false)
 	m := c.protocol.named(r.ServiceMethod)
 	sequence := r.Seq
 	if m.name == methodExecute {

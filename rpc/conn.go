@@ -22,6 +22,8 @@ type conn struct {
 	stall time.Duration
 	// roundTrip is how long the answer to the hello took, on the dialling side.
 	roundTrip time.Duration
+	// unused is true on the dialling side until the first call.
+	unused atomic.Bool
 	// disconnectReason is set if this node ends the connection deliberately: see
 	// disconnect.go.
 	disconnectReason atomic.Pointer[Refusal]

@@ -123,15 +123,6 @@ func (f *forwarder) connection(ctx context.Context) (_ *forwardConn, abandoned <
 	}
 }
 
-// connectEarly begins to connect before there is a command.
-func (f *forwarder) connectEarly() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if !f.isConnected() {
-		_ = f.beginAttempt() // the first command reports a failure
-	}
-}
-
 // isConnected reports whether commands can be sent. The caller must hold f.mu.
 func (f *forwarder) isConnected() bool { return f.current != nil && !f.current.ending() }
 

@@ -200,6 +200,7 @@ func (t *Transport) dialHandshake(ctx context.Context, tcp net.Conn, c class, to
 	}
 	connection := newConn(t.ctx, nc, a.from, t.limits.stallTimeout(c))
 	connection.roundTrip = time.Since(began)
+	connection.unused.Store(true)
 	return connection, a.from, nil
 }
 

@@ -18,7 +18,7 @@ type links struct {
 type link struct {
 	connections int
 	// lossReported reports whether the host has been notified since the last connection
-	// was made.
+	// was made, or the last message arrived.
 	lossReported bool
 }
 
@@ -33,6 +33,17 @@ func (l *links) up(id raft.NodeID) {
 	}
 	l.to[id].connections++
 	l.to[id].lossReported = false
+}
+
+// delivered records that a message of the peer has reached the host. When a leader crashes, its idle
+// connection can end while its last heartbeat is still arriving on the other. The host then follows that
+// leader again, so it must also be notified when the other connection ends.
+func (l *links) delivered(id raft.NodeID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if to := l.to[id]; to != nil {
+		to.lossReported = false
+	}
 }
 
 // down removes a connection and reports whether the host should be notified.

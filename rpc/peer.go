@@ -105,7 +105,7 @@ func (t *Transport) dial(ctx context.Context, c class, to raft.NodeID, addr stri
 		tcp.Close()
 		return nil, who, fmt.Errorf("handshake with %s: %w", addr, err)
 	}
-	t.roundTrips.add(who.Node, connection.roundTrip)
+	t.roundTrips.add(who.Node, connection.roundTrip, time.Now())
 	return connection, who, nil
 }
 

@@ -232,3 +232,32 @@ func TestEarlyConnectionsAreUsedAndRenewed(t *testing.T) {
 		b.Close()
 	}
 }
+
+// The first run of node 2 stands for a machine that has vanished without closing its connections.
+func TestEarlyConnectionsToVanishedPeerAreNotUsed(t *testing.T) {
+	d := newDirectory()
+	a := start(t, d, 1, &host{})
+	vanished := start(t, d, 2, &host{})
+	a.Connect(2)
+	sendUntil(t, vanished, a, 1)
+	eventually(t, "all connections are open", func() bool { return len(a.outbound.list()) == 3 })
+
+	moved := start(t, d, 2, &host{})
+	sendUntil(t, moved, a, 2)
+	if _, _, err := a.Forward(t.Context(), 2, []byte("x")); err != nil || moved.Stats().CommandsReceived != 1 {
+		t.Fatalf("the command has not reached the new run of the peer: %v", err)
+	}
+	sendUntil(t, a, moved, 3)
+}
+
+func TestLossIsReportedAgainAfterALateMessage(t *testing.T) {
+	d := newDirectory()
+	a, b := start(t, d, 1, &host{}), start(t, d, 2, &host{})
+	sendUntil(t, a, b, 1)
+	sendUntil(t, b, a, 2)
+	a.links.up(2)
+	a.connectionLost(2, errClosedByPeer)
+	sendUntil(t, b, a, 3)
+	b.Close()
+	eventually(t, "both losses are reported", func() bool { return len(a.host.losses()) >= 2 })
+}

@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -20,9 +21,11 @@ const (
 	roundTripSamples = 3
 	// maxRoundTrip is more than any distance explains. A peer that takes longer was suspended.
 	maxRoundTrip = time.Second
+	// forgetAfter is how long a peer counts once only others are measured. It may have been removed.
+	forgetAfter = time.Minute
 )
 
-// RoundTrip returns the round-trip time to the most distant node that this one has connected to, or
+// RoundTrip returns the round-trip time to the most distant node that this one has recently connected to, or
 // zero if there is none. It is at most a second. Use it to extend timeouts: a new connection takes up
 // to three round trips, for TCP, TLS and the handshake, and its first call takes a fourth.
 func (t *Transport) RoundTrip() time.Duration {
@@ -46,24 +49,29 @@ func (t *Transport) Ping(ctx context.Context, id raft.NodeID) (time.Duration, er
 // roundTrips holds the latest measurements.
 type roundTrips struct {
 	mu      sync.Mutex
-	samples map[raft.NodeID][]time.Duration
+	peers   map[raft.NodeID]measurements
 	longest time.Duration
 }
 
-func (r *roundTrips) add(id raft.NodeID, sample time.Duration) {
+type measurements struct {
+	samples []time.Duration
+	latest  time.Time
+}
+
+func (r *roundTrips) add(id raft.NodeID, sample time.Duration, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if sample > maxRoundTrip {
 		return
 	}
-	if r.samples == nil {
-		r.samples = make(map[raft.NodeID][]time.Duration)
+	if r.peers == nil {
+		r.peers = make(map[raft.NodeID]measurements)
 	}
-	if r.samples[id] = append(r.samples[id], sample); len(r.samples[id]) > roundTripSamples {
-		r.samples[id] = r.samples[id][1:]
-	}
+	samples := append(r.peers[id].samples, sample)
+	r.peers[id] = measurements{samples[max(len(samples)-roundTripSamples, 0):], now}
+	maps.DeleteFunc(r.peers, func(_ raft.NodeID, m measurements) bool { return now.Sub(m.latest) > forgetAfter })
 	r.longest = 0
-	for _, samples := range r.samples {
-		r.longest = max(r.longest, slices.Min(samples))
+	for _, m := range r.peers {
+		r.longest = max(r.longest, slices.Min(m.samples))
 	}
 }

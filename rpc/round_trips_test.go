@@ -10,7 +10,7 @@ import (
 
 func TestRoundTripIsThatOfTheFarthestPeer(t *testing.T) {
 	var r roundTrips
-	for _, step := range []struct {
+	for i, step := range []struct {
 		what         string
 		peer         raft.NodeID
 		sample, want time.Duration // in milliseconds
@@ -22,8 +22,9 @@ func TestRoundTripIsThatOfTheFarthestPeer(t *testing.T) {
 		{"a second one", 2, 300, 160},
 		{"the peer has moved away", 2, 300, 300},
 		{"and back", 2, 1, 160},
+		{"the far peer is forgotten", 2, 1, 1},
 	} {
-		if r.add(step.peer, step.sample*time.Millisecond); r.longest != step.want*time.Millisecond {
+		if r.add(step.peer, step.sample*time.Millisecond, time.Unix(15*int64(i), 0)); r.longest != step.want*time.Millisecond {
 			t.Errorf("%s: got %v, want %dms", step.what, r.longest, step.want)
 		}
 	}

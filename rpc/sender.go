@@ -159,14 +159,13 @@ func (s *sender) serve(c *conn) {
 	t := s.peer.t
 	release := t.track(c)
 	t.links.up(s.peer.id)
-	early := s.isEmpty()
 	replied := s.stream(c)
 	release()
 	if _, refused := errors.AsType[*Refusal](c.cause()); !refused { // release has reported that
 		t.log.Debug("connection to peer lost", "peer", s.peer.id, "error", c.cause())
 	}
 	t.connectionLost(s.peer.id, c.cause())
-	if replied || early { // an early connection may never have carried a call
+	if replied || c.unused.Load() && s.isEmpty() { // an early connection had nothing to reply to
 		s.pause.reset()
 	} else {
 		// The peer accepted the connection but replied to nothing. Without a pause,
@@ -268,6 +267,7 @@ func (s *sender) stream(c *conn) (replied bool) {
 				stalled.Stop()
 				largest = 0
 			}
+		case <-s.connect: // there is a connection
 		case <-stalled.C:
 			c.fail(errStalled)
 			return replied

@@ -161,6 +161,7 @@ func (t *Transport) deliver(c *conn, messages batch) (err error) {
 	}
 	t.received.messages.Add(uint64(len(messages)))
 	t.config.Handler.Deliver(messages)
+	t.links.delivered(c.peer.Node)
 	return nil
 }
 

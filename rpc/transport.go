@@ -75,16 +75,6 @@ func New(config Config) (*Transport, error) {
 	return t, nil
 }
 
-// Connect opens the connections for Raft messages and forwarded commands to a peer, so that their
-// first use does not have to wait for a handshake. It does not block, and makes one attempt for each
-// connection that is not open.
-func (t *Transport) Connect(id raft.NodeID) {
-	if p := t.peer(id); p != nil {
-		signal(p.sender.connect)
-		p.forwarder.connectEarly()
-	}
-}
-
 // Close closes the listener and all connections, and waits for all goroutines of the
 // transport. Queued messages are dropped, and the contexts of running commands end. It
 // must not be called from a [Handler] or a hook in [Config]. Later calls do nothing.
