@@ -62,9 +62,8 @@ func (s *Server) farthestVoter(ctx context.Context) (farthest *distance) {
 	distances := make([]distance, len(configuration.Members))
 	var all sync.WaitGroup
 	for i, m := range configuration.Members {
-		if m.ID != s.cfg.ID && s.isAliveInGossip(m.ID) {
-			ping := func() (time.Duration, error) { return s.Transport.Ping(ctx, m.ID) }
-			all.Go(func() { distances[i] = distance{m.ID, roundTripAbove(max(s.cfg.Node.Election/4, nearby), ping)} })
+		if m.ID != s.cfg.ID {
+			all.Go(func() { distances[i] = s.measure(ctx, m.ID) })
 		}
 	}
 	all.Wait()
@@ -76,21 +75,36 @@ func (s *Server) farthestVoter(ctx context.Context) (farthest *distance) {
 	return farthest
 }
 
+// measure returns the distance of a member, with a zero roundTrip unless it is too far away. If that is unclear,
+// the last finding stands, so that the warning does not come and go.
+func (s *Server) measure(ctx context.Context, id raft.NodeID) distance {
+	if s.isAliveInGossip(id) {
+		ping := func() (time.Duration, error) { return s.Transport.Ping(ctx, id) }
+		if roundTrip, certain := roundTripAbove(max(s.cfg.Node.Election/5, nearby), ping); certain {
+			return distance{id, roundTrip}
+		}
+	}
+	if last := s.tooFar.Load(); last != nil && last.to == id {
+		return *last
+	}
+	return distance{}
+}
+
 // roundTripAbove returns the round-trip time if the network makes it exceed the limit, or else zero. A busy
 // machine delays answers, too, but only some of them, and by varying amounts. Distance delays all alike.
-func roundTripAbove(limit time.Duration, ping func() (time.Duration, error)) time.Duration {
+func roundTripAbove(limit time.Duration, ping func() (time.Duration, error)) (roundTrip time.Duration, certain bool) {
 	var samples []time.Duration
 	for range pings {
 		sample, err := ping()
 		if err != nil || sample <= limit {
-			return 0
+			return 0, err == nil
 		}
 		samples = append(samples, sample)
 	}
 	slices.Sort(samples)
 	shortest, median := samples[0], samples[pings/2]
 	if median > shortest+shortest/2 {
-		return 0
+		return 0, false
 	}
-	return median
+	return median, true
 }

@@ -20,9 +20,12 @@ func TestNodeWarnsIfItsTimeoutsAreTooShort(t *testing.T) {
 			c.heartbeat, c.election = node.DefaultHeartbeat, node.DefaultElection
 			var log warningLog
 			r := c.start(2, nil, log.attach)
-			c.start(2, nil)
-			time.Sleep(80 * time.Second)
-			problem, _, _ := r.server.TimeoutAdvice()
+			other := c.start(2, nil).server.Gossip.Self()
+			time.Sleep(time.Minute)
+			c.network.Split(other.RPCAddr) // an outage does not end the problem
+			time.Sleep(30 * time.Second)
+			problem, heartbeat, election := r.server.TimeoutAdvice()
+			check(t, Config{ID: 1, DataDir: "data", Node: node.Config{Heartbeat: heartbeat, Election: election}}.validate())
 			warnings := strings.Count(log.String(), "too long for the election timeout of 300ms")
 			if (problem == "") != (want == "") || warnings != min(len(want), 1) || !strings.Contains(log.String(), want) {
 				t.Errorf("at %v, the problem is %q; want one warning with %q, if any, in:\n%s", roundTrip, problem, want, &log)
@@ -42,7 +45,7 @@ func TestBusyMachineIsNotTakenForADistantOne(t *testing.T) {
 		"overloaded":       {[...]time.Duration{400, 90, 180, 900, 120, 300, 250, 80, 500}, 0},
 	} {
 		next := 0
-		got := roundTripAbove(75, func() (time.Duration, error) {
+		got, _ := roundTripAbove(75, func() (time.Duration, error) {
 			next++
 			return test.samples[next-1], nil
 		})

@@ -43,7 +43,7 @@ func (s *Server) Remove(ctx context.Context, id raft.NodeID) error {
 	return err
 }
 
-// confirmTimeout is how long ConfirmRemoval waits.
+// confirmTimeout is how long ConfirmRemoval waits, unless elections take longer.
 const confirmTimeout = 10 * time.Second
 
 // ConfirmRemoval waits until this node knows that the removal of another member is committed, and reports
@@ -53,7 +53,7 @@ func (s *Server) ConfirmRemoval(ctx context.Context, m raft.Member) (removed boo
 	if m.ID == raft.None {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	ctx, cancel := context.WithTimeout(ctx, max(confirmTimeout, 4*s.cfg.Node.Election))
 	defer cancel()
 	node.Retry(ctx, func() bool {
 		configuration, committed := s.configuration()

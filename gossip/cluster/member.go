@@ -76,6 +76,7 @@ func (c Config) autopilot() autopilot.Config {
 	a := c.Autopilot
 	a.Enabled = !c.NoAutopilot
 	a.Silence = cmp.Or(a.Silence, 2*cmp.Or(c.Node.Election, node.DefaultElection))
+	a.StabilizationTime = cmp.Or(a.StabilizationTime, max(autopilot.DefaultStabilizationTime, a.Silence))
 	a.Interval = cmp.Or(a.Interval, min(time.Second, a.StabilizationTime/5))
 	return a
 }

@@ -132,7 +132,7 @@ func (r *removal) holdBack(leader raft.NodeID, configuration raft.Configuration)
 	if successor := configuration.Members[i].ID; leader != r.leader || successor != r.successor {
 		r.leader, r.successor, r.since = leader, successor, time.Now()
 	}
-	if voters%2 == 1 && time.Since(r.since) > cmp.Or(settings.StabilizationTime, autopilot.DefaultStabilizationTime) {
+	if voters%2 == 1 && time.Since(r.since) > settings.StabilizationTime {
 		return nil
 	}
 	return fmt.Errorf("%w: node %d must become ready to take over the vote of node %d", raft.ErrChangePending, r.successor, r.id)
