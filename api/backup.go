@@ -89,7 +89,7 @@ func (h *handler) sendBackup(ctx huma.Context, b *kv.Backup) {
 // ones have replaced them. So a client must receive it at minBackupRate on average, in
 // bytes per second, apart from the first backupGrace.
 const (
-	minBackupRate = 256 << 10
+	minBackupRate = 64 << 10
 	backupGrace   = 30 * time.Second
 )
 

@@ -55,7 +55,7 @@ func (r slowReader) Read(p []byte) (int, error) {
 	return io.ReadFull(r.Reader, p[:min(len(p), r.perSecond/10)])
 }
 
-// A download of 50 seconds exceeds the limits for other requests.
+// A download of 160 seconds, at 1 Mbit/s, exceeds the limits for other requests.
 func TestLongBackupIsComplete(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, client *http.Client) {
 		response, err := client.Get("http://localhost/api/backup")
@@ -63,7 +63,7 @@ func TestLongBackupIsComplete(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer response.Body.Close()
-		contents, err := kv.VerifyBackup(slowReader{response.Body, 400_000})
+		contents, err := kv.VerifyBackup(slowReader{response.Body, 125_000})
 		if err != nil || contents.Keys != 2000 || contents.Revision != 2001 || contents.Program != "v1" {
 			t.Errorf("%+v, %v", contents, err)
 		}

@@ -52,9 +52,12 @@ type requestBody struct {
 
 // Read implements [io.Reader].
 func (b *requestBody) Read(p []byte) (int, error) {
-	n, err := b.content.Read(p)
+	n, err := b.content.Read(p[:min(len(p), partSize)]) // a chunked body would fill all of p first
 	b.received += int64(n)
 	b.complete = err == io.EOF
+	if err == nil {
+		connectionOf(b.r).perPart.renew(b.w, b.received, n)
+	}
 	if problem := b.advance(n, err == nil); problem != nil {
 		return n, problem
 	}

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"time"
 
 	"balsa/api/wire"
 	"balsa/kv"
@@ -53,6 +54,9 @@ func (o *operation) serveDirectly(w *recorder, r *http.Request) (err error) {
 			defer recycle(body)
 		}
 		request.body = body.Bytes()
+		if body.Len() >= partSize && !w.clientDeadline.IsZero() { // an upload is not a wait for the cluster
+			w.clientDeadline = w.clientDeadline.Add(time.Since(w.began))
+		}
 	}
 	if request.store, err = o.handler.storeFor(r.Context()); err != nil {
 		return err

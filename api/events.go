@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// eventTimeout is how long a client may take to receive an event.
+	// eventTimeout is how long a client may take to receive an event, or the first part of a long one.
 	eventTimeout = 30 * time.Second
 	// maxRead is the size of the changes after which those of no further revision are read.
 	// They are sent first, so a slow client needs no more memory.

@@ -14,8 +14,9 @@ import (
 // find out about the request, and the status and size of the response.
 type recorder struct {
 	http.ResponseWriter
-	began time.Time
-	body  requestBody
+	began   time.Time
+	body    requestBody
+	perPart perPart
 	// clientDeadline is when the client stops waiting, or zero: see timeouts.go.
 	clientDeadline time.Time
 	client         access.Client
@@ -39,6 +40,9 @@ func (w *recorder) Write(p []byte) (int, error) {
 	}
 	n, err := w.ResponseWriter.Write(p)
 	w.bytes += int64(n)
+	if err == nil {
+		perPart{write: w.perPart.write}.renew(w, w.bytes, n) // a read deadline would end a watch
+	}
 	return n, err
 }
 
@@ -58,7 +62,7 @@ func (h *handler) begin(w http.ResponseWriter, r *http.Request) *recorder {
 	if heard := h.config.LeaderContact; heard != nil && !heard() {
 		header[wire.HeaderLeaderContact] = never
 	}
-	return &recorder{ResponseWriter: w, began: time.Now()}
+	return &recorder{ResponseWriter: w, began: time.Now(), perPart: connectionOf(r).perPart}
 }
 
 var (

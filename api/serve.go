@@ -26,10 +26,10 @@ type Limits struct {
 	ReadHeaderTimeout time.Duration
 	// ReadTimeout is how long a client may take to send a whole request. It must exceed
 	// Config.RequestTimeout, because net/http cancels the handler when it expires.
-	// Default 30 s.
+	// By default, the client has 30 s for each 64 KiB.
 	ReadTimeout time.Duration
 	// WriteTimeout is how long it may take to handle a request and send the response.
-	// Default 30 s.
+	// The default is 30 s, which begin again after each 64 KiB of the request or the response.
 	WriteTimeout time.Duration
 	// IdleTimeout is how long an idle connection stays open. Default 2 min.
 	IdleTimeout time.Duration
@@ -48,8 +48,8 @@ type Limits struct {
 
 func (l Limits) withDefaults() Limits {
 	l.ReadHeaderTimeout = cmp.Or(l.ReadHeaderTimeout, 5*time.Second)
-	l.ReadTimeout = cmp.Or(l.ReadTimeout, 30*time.Second)
-	l.WriteTimeout = cmp.Or(l.WriteTimeout, 30*time.Second)
+	l.ReadTimeout = cmp.Or(l.ReadTimeout, partTimeout)
+	l.WriteTimeout = cmp.Or(l.WriteTimeout, partTimeout)
 	l.IdleTimeout = cmp.Or(l.IdleTimeout, 2*time.Minute)
 	l.MaxHeaderBytes = cmp.Or(l.MaxHeaderBytes, 32<<10)
 	l.MaxConnections = cmp.Or(l.MaxConnections, DefaultMaxConnections)
@@ -69,6 +69,7 @@ func (l Limits) withDefaults() Limits {
 // it closed; they end soon after their context does. Stop the node only after that,
 // because the handlers use it.
 func Serve(ctx context.Context, listener net.Listener, secure func() *tls.Config, handler http.Handler, limits Limits, logger *slog.Logger) error {
+	perPart := perPart{read: limits.ReadTimeout == 0, write: limits.WriteTimeout == 0}
 	limits = limits.withDefaults()
 	if secure != nil {
 		listener = newSecureListener(listener, secure, limits.MaxConnections)
@@ -94,7 +95,7 @@ func Serve(ctx context.Context, listener net.Listener, secure func() *tls.Config
 		ConnContext: func(base context.Context, conn net.Conn) context.Context {
 			header := headerConnOf(conn)
 			return context.WithValue(base, connectionKey{}, &connection{
-				server: ctx, header: header, secure: secureConnOf(header.Conn), reserved: open.isReserved(conn),
+				server: ctx, header: header, secure: secureConnOf(header.Conn), reserved: open.isReserved(conn), perPart: perPart,
 			})
 		},
 		// net/http logs mistakes of clients, such as lost connections.
@@ -152,6 +153,7 @@ type connection struct {
 	header   *headerConn // nil without Serve
 	secure   *secureConn // nil without TLS
 	reserved bool        // for health checks
+	perPart  perPart
 }
 
 // connectionKey is the key of the context value with the [connection].

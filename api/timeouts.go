@@ -53,3 +53,25 @@ func cancelAt(t time.Time, cancel context.CancelFunc) context.CancelFunc {
 		cancel()
 	}
 }
+
+// partTimeout is how long a client may take to send or receive partSize bytes. A limit for the whole
+// body would make a large one impossible on a slow network.
+const partTimeout = 30 * time.Second
+
+// perPart records which timeouts of a connection apply to each part of a body: those that [Limits] does
+// not set.
+type perPart struct{ read, write bool }
+
+// renew restarts these timeouts if the last n of total bytes have completed a part.
+func (p perPart) renew(w http.ResponseWriter, total int64, n int) {
+	if total%partSize >= int64(n) {
+		return
+	}
+	connection, deadline := http.NewResponseController(w), time.Now().Add(partTimeout)
+	if p.read {
+		_ = connection.SetReadDeadline(deadline)
+	}
+	if p.write {
+		_ = connection.SetWriteDeadline(deadline)
+	}
+}
