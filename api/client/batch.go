@@ -33,13 +33,18 @@ type queue struct {
 	// alarm is closed at alarmAt. It is nil if that has passed.
 	alarm   chan struct{}
 	alarmAt time.Time
+	// served is when the node last served a request of this queue, and inFlight belongs to the
+	// current one. Their progress counts for all operations.
+	served   progress
+	inFlight atomic.Pointer[connection]
 }
 
 // operation is a request that may be sent together with others.
 type operation struct {
 	request request
 	// deadline is when the goroutine that waits for the result gives up.
-	deadline time.Time
+	deadline deadline
+	began    time.Time
 	result   chan operationResult // receives one result
 	// sentIn is the batch that contains the operation. It is nil until the batch is sent,
 	// and protected by queue.mu.
@@ -67,7 +72,7 @@ type batch struct {
 	cancel  context.CancelFunc
 	// callers is the number of goroutines that still wait for a result.
 	callers atomic.Int64
-	conn    connection
+	conn    *connection
 }
 
 // attemptTogether sends r to one node. If other goroutines send operations to the same node,
@@ -82,7 +87,8 @@ func (c *Client) attemptTogether(ctx context.Context, at int, r request) (*answe
 		q = &n.writes
 	}
 	o := operationPool.Get().(*operation)
-	o.request, o.deadline = r, c.attemptDeadline(r)
+	began := time.Now()
+	o.request, o.deadline, o.began = r, c.attemptDeadline(r), began
 	if q.add(o) {
 		q.gather()
 		c.sendWaiting(at, q)
@@ -91,25 +97,46 @@ func (c *Client) attemptTogether(ctx context.Context, at int, r request) (*answe
 	if result.next {
 		defer c.next(at, q)
 	}
+	credit := q.served.credit(began)
 	if result.alone {
-		result.answer, result.err = c.attempt(ctx, at, r)
+		r.deadline = r.deadline.postponed(credit)
+		conn := n.newConnection(r.lane)
+		if result.next {
+			conn.lane = urgentLane
+			q.inFlight.Store(conn)
+		}
+		if result.answer, result.err = c.attemptOn(ctx, at, r, conn); isServed(result.err) {
+			q.served.mark()
+		}
 		q.leaveWith(result.err)
 	}
+	if result.err != nil {
+		result.err.credit += credit
+	}
 	return result.answer, result.err
+}
+
+// deadlineOf returns the deadline of an operation, postponed by the queue's progress.
+func (q *queue) deadlineOf(o *operation) deadline {
+	d := o.deadline
+	if conn := q.inFlight.Load(); conn != nil {
+		d = d.postponed(conn.creditWithUpload())
+	}
+	return d.postponed(q.served.credit(o.began))
 }
 
 // await returns the result of an operation, or an error when its time is up. The batch then
 // continues without it.
 func (c *Client) await(ctx context.Context, at int, q *queue, o *operation) operationResult {
 	var cause error
-	for cause == nil {
+	for d := o.deadline; cause == nil; {
 		select {
 		case result := <-o.result:
 			o.request, o.sentIn = request{}, nil
 			operationPool.Put(o) // after the result, no other goroutine uses it
 			return result
-		case <-q.wakeUp(o.deadline):
-			if !time.Now().Before(o.deadline) {
+		case <-q.wakeUp(d.at):
+			if d = q.deadlineOf(o); d.left() <= 0 {
 				cause = context.DeadlineExceeded
 			}
 		case <-ctx.Done():
@@ -211,7 +238,7 @@ func (q *queue) leaveWith(err *Error) {
 
 // take removes the operations for the next request: a single one, or a batch. If there are
 // none, the queue is no longer busy.
-func (q *queue) take() (*operation, *batch) {
+func (q *queue) take(n *node) (*operation, *batch) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.last = min(len(q.waiting), wire.MaxBatchOperations)
@@ -224,7 +251,9 @@ func (q *queue) take() (*operation, *batch) {
 		q.waiting = q.waiting[:0]
 		return o, nil
 	}
-	b := newBatch(q.waiting)
+	b := q.newBatch()
+	b.conn = n.newConnection(urgentLane)
+	q.inFlight.Store(b.conn)
 	q.waiting = slices.Delete(q.waiting, 0, len(b.operations))
 	return nil, b
 }
@@ -232,13 +261,12 @@ func (q *queue) take() (*operation, *batch) {
 // newBatch returns a batch with the first operations: as many as fit. The caller must hold
 // queue.mu. The goroutine of an operation can then not leave before its value is encoded, and
 // change the value.
-func newBatch(waiting []*operation) *batch {
-	first := waiting[0].request
+func (q *queue) newBatch() *batch {
+	first := q.waiting[0].request
 	b := &batch{request: request{method: http.MethodPost, path: "/api/batch", contentType: "application/json",
 		writes: first.writes, cluster: first.cluster, staysAtNode: first.staysAtNode}}
 	body := []byte(`{"operations":[`)
-	var last time.Time
-	for i, o := range waiting[:min(len(waiting), wire.MaxBatchOperations)] {
+	for i, o := range q.waiting[:min(len(q.waiting), wire.MaxBatchOperations)] {
 		before := len(body)
 		if i > 0 {
 			body = append(body, ',')
@@ -250,19 +278,17 @@ func newBatch(waiting []*operation) *batch {
 		}
 		o.sentIn, b.operations = b, append(b.operations, o)
 		b.request.followed = max(b.request.followed, o.request.followed)
-		if o.deadline.After(last) {
-			last = o.deadline
-		}
+		b.request.deadline = b.request.deadline.orLater(q.deadlineOf(o))
 	}
 	b.request.body = append(body, "]}"...)
 	b.callers.Store(int64(len(b.operations)))
-	b.ctx, b.cancel = context.WithDeadline(context.Background(), last)
+	b.ctx, b.cancel = context.WithCancel(context.Background())
 	return b
 }
 
 // sendWaiting sends the operations that wait, without waiting for the response.
 func (c *Client) sendWaiting(at int, q *queue) {
-	alone, b := q.take()
+	alone, b := q.take(c.nodes[at])
 	switch {
 	case alone != nil:
 		alone.result <- operationResult{alone: true, next: true}
@@ -277,6 +303,7 @@ func (c *Client) sendWaiting(at int, q *queue) {
 // next is called when a request has ended. It sends the operations that have arrived in the
 // meantime.
 func (c *Client) next(at int, q *queue) {
+	q.inFlight.Store(nil)
 	q.mu.Lock()
 	q.busy = len(q.waiting) > 0
 	more := q.busy
@@ -294,8 +321,7 @@ func (c *Client) sendBatch(at int, q *queue, b *batch) {
 	defer b.cancel()
 	ctx, cancel := c.untilClosed(b.ctx)
 	defer cancel(nil)
-	began := time.Now()
-	answer, err := c.exchange(ctx, at, b.request, &b.conn)
+	answer, err := c.exchange(ctx, at, b.request, b.conn)
 	q.leaveWith(err)
 	var results []wire.BatchResult
 	if err == nil {
@@ -306,14 +332,19 @@ func (c *Client) sendBatch(at int, q *queue, b *batch) {
 		// executed.
 		c.nodes[at].withoutBatches.Store(true)
 	}
+	served := false
 	for i, o := range b.operations {
 		if err != nil {
 			o.result <- o.failed(err)
 			continue
 		}
 		result := o.resultOf(answer, &results[i])
-		c.reconnectAfter(result.err, &b.conn, began)
+		c.reconnectAfter(result.err, b.conn, b.conn.began)
+		served = served || isServed(result.err)
 		o.result <- result
+	}
+	if served {
+		q.served.mark()
 	}
 }
 

@@ -249,11 +249,11 @@ func TestEachOperationHasItsOwnDeadline(t *testing.T) {
 		var running sync.WaitGroup
 		defer running.Wait()
 		for _, timeout := range []time.Duration{3 * time.Second, time.Second, time.Hour, 2 * time.Second} {
-			o := &operation{deadline: time.Now().Add(timeout), result: make(chan operationResult)}
+			o := &operation{deadline: fixedDeadline(time.Now().Add(timeout)), result: make(chan operationResult)}
 			q.add(o)
 			running.Go(func() {
 				result := c.await(t.Context(), 0, q, o)
-				if late := time.Since(o.deadline); late != 0 || !errors.Is(result.err, context.DeadlineExceeded) {
+				if late := time.Since(o.deadline.at); late != 0 || !errors.Is(result.err, context.DeadlineExceeded) {
 					t.Errorf("an operation with a timeout of %v ends %v late: %v", timeout, late, result.err)
 				}
 			})
@@ -385,10 +385,10 @@ func TestWriteThatLeavesUnsentBatchMayHappen(t *testing.T) {
 	var operations []*operation
 	for range 2 {
 		o := operationPool.Get().(*operation)
-		o.request, o.deadline = request{method: http.MethodPut, key: []byte("k"), writes: true}, time.Now()
+		o.request, o.deadline = request{method: http.MethodPut, key: []byte("k"), writes: true}, fixedDeadline(time.Now())
 		operations = append(operations, o)
 	}
-	newBatch(operations)
+	(&queue{waiting: operations}).newBatch()
 	if result := c.await(t.Context(), 0, &c.nodes[0].writes, operations[0]); !errors.Is(result.err, ErrOutcomeUnknown) {
 		t.Errorf("%v, want %v", result.err, ErrOutcomeUnknown)
 	}
@@ -434,7 +434,7 @@ func TestCancelledWriteJoinsNoBatch(t *testing.T) {
 	end()
 	// As if another write had arrived at the same moment.
 	other := &operation{request: request{method: http.MethodPut, key: []byte("other"), writes: true, cluster: n.client.first},
-		deadline: time.Now().Add(time.Minute), result: make(chan operationResult, 1)}
+		deadline: fixedDeadline(time.Now().Add(time.Minute)), result: make(chan operationResult, 1)}
 	n.client.nodes[0].writes.waiting = []*operation{other}
 	if _, err := n.client.Put(ended, []byte("k"), nil); !errors.Is(err, ErrUnavailable) || !errors.Is(err, context.Canceled) {
 		t.Errorf("%v, although the write need not have been sent", err)

@@ -24,7 +24,7 @@
 // happened. The client sends writes in sessions of the cluster: each request of a
 // session takes effect only once, and each copy gets the original response. The outcome
 // is unknown only if the time is up before a response arrives, or in the rare case that
-// the session has expired in the meantime. The client opens sessions on demand, one for
+// the session has expired in the meantime. The client opens sessions on demand, at most one for
 // each concurrent write. [Client.Close] closes the idle ones, and the cluster expires those that remain.
 //
 // There are no sessions for membership changes and leadership transfers, nor for a
@@ -66,15 +66,20 @@
 // sends them together as the next one. So use one client for the whole program. An operation
 // does not wait if there are no others, and each still has its own timeout, retries and error.
 //
+// The operations of a burst share connections and sessions. The client adds more, 64 at a time, as long
+// as operations wait for one. Watches and the renewals of a [Session] do not wait behind a burst.
+//
 // # Reading order
 //
 // client.go, txn.go, list.go, exact.go, watch.go, expiring.go, lock.go, members.go and backup.go
 // (the operations), page.go, lock_queue.go, lock_waiters.go, credentials.go, close.go, session.go,
 // do.go (attempts and retries), batch.go (requests with several operations), stream.go,
-// leader.go, silent.go and connection.go (the choice of the node), timeouts.go, cluster.go, errors.go, proxy.go.
+// leader.go, silent.go and connection.go (the choice of the node), dial.go, timeouts.go, progress.go,
+// cluster.go, errors.go, proxy.go.
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -109,15 +114,18 @@ type Config struct {
 	// ClusterID, if it is set, is the only cluster that the client uses: see [Client.ClusterID].
 	ClusterID string
 	// Timeout limits an operation, including all its attempts, if its context has no
-	// deadline. Default 10 s.
+	// deadline. By default, StallTimeout applies instead.
 	Timeout time.Duration
+	// StallTimeout is like Timeout, but does not count the time in which an operation makes progress:
+	// its data is being transferred, or the operations ahead of it are being served. Default 10 s.
+	StallTimeout time.Duration
 	// WithoutSessions disables sessions, and with them safe retries: if a write gets no
 	// response, the client does not repeat it, and its outcome is unknown. Use it in a
 	// program that writes once and exits, such as a command: it saves the two writes
 	// that open and close a session.
 	WithoutSessions bool
 	// WithoutBatches makes the client send each operation in a request of its own. It then
-	// uses as many connections as there are concurrent operations.
+	// uses up to as many connections as there are concurrent operations.
 	WithoutBatches bool
 	// Connections limits the idle connections to each node.
 	//
@@ -132,6 +140,7 @@ type Client struct {
 	http            *http.Client
 	authorization   string // a header, or ""
 	timeout         time.Duration
+	fixedTimeout    bool // timeout is Config.Timeout, not Config.StallTimeout
 	withoutSessions bool
 	withoutBatches  bool
 	sessions        sessionPool
@@ -169,11 +178,12 @@ func New(config Config) (*Client, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.nodes = append(c.nodes, &node{base: base})
+		c.nodes = append(c.nodes, &node{base: base, role: newRole(), dialer: newDialer()})
 	}
-	if c.timeout <= 0 {
-		c.timeout = 10 * time.Second
+	if c.fixedTimeout = c.timeout > 0; !c.fixedTimeout {
+		c.timeout = cmp.Or(max(0, config.StallTimeout), 10*time.Second)
 	}
+	c.sessions.opening, c.sessions.handover = make(chan struct{}, maxOpening), make(chan *session)
 	if config.Token != "" {
 		c.authorization = "Bearer " + config.Token
 	}
@@ -182,11 +192,10 @@ func New(config Config) (*Client, error) {
 		idle = config.Connections
 	}
 	c.open, c.stop = context.WithCancelCause(context.Background())
-	dialer := &net.Dialer{Timeout: connectTimeout}
 	c.http = &http.Client{
 		Transport: &http.Transport{
 			Proxy:               http.ProxyFromEnvironment,
-			DialContext:         dialer.DialContext,
+			DialContext:         paced((&net.Dialer{Timeout: connectTimeout}).DialContext),
 			TLSClientConfig:     config.TLS.Clone(), // net/http changes it
 			TLSHandshakeTimeout: connectTimeout,
 			MaxIdleConnsPerHost: idle,
@@ -264,7 +273,7 @@ func (c *Client) GetStale(ctx context.Context, key []byte) (Item, error) {
 // in Item.Applied.
 func (c *Client) GetMinRevision(ctx context.Context, key []byte, revision uint64) (Item, error) {
 	query := "?consistency=stale&min_revision=" + strconv.FormatUint(revision, 10)
-	return c.get(ctx, request{method: http.MethodGet, path: keyPath(key) + query, cluster: c.clusterOf(revision)}, key)
+	return c.get(ctx, request{method: http.MethodGet, path: keyPath(key) + query, cluster: c.clusterOf(revision), lane: waitingLane}, key)
 }
 
 func (c *Client) get(ctx context.Context, r request, key []byte) (Item, error) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 )
 
 // ErrClosed is the cause of everything that [Client.Close] has ended. It is not a kind of error:
@@ -60,16 +59,6 @@ func (c *Client) untilClosed(ctx context.Context) (context.Context, context.Canc
 	return ctx, func(cause error) {
 		stop()
 		cancel(cause)
-	}
-}
-
-// untilDeadline is like [context.WithDeadline], for a context that also ends with the client.
-func (c *Client) untilDeadline(ctx context.Context, deadline time.Time) (context.Context, context.CancelFunc) {
-	ctx, stop := c.untilClosed(ctx)
-	ctx, cancel := context.WithDeadline(ctx, deadline)
-	return ctx, func() {
-		cancel()
-		stop(nil)
 	}
 }
 

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"crypto/tls"
 	"net/http"
 	"net/http/httptrace"
 	"sync/atomic"
@@ -13,18 +14,69 @@ import (
 // but the idle ones may lead to it, too, and each would cost another failed attempt. So the client
 // closes those.
 
-// connection records which connection a request has got.
+// connection records which connection a request has got, and the request's progress.
 type connection struct {
+	node  *node
+	lane  lane
+	began time.Time
 	// established is set before anything is sent. reused means that the connection was idle.
 	established, reused atomic.Bool
+	progress            progress
+	// buffered is how long the request's body may still be on its way: see uploadTime.
+	buffered atomic.Int64
+
+	// wanted is set while the request waits for a connection, and closed when it gets one.
+	wanted atomic.Pointer[chan struct{}]
+	// ended is closed when the request ends. net/http hides that from a dial.
+	ended <-chan struct{}
+	// slot is that of the request's dial.
+	slot atomic.Pointer[slot]
 }
 
-// trace returns the context for the request.
-func (conn *connection) trace(ctx context.Context) context.Context {
-	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) {
-		conn.reused.Store(info.Reused)
-		conn.established.Store(true)
-	}})
+// connectionKey is the key of the context value with the [connection].
+type connectionKey struct{}
+
+func (n *node) newConnection(l lane) *connection {
+	return &connection{node: n, lane: l, began: time.Now()}
+}
+
+// trace returns the context for r. It calls beforeSending when r first has a connection.
+func (conn *connection) trace(ctx context.Context, r request, beforeSending func()) context.Context {
+	conn.ended = ctx.Done()
+	size := len(r.body)
+	uploading := func() { conn.buffered.Store(int64(min(uploadTime(size), stallTimeout))) }
+	return httptrace.WithClientTrace(context.WithValue(ctx, connectionKey{}, conn), &httptrace.ClientTrace{
+		GetConn:          func(string) { conn.wanted.Store(new(make(chan struct{}))) },
+		TLSHandshakeDone: func(tls.ConnectionState, error) { conn.dialed() },
+		GotConn: func(info httptrace.GotConnInfo) {
+			if wanted := conn.wanted.Swap(nil); wanted != nil {
+				close(*wanted)
+			}
+			conn.progress.mark()
+			conn.reused.Store(info.Reused)
+			if size <= largeBody {
+				uploading()
+			}
+			if !conn.established.Swap(true) {
+				conn.admitNext()
+				beforeSending()
+			}
+		},
+		Got100Continue: uploading,
+	})
+}
+
+// credit returns the time until the request's last progress.
+func (conn *connection) credit() time.Duration {
+	if !conn.established.Load() {
+		return conn.node.served.credit(conn.began)
+	}
+	return conn.progress.credit(conn.began)
+}
+
+// creditWithUpload adds the time in which an upload may advance unseen.
+func (conn *connection) creditWithUpload() time.Duration {
+	return conn.credit() + time.Duration(conn.buffered.Load())
 }
 
 // reconnectAfter closes the idle connections if a request that began at the given time has failed

@@ -26,7 +26,7 @@ type request struct {
 	path string
 	// deadline is when the operation ends, with all its attempts. Its context need not end by
 	// then: a timer for each operation would take a tenth of the client's CPU time.
-	deadline    time.Time
+	deadline    deadline
 	body        []byte
 	contentType string // of the body
 	writes      bool
@@ -58,6 +58,7 @@ type request struct {
 	// answerSize is the likely length of a long response. To grow the buffer would take as long as to
 	// receive it.
 	answerSize int
+	lane       lane
 }
 
 // repeatable reports whether it is safe to send the request again, even if an earlier
@@ -95,7 +96,7 @@ const largeBody = 256 << 10
 
 // do sends r until it succeeds or fails with an error that a retry cannot change.
 func (c *Client) do(ctx context.Context, r request) (*answer, error) {
-	if r.deadline.IsZero() {
+	if r.deadline.at.IsZero() {
 		r.deadline = c.deadline(ctx)
 	}
 	if r.cluster == nil {
@@ -108,11 +109,14 @@ func (c *Client) do(ctx context.Context, r request) (*answer, error) {
 }
 
 // deadline returns when an operation that begins now must end.
-func (c *Client) deadline(ctx context.Context) time.Time {
-	if deadline, limited := ctx.Deadline(); limited {
-		return deadline
+func (c *Client) deadline(ctx context.Context) deadline {
+	if at, limited := ctx.Deadline(); limited {
+		return fixedDeadline(at)
 	}
-	return time.Now().Add(c.timeout)
+	if c.fixedTimeout {
+		return fixedDeadline(time.Now().Add(c.timeout))
+	}
+	return movableDeadline(c.timeout)
 }
 
 // send implements do. r must have a deadline.
@@ -131,12 +135,13 @@ func (c *Client) send(ctx context.Context, r request) (*answer, error) {
 	if ctx.Err() != nil { // a batch would send the operation for its other callers
 		return nil, transportError(r, c.nodes[preferred.Load()].base, false, context.Cause(ctx))
 	}
-	least := reserve(time.Until(r.deadline))
+	least := reserve(r.deadline.left(), c.nodes[preferred.Load()].dialer.roundTrip())
 	pause := firstPause
 	var reason *Error // of the last attempt that got a response
 	var lost *Error   // of the last attempt with an unknown outcome
 	untrusted := 0    // attempts that a certificate has prevented
 	var others otherClusters
+	inTime := func() bool { return ctx.Err() == nil && !c.isClosed() && r.deadline.left() > 0 }
 	for attempt := 1; ; attempt++ {
 		at := (int(preferred.Load()) + r.skip) % len(c.nodes)
 		r.skip = 0
@@ -144,21 +149,19 @@ func (c *Client) send(ctx context.Context, r request) (*answer, error) {
 		if err == nil {
 			return answer, nil
 		}
-		if attempt == 1 { // the pauses between the attempts end at the deadline and with Close, too
-			var cancel context.CancelFunc
-			ctx, cancel = c.untilDeadline(ctx, r.deadline)
-			defer cancel()
+		if attempt <= len(c.nodes) { // otherwise, a transfer that always breaks would be retried forever
+			r.deadline = r.deadline.postponed(err.credit)
 		}
 		if err.retryable || err.Kind == ErrOutcomeUnknown {
 			r.followed = c.moveOn(at, err, r.followed)
 		}
-		if ctx.Err() == nil && c.isReplaced(r.cluster, &others, at, err) {
+		if inTime() && c.isReplaced(r.cluster, &others, at, err) {
 			err.retryable = false
 		}
 		if r.once {
 			return nil, err
 		}
-		if err.Problem != nil {
+		if _, cut := err.Cause.(incomplete); cut || err.Problem != nil {
 			reason = err
 		}
 		if err.Kind == ErrOutcomeUnknown {
@@ -170,9 +173,9 @@ func (c *Client) send(ctx context.Context, r request) (*answer, error) {
 			}
 		}
 		if err.Problem != nil && err.Problem.Type == wire.Busy {
-			sleep(ctx, busyPause)
-		} else if err.retryable && ctx.Err() == nil && attempt%len(c.nodes) == 0 {
-			sleep(ctx, pause)
+			c.pause(ctx, busyPause, r.deadline)
+		} else if err.retryable && attempt%len(c.nodes) == 0 {
+			c.pause(ctx, pause, r.deadline)
 			pause = min(2*pause, lastPause)
 		}
 		switch {
@@ -182,7 +185,7 @@ func (c *Client) send(ctx context.Context, r request) (*answer, error) {
 			return nil, err.afterLostAttempt()
 		case !err.retryable:
 			return nil, err
-		case ctx.Err() != nil || reason != nil && time.Until(r.deadline) < least:
+		case !inTime() || reason != nil && r.deadline.left() < least:
 			// A timeout alone does not explain why the operation failed. Prefer an
 			// earlier error that does. For the same reason, a last attempt for which hardly
 			// any time is left is not worth it: it could only turn a write that certainly
@@ -196,53 +199,59 @@ func (c *Client) send(ctx context.Context, r request) (*answer, error) {
 
 // attempt sends r to one node, in a request of its own. r must have a deadline.
 func (c *Client) attempt(ctx context.Context, at int, r request) (*answer, *Error) {
-	ctx, cancel := c.untilDeadline(ctx, c.attemptDeadline(r))
-	defer cancel()
-	return c.exchange(ctx, at, r, new(connection))
+	return c.attemptOn(ctx, at, r, c.nodes[at].newConnection(r.lane))
 }
 
-// exchange implements attempt. ctx must have a deadline. It fills in conn before it sends
+// attemptOn is like attempt, for a caller that follows the progress in conn.
+func (c *Client) attemptOn(ctx context.Context, at int, r request, conn *connection) (*answer, *Error) {
+	ctx, cancel := c.untilClosed(ctx)
+	defer cancel(nil)
+	r.deadline = c.attemptDeadline(r)
+	return c.exchange(ctx, at, r, conn)
+}
+
+// exchange sends r once, and reads the response until r's deadline. It fills in conn before it sends
 // anything.
 func (c *Client) exchange(ctx context.Context, at int, r request, conn *connection) (_ *answer, failed *Error) {
-	began := time.Now()
-	defer func() { c.reconnectAfter(failed, conn, began) }()
-	base := c.nodes[at].base
-	deadline, _ := ctx.Deadline()
-	ctx, leave := context.WithCancelCause(conn.trace(ctx))
+	defer func() {
+		c.reconnectAfter(failed, conn, conn.began)
+		if isServed(failed) {
+			conn.node.served.mark()
+		} else {
+			failed.credit = conn.credit()
+		}
+	}()
+	base := conn.node.base
+	ctx, leave := context.WithCancelCause(ctx)
 	defer leave(nil)
-	httpRequest, err := c.newRequest(ctx, r, base)
+	defer r.deadline.afterFunc(conn.creditWithUpload, func() { leave(context.DeadlineExceeded) })()
+	var httpRequest *http.Request
+	setTimeout := func() { // again with a connection: only then are the wait for it and the round trip known
+		left := r.deadline.postponed(conn.credit() + uploadTime(len(r.body))).left()
+		left -= reserve(left, conn.node.dialer.roundTrip())
+		httpRequest.Header.Set(wire.HeaderTimeout, strconv.FormatInt(max(1, left.Milliseconds()), 10))
+	}
+	httpRequest, err := c.newRequest(conn.trace(ctx, r, setTimeout), r, base)
 	if err != nil {
 		return nil, &Error{Kind: ErrRejected, Address: base, Cause: err}
 	}
-	left := time.Until(deadline)
-	httpRequest.Header.Set(wire.HeaderTimeout, strconv.FormatInt(max(1, (left-reserve(left)).Milliseconds()), 10))
-	if r.expected != nil && *r.expected == 0 {
-		httpRequest.Header.Set("If-None-Match", "*")
-	} else if r.expected != nil {
-		httpRequest.Header.Set("If-Match", etag(*r.expected))
+	setTimeout()
+	if uploadTime(len(r.body)) > 0 { // net/http needs another system call for a wrapped body
+		httpRequest.Body = progressReader{httpRequest.Body, &conn.progress}
 	}
-	if r.idempotencyKey != "" {
-		// The lower-case name stops net/http from repeating the request silently after
-		// a broken connection, which it does if the header has its canonical name. The
-		// client must know that an earlier copy may have arrived: see afterLostAttempt.
-		httpRequest.Header[strings.ToLower(wire.HeaderIdempotencyKey)] = []string{r.idempotencyKey}
-	}
-	if r.contentType != "" {
-		httpRequest.Header.Set("Content-Type", r.contentType)
-	}
-	if len(r.body) > largeBody {
-		httpRequest.Header.Set("Expect", "100-continue")
-	}
-	responded := c.leaveIfSilent(ctx, at, r, leave)
-	response, err := c.http.Do(httpRequest)
-	responded()
+	response, err := c.sendAdmitted(at, r, httpRequest, conn, leave)
 	if err != nil {
-		return nil, transportError(r, base, conn.established.Load(), cause(ctx, err))
+		return nil, transportError(r, base, conn.established.Load(), err)
 	}
 	defer response.Body.Close()
 	got := &answer{writes: r.writes, address: base, status: response.StatusCode, header: response.Header}
 	if err := r.cluster.check(got); err != nil {
 		return nil, err
+	}
+	if response.StatusCode == http.StatusOK {
+		conn.progress.mark()
+		conn.buffered.Store(0)
+		response.Body = progressReader{response.Body, &conn.progress}
 	}
 	var body bytes.Buffer
 	body.Grow(max(r.answerSize, int(min(response.ContentLength, largeBody))) + bytes.MinRead) // usually, that is enough
@@ -252,7 +261,7 @@ func (c *Client) exchange(ctx context.Context, at int, r request, conn *connecti
 	case len(got.body) > maxAnswer:
 		return nil, got.malformed(fmt.Errorf("it is longer than %d bytes", maxAnswer))
 	case err != nil:
-		return nil, transportError(r, base, conn.established.Load(), err)
+		return nil, transportError(r, base, conn.established.Load(), incomplete{err})
 	}
 	if response.StatusCode != http.StatusOK && response.StatusCode != http.StatusAccepted {
 		return nil, responseError(r, base, got.problem())
@@ -275,6 +284,23 @@ func (c *Client) newRequest(ctx context.Context, r request, base string) (*http.
 	}
 	if c.authorization != "" {
 		httpRequest.Header.Set("Authorization", c.authorization)
+	}
+	if r.expected != nil && *r.expected == 0 {
+		httpRequest.Header.Set("If-None-Match", "*")
+	} else if r.expected != nil {
+		httpRequest.Header.Set("If-Match", etag(*r.expected))
+	}
+	if r.idempotencyKey != "" {
+		// The lower-case name stops net/http from repeating the request silently after
+		// a broken connection, which it does if the header has its canonical name. The
+		// client must know that an earlier copy may have arrived: see afterLostAttempt.
+		httpRequest.Header[strings.ToLower(wire.HeaderIdempotencyKey)] = []string{r.idempotencyKey}
+	}
+	if r.contentType != "" {
+		httpRequest.Header.Set("Content-Type", r.contentType)
+	}
+	if len(r.body) > largeBody {
+		httpRequest.Header.Set("Expect", "100-continue")
 	}
 	return httpRequest, nil
 }
@@ -310,6 +336,15 @@ func (a *answer) malformed(err error) *Error {
 		kind = ErrOutcomeUnknown
 	}
 	return &Error{Kind: kind, Address: a.address, Cause: cause}
+}
+
+// pause is like sleep, but also ends at the deadline and with Close.
+func (c *Client) pause(ctx context.Context, pause time.Duration, d deadline) {
+	ctx, stop := c.untilClosed(ctx)
+	defer stop(nil)
+	ctx, cancel := context.WithDeadline(ctx, d.at)
+	defer cancel()
+	sleep(ctx, pause)
 }
 
 // sleep waits for about the given time, or until ctx ends. The jitter spreads the

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"balsa/api/wire"
 	"balsa/rpc/certs"
@@ -53,7 +55,20 @@ type Error struct {
 	cancelled bool
 	// found is the ID of the cluster of the node, if Kind is ErrOtherCluster.
 	found string
+	// credit is the time until the attempt's last progress: see progress.go.
+	credit time.Duration
 }
+
+// isServed reports whether an attempt has got its result, which may be a rejection.
+func isServed(err *Error) bool {
+	return err == nil || err.Kind != ErrUnavailable && err.Kind != ErrOutcomeUnknown
+}
+
+// incomplete is the cause of an [Error] if a node has sent only a part of its response.
+type incomplete struct{ err error }
+
+func (e incomplete) Error() string   { return "the response is incomplete: " + e.err.Error() }
+func (e incomplete) Unwrap() []error { return []error{e.err, io.ErrUnexpectedEOF} }
 
 // handshakeError is the cause of an [Error] if the client and the node do not trust each other.
 // Its text names the remedy.

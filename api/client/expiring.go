@@ -21,6 +21,8 @@ type Session struct {
 	client *Client
 	id     uint64
 	ttl    lifetime
+	// openedIn is how long the opening took, which is a write like any other.
+	openedIn time.Duration
 	// ctx ends when the session may be gone.
 	ctx context.Context
 	end context.CancelCauseFunc
@@ -45,7 +47,7 @@ func (c *Client) OpenSession(ctx context.Context, ttl time.Duration) (*Session, 
 	if err != nil {
 		return nil, err
 	}
-	s := &Session{client: c, id: opened.Session, ttl: lifetime(ttl), done: make(chan struct{})}
+	s := &Session{client: c, id: opened.Session, ttl: lifetime(ttl), openedIn: time.Since(sent), done: make(chan struct{})}
 	s.ctx, s.end = context.WithCancelCause(c.open)
 	s.renewed.Store(&sent)
 	c.spawn(func() { s.run(sent) })
@@ -134,7 +136,7 @@ func (s *Session) renew(deadline time.Time) (time.Time, error) {
 			s.client.reconnect(time.Now().Add(-s.ttl.renewAgain()))
 		}
 		r := s.request(http.MethodPut)
-		r.skip, r.staysAtNode = n, true
+		r.skip, r.staysAtNode, r.lane = n, true, urgentLane
 		sending.Go(func() {
 			sent := time.Now()
 			_, err := s.client.do(ctx, r)

@@ -20,7 +20,10 @@ type node struct {
 	reads, writes queue
 	// withoutBatches is set when the node has rejected a batch.
 	withoutBatches atomic.Bool
-	role           role
+	role           *role
+	dialer         *dialer
+	// served is when the node last served a request.
+	served progress
 }
 
 const unknownID = math.MaxUint64

@@ -76,11 +76,14 @@ func (options ListOptions) request(in *cluster, prefix []byte) request {
 	if options.Sessions {
 		query.Set("sessions", "true")
 	}
+	r := request{method: http.MethodGet, cluster: in}
 	if options.Stale {
+		r.lane = waitingLane
 		query.Set("consistency", "stale")
 		query.Set("min_revision", strconv.FormatUint(options.MinRevision, 10))
 	}
-	return request{method: http.MethodGet, path: "/api/kv?" + query.Encode(), cluster: in}
+	r.path = "/api/kv?" + query.Encode()
+	return r
 }
 
 // All returns all keys that begin with prefix, page by page. It reports a key once. The list
@@ -88,7 +91,7 @@ func (options ListOptions) request(in *cluster, prefix []byte) request {
 // in the meantime, unless ListOptions.Exact is set. An error ends the list. From the third page
 // on, each is requested while the caller is still busy with the one before.
 //
-// Config.Timeout limits each page. A deadline of ctx limits the whole list.
+// The timeouts in Config apply to each page. A deadline of ctx limits the whole list.
 func (c *Client) All(ctx context.Context, prefix []byte, options ListOptions) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
 		in := c.clusterOfList(options)

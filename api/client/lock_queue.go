@@ -146,15 +146,16 @@ func (c *Client) followHandover(ctx context.Context, lock []byte, left uint64) (
 	return taken, released
 }
 
-// giveUpWait is how long a caller that gives up still waits for a write.
-const giveUpWait = time.Second
+// giveUpWait returns how long a caller that gives up still waits for a write. That is longer in a
+// distant cluster, but bounded, because the opening may have waited for an election.
+func (s *Session) giveUpWait() time.Duration { return time.Second + min(s.openedIn, 2*time.Second) }
 
 // write sends a transaction that may take the lock. It continues for a moment after ctx has ended:
 // without the response, the session could hold a lock that its program does not know of.
 func (w *waiter) write(ctx context.Context, txn Txn) (TxnResult, error) {
 	writing, stop := context.WithCancel(w.session.Context())
 	defer stop()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(giveUpWait, stop) })()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(w.session.giveUpWait(), stop) })()
 	return w.session.writeLock(writing, txn)
 }
 
@@ -173,6 +174,6 @@ func (w *waiter) leave() {
 	})
 	select {
 	case <-left:
-	case <-time.After(giveUpWait):
+	case <-time.After(w.session.giveUpWait()):
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"balsa/api/wire"
@@ -17,11 +18,25 @@ type session struct {
 	cluster    *cluster
 }
 
-// sessionPool has the idle sessions. There are as many sessions as there have been
-// concurrent writes.
+// maxOpening limits the sessions that are being opened at the same time. Each needs a request of its
+// own, which costs more than a write in a batch.
+const maxOpening = maxDials
+
+// sessionPool has the idle sessions. It grows as long as writes wait for one, so a short burst
+// shares a few sessions, and lasting concurrency gets one for each write.
 type sessionPool struct {
 	mu   sync.Mutex
 	idle []*session // in the order in which they were last used
+
+	// opening has an element for each session that is being opened.
+	opening chan struct{}
+	// handover passes a session to the write that has waited longest.
+	handover chan *session
+	// served is when a successful opening or write last gave the waiting writes a session.
+	served progress
+	// failed is when a node was last unable to open one, and failure is its reason.
+	failed  progress
+	failure atomic.Pointer[Error]
 }
 
 // take removes and returns the most recently used session, or nil if there is none.
@@ -39,6 +54,11 @@ func (p *sessionPool) take() *session {
 }
 
 func (p *sessionPool) put(s *session) {
+	select {
+	case p.handover <- s:
+		return
+	default:
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.idle = append(p.idle, s)
@@ -55,13 +75,20 @@ func (p *sessionPool) clear() []*session {
 
 // writeInSession sends a write as a request of a session, which makes retries safe.
 func (c *Client) writeInSession(ctx context.Context, r request) (*answer, error) {
-	for {
+	for first := true; ; {
 		s := c.sessions.take()
-		if s == nil || s.cluster != r.cluster {
+		if s == nil {
+			began := time.Now()
 			var err error
-			if s, err = c.openSession(ctx, r.cluster, r.deadline); err != nil {
+			if s, err = c.awaitSession(ctx, r); err != nil {
 				return nil, err
 			}
+			if first { // otherwise, sessions that keep expiring would be replaced forever
+				r.deadline, first = r.deadline.postponed(c.sessions.served.credit(began)), false
+			}
+		}
+		if s.cluster != r.cluster {
+			continue
 		}
 		s.serial++
 		r.idempotencyKey = fmt.Sprintf(`"%d-%d"`, s.id, s.serial)
@@ -70,11 +97,56 @@ func (c *Client) writeInSession(ctx context.Context, r request) (*answer, error)
 			c.sessions.clear() // the others have been idle for longer
 			continue
 		}
+		if failed, _ := errors.AsType[*Error](err); len(c.sessions.opening) > 0 && isServed(failed) {
+			c.sessions.served.mark()
+		}
 		// The session can be reused even after an unknown outcome: copies of this
 		// request that arrive after the next one have no effect.
 		c.sessions.put(s)
 		return answer, err
 	}
+}
+
+// awaitSession returns the session of a write that has ended, or a new one for r.
+func (c *Client) awaitSession(ctx context.Context, r request) (*session, error) {
+	p, began := &c.sessions, time.Now()
+	credit := func() time.Duration { return p.served.credit(began) }
+	waiting, cancel := c.untilClosed(ctx)
+	defer cancel(nil)
+	defer r.deadline.afterFunc(credit, func() { cancel(context.DeadlineExceeded) })()
+	select {
+	case s := <-p.handover:
+		return s, nil
+	case p.opening <- struct{}{}:
+		defer func() { <-p.opening }()
+	case <-waiting.Done():
+		err := transportError(r, c.nodes[c.leader.Load()].base, false, context.Cause(waiting))
+		if c.isClosed() {
+			return nil, closedError(err)
+		}
+		return nil, p.explain(err, began)
+	}
+	if s := p.take(); s != nil {
+		return s, nil
+	}
+	s, err := c.openSession(ctx, r.cluster, r.deadline.postponed(credit()))
+	if failed, ok := errors.AsType[*Error](err); ok {
+		return nil, p.explain(failed, began)
+	}
+	p.served.mark()
+	return s, err
+}
+
+// explain returns the error of a write that got no session. Most writes of a burst never reach a
+// node, so it replaces their timeout with the reason that another write has been given.
+func (p *sessionPool) explain(err *Error, began time.Time) *Error {
+	if err.Problem != nil && err.Kind == ErrUnavailable && !err.cancelled {
+		p.failure.Store(new(*err))
+		p.failed.mark()
+	} else if errors.Is(err, context.DeadlineExceeded) && p.failed.credit(began) > 0 {
+		return new(*p.failure.Load())
+	}
+	return err
 }
 
 // isSessionExpired reports whether the session had expired before the write was first
@@ -92,8 +164,8 @@ func isSessionGone(err error) bool {
 
 // openSession opens a session. If a response is lost, the retry opens another one, and
 // the first expires.
-func (c *Client) openSession(ctx context.Context, in *cluster, deadline time.Time) (*session, error) {
-	r := request{method: http.MethodPost, path: "/api/sessions", deadline: deadline, forLeader: true, cluster: in}
+func (c *Client) openSession(ctx context.Context, in *cluster, d deadline) (*session, error) {
+	r := request{method: http.MethodPost, path: "/api/sessions", deadline: d, forLeader: true, cluster: in}
 	opened, err := requestJSON(ctx, c, r, func(s wire.Session) bool { return s.Session != 0 })
 	if err != nil {
 		return nil, err
@@ -106,12 +178,11 @@ const closeTimeout = 500 * time.Millisecond
 
 // closeSessions closes the idle sessions of the pool, which own no keys.
 func (c *Client) closeSessions() {
-	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
-	defer cancel()
+	at, d := int(c.leader.Load()), fixedDeadline(time.Now().Add(closeTimeout))
 	var closing sync.WaitGroup
 	for _, s := range c.sessions.clear() {
-		r := request{method: http.MethodDelete, path: fmt.Sprintf("/api/sessions/%d", s.id), cluster: s.cluster, staysAtNode: true}
-		closing.Go(func() { _, _ = c.exchange(ctx, int(c.leader.Load()), r, new(connection)) })
+		r := request{method: http.MethodDelete, path: fmt.Sprintf("/api/sessions/%d", s.id), deadline: d, cluster: s.cluster, staysAtNode: true}
+		closing.Go(func() { _, _ = c.exchange(context.Background(), at, r, c.nodes[at].newConnection(ordinaryLane)) })
 	}
 	closing.Wait()
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"balsa/api/wire"
@@ -28,19 +28,19 @@ func (l *otherLeader) Error() string {
 
 // leaveIfSilent calls leave if the node at index at has not responded in time, and another node
 // leads in a later term than r.followed. The caller must call responded when the wait is over.
-func (c *Client) leaveIfSilent(ctx context.Context, at int, r request, leave context.CancelCauseFunc) (responded func()) {
+func (c *Client) leaveIfSilent(ctx context.Context, at int, r request, conn *connection, leave context.CancelCauseFunc) (responded func()) {
 	if len(c.nodes) == 1 || r.staysAtNode {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	ask := func(other int) {
-		for ; ctx.Err() == nil; sleep(ctx, askInterval) {
-			if term := c.leadsIn(ctx, other, r.cluster); term > r.followed && ctx.Err() == nil {
+		for ctx.Err() == nil {
+			if term := c.awaitLead(ctx, other, r.cluster); term > r.followed && ctx.Err() == nil {
 				leave(&otherLeader{other, term})
 			}
 		}
 	}
-	timer := time.AfterFunc(responseTimeout, func() {
+	stop := movableDeadline(responseTimeout+conn.node.dialer.roundTrip()).afterFunc(conn.credit, func() {
 		for other := range c.nodes {
 			if other != at {
 				c.spawn(func() { ask(other) })
@@ -48,7 +48,7 @@ func (c *Client) leaveIfSilent(ctx context.Context, at int, r request, leave con
 		}
 	})
 	return func() {
-		timer.Stop()
+		stop()
 		cancel()
 	}
 }
@@ -56,29 +56,61 @@ func (c *Client) leaveIfSilent(ctx context.Context, at int, r request, leave con
 // role is what a node has last said about itself. All waiting requests share it, so a node is
 // asked at the same rate however many there are.
 type role struct {
-	asking  sync.Mutex
-	asked   time.Time
-	leadsIn uint64
+	// asking has an element during a question, and during the pause after it.
+	asking chan struct{}
+	// next is completed when the node next reports that it leads. Requests sleep until then: if
+	// thousands polled, they would leave no CPU time for their responses.
+	next atomic.Pointer[lead]
 }
 
-// leadsIn returns the term in which a node leads, or 0 if it does not or that is not known yet.
-func (c *Client) leadsIn(ctx context.Context, at int, in *cluster) uint64 {
-	role := &c.nodes[at].role
-	if !role.asking.TryLock() {
-		return 0
+// lead is a node's report that it leads. term is valid when reported is closed.
+type lead struct {
+	reported chan struct{}
+	term     uint64
+}
+
+func newLead() *lead { return &lead{reported: make(chan struct{})} }
+
+func newRole() *role {
+	r := &role{asking: make(chan struct{}, 1)}
+	r.next.Store(newLead())
+	return r
+}
+
+// awaitLead waits until a node reports that it leads, and returns the term, or 0 if ctx ends first.
+func (c *Client) awaitLead(ctx context.Context, at int, in *cluster) uint64 {
+	role := c.nodes[at].role
+	for next := role.next.Load(); ctx.Err() == nil; {
+		select {
+		case <-next.reported:
+			return next.term
+		case <-ctx.Done():
+		case role.asking <- struct{}{}:
+			c.spawn(func() {
+				c.askRole(ctx, at, in)
+				sleep(c.open, askInterval)
+				<-role.asking
+			})
+		}
 	}
-	defer role.asking.Unlock()
-	if time.Since(role.asked) < askInterval/2 {
-		return role.leadsIn
-	}
-	r := request{method: http.MethodGet, path: "/api/cluster", deadline: time.Now().Add(c.timeout), cluster: in, staysAtNode: true}
+	return 0
+}
+
+// askRole asks a node whether it leads. The question briefly outlasts the waiting request:
+// cancelling it would close its connection, and each slow request would cost a handshake.
+func (c *Client) askRole(waiting context.Context, at int, in *cluster) {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	defer context.AfterFunc(waiting, func() { time.AfterFunc(connectTimeout, cancel) })()
+	r := request{method: http.MethodGet, path: "/api/cluster", deadline: movableDeadline(c.timeout), cluster: in,
+		lane: urgentLane, staysAtNode: true}
 	answer, err := c.attempt(ctx, at, r)
-	role.asked, role.leadsIn = time.Now(), 0
 	var status wire.ClusterStatus
 	if err == nil && json.Unmarshal(answer.body, &status) == nil && status.LeaderID == status.NodeID {
-		role.leadsIn = status.Term
+		next := c.nodes[at].role.next.Swap(newLead())
+		next.term = status.Term
+		close(next.reported)
 	}
-	return role.leadsIn
 }
 
 // instead returns the node to use after the one at index at has failed: the leader, if the client

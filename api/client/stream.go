@@ -15,7 +15,7 @@ type stream struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	reader io.ReadCloser
-	conn   connection
+	conn   *connection
 	limit  time.Duration
 	silent *time.Timer
 	// failed is set if the connection has broken.
@@ -25,29 +25,29 @@ type stream struct {
 // openStream sends r to the node at index at, which may be silent for the given time. The caller
 // must close the stream.
 func (c *Client) openStream(ctx context.Context, at int, r request, limit time.Duration) (*stream, *Error) {
-	s := &stream{answer: answer{address: c.nodes[at].base}, reader: http.NoBody, limit: limit}
+	s := &stream{answer: answer{address: c.nodes[at].base}, reader: http.NoBody, limit: limit, conn: c.nodes[at].newConnection(streamLane)}
 	s.ctx, s.cancel = c.untilClosed(ctx)
-	s.silent = time.AfterFunc(limit, func() { s.cancel(fmt.Errorf("the node has sent nothing for %v", limit)) })
-	defer s.silent.Stop()
-	began := time.Now()
+	giveUp := func() { s.cancel(fmt.Errorf("the node has sent nothing for %v", limit)) }
+	s.silent = time.AfterFunc(limit, giveUp)
+	s.silent.Stop() // until Read
+	defer movableDeadline(limit).afterFunc(s.conn.credit, giveUp)()
 	if err := s.open(c, at, r); err != nil {
 		s.close()
-		c.reconnectAfter(err, &s.conn, began)
+		c.reconnectAfter(err, s.conn, s.conn.began)
 		return nil, err
 	}
+	s.conn.node.served.mark()
 	return s, nil
 }
 
 func (s *stream) open(c *Client, at int, r request) *Error {
-	httpRequest, err := c.newRequest(s.conn.trace(s.ctx), r, s.address)
+	httpRequest, err := c.newRequest(s.conn.trace(s.ctx, r, func() {}), r, s.address)
 	if err != nil {
 		return &Error{Kind: ErrRejected, Address: s.address, Cause: err}
 	}
-	responded := c.leaveIfSilent(s.ctx, at, r, s.cancel)
-	response, err := c.http.Do(httpRequest)
-	responded()
+	response, err := c.sendAdmitted(at, r, httpRequest, s.conn, s.cancel)
 	if err != nil {
-		return transportError(r, s.address, true, cause(s.ctx, err))
+		return transportError(r, s.address, true, err)
 	}
 	s.status, s.header, s.reader = response.StatusCode, response.Header, response.Body
 	if err := r.cluster.check(&s.answer); err != nil {
@@ -63,10 +63,10 @@ func (s *stream) open(c *Client, at int, r request) *Error {
 func (s *stream) Read(p []byte) (int, error) {
 	s.silent.Reset(s.limit)
 	defer s.silent.Stop()
-	n, err := s.reader.Read(p)
+	n, err := s.reader.Read(p[:min(len(p), maxRead)])
 	if err != nil && err != io.EOF {
 		err = cause(s.ctx, err)
-		s.failed = err
+		s.failed = incomplete{err}
 	}
 	return n, err
 }

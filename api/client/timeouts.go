@@ -36,7 +36,7 @@ func (l lifetime) renewAgain() time.Duration {
 const (
 	// responseTimeout is the time without a response after which the client asks the other nodes whether
 	// one of them leads. With the default election timeout, they need 300 to 600 ms to replace a
-	// silent leader.
+	// silent leader. The round trip to the node is added.
 	responseTimeout = 400 * time.Millisecond
 	// askInterval is the time until it asks them again.
 	askInterval = 150 * time.Millisecond
@@ -62,17 +62,26 @@ const (
 // reserve returns how much of the given time the client keeps for the way of the response.
 // The node stops waiting for the cluster that much earlier, so that the client learns the
 // reason and not only that the time is up.
-func reserve(left time.Duration) time.Duration { return min(left/4, 250*time.Millisecond) }
+func reserve(left, roundTrip time.Duration) time.Duration {
+	return min(left/4, 250*time.Millisecond+roundTrip)
+}
+
+// slowUpload is the rate, in bytes per second, that uploadTime assumes.
+const slowUpload = 64 << 10
+
+// uploadTime returns how long a body may need to reach the node, in whole seconds. The client sees only
+// how fast the kernel accepts it, and kernels and proxies can buffer megabytes.
+func uploadTime(size int) time.Duration { return time.Duration(size/slowUpload) * time.Second }
 
 // attemptDeadline returns the deadline of one attempt. If there are several nodes, an
 // attempt may use half of the time that is left, so that a node that never responds
 // leaves time for the others. A write without a session may use all of it, because it
 // could not be retried anyway.
-func (c *Client) attemptDeadline(r request) time.Time {
+func (c *Client) attemptDeadline(r request) deadline {
 	if !r.repeatable() || len(c.nodes) == 1 {
 		return r.deadline
 	}
 	const least = 250 * time.Millisecond
-	left := time.Until(r.deadline)
-	return time.Now().Add(min(left, max(left/2, least)))
+	left := r.deadline.left()
+	return deadline{time.Now().Add(min(left, max(left/2, least))), r.deadline.limit}
 }

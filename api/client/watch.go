@@ -48,7 +48,7 @@ type Change struct {
 //
 // It ends with [ErrCompacted] if no node has the changes after the revision any more: read
 // the keys again, or use [Client.Follow], which does so. If no node serves the watch for
-// Config.Timeout, it ends with [ErrUnavailable]: to continue, pass the revision of the last
+// the client's timeout, it ends with [ErrUnavailable]: to continue, pass the revision of the last
 // update. It ends with [ErrOtherCluster] if the cluster was replaced. A deadline of ctx limits
 // the whole watch, and [Client.Close] ends it. The caller may take any time for an update.
 func (c *Client) Watch(ctx context.Context, prefix []byte, after uint64) iter.Seq2[Update, error] {
@@ -191,7 +191,7 @@ func (w *watch) stream(ctx context.Context, at int) (served bool, failed *Error)
 	began := time.Now()
 	defer func() {
 		if ctx.Err() == nil {
-			w.client.reconnectAfter(failed, &body.conn, began)
+			w.client.reconnectAfter(failed, body.conn, began)
 		}
 	}()
 	lines := bufio.NewScanner(body)
@@ -231,7 +231,7 @@ func (w *watch) stream(ctx context.Context, at int) (served bool, failed *Error)
 func (w *watch) poll(ctx context.Context, wait time.Duration) (Update, error) {
 	query := w.query()
 	query.Set("wait", wait.String())
-	r := request{method: http.MethodGet, path: "/api/watch?" + query.Encode(), cluster: w.cluster, once: w.shortcut}
+	r := request{method: http.MethodGet, path: "/api/watch?" + query.Encode(), cluster: w.cluster, once: w.shortcut, lane: waitingLane}
 	changes, err := requestJSON(ctx, w.client, r, func(c wire.Changes) bool { return c.Revision >= w.after })
 	w.after = max(w.after, changes.Revision)
 	return updateOf(changes), err

@@ -1,0 +1,168 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// net/http dials for every request that finds no idle connection, so a burst of 2,000 requests would
+// begin 2,000 TLS handshakes. But a request also takes any connection that becomes idle during its dial.
+// So the client lets only a few dials proceed, and drops the others when their requests have got a
+// connection.
+//
+// A limit on the connections would be simpler. But watches could occupy all of them, and 64 connections
+// to a node that is 160 ms away carry only 400 requests per second.
+
+const (
+	// maxDials limits the dials and handshakes in progress, for each node and lane. A node performs
+	// twice as many handshakes at a time.
+	maxDials = 64
+	// dialPause is the least time until a new connection's slot is free again. On a fast network, most
+	// bursts are over by then.
+	dialPause = 100 * time.Millisecond
+)
+
+// lane is a class of requests whose dials do not wait for those of other classes.
+type lane int
+
+const (
+	ordinaryLane lane = iota
+	urgentLane        // renewals, and requests that other operations wait for
+	waitingLane       // requests that wait for a revision
+	streamLane        // watches and backups
+	lanes
+)
+
+// dialer paces the new connections to one node.
+type dialer struct {
+	// admitted has an element for each request that waits for a connection within net/http, and
+	// slots has one for each dial.
+	admitted, slots [lanes]chan struct{}
+	// failure is the latest reason to leave the node: it was unreachable, or silent while another led.
+	failure atomic.Pointer[error]
+	// fastest is the duration of the fastest dial, or 0.
+	fastest atomic.Int64
+}
+
+func newDialer() *dialer {
+	d := new(dialer)
+	for i := range d.slots {
+		d.admitted[i], d.slots[i] = make(chan struct{}, maxDials), make(chan struct{}, maxDials)
+	}
+	return d
+}
+
+// roundTrip returns the network's round-trip time to the node, or 0 before the first connection.
+func (d *dialer) roundTrip() time.Duration { return time.Duration(d.fastest.Load()) }
+
+// sendAdmitted sends a request, whose context must come from conn.trace, and which leave cancels.
+//
+// Most requests of a burst wait here, because each needs further goroutines and timers afterwards. If
+// the node fails meanwhile, they all leave it at once.
+func (c *Client) sendAdmitted(at int, r request, httpRequest *http.Request, conn *connection, leave context.CancelCauseFunc) (*http.Response, error) {
+	ctx, d := httpRequest.Context(), conn.node.dialer
+	earlier := d.failure.Load()
+	select {
+	case d.admitted[conn.lane] <- struct{}{}:
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	defer func() {
+		if !conn.established.Load() {
+			conn.admitNext()
+		}
+	}()
+	if failure := d.failure.Load(); failure != earlier {
+		return nil, *failure
+	}
+	defer c.leaveIfSilent(ctx, at, r, conn, leave)()
+	response, err := c.http.Do(httpRequest)
+	if err == nil {
+		return response, nil
+	}
+	err = cause(ctx, err)
+	if _, left := err.(*otherLeader); left {
+		d.failure.Store(new(err))
+	}
+	return nil, err
+}
+
+// admitNext is called when an admitted request has a connection, or has failed without one.
+func (conn *connection) admitNext() { <-conn.node.dialer.admitted[conn.lane] }
+
+type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
+
+var errDialNotNeeded = errors.New("the request no longer needs a connection")
+
+// paced returns a function that calls dial when a slot is free. Its context must come from
+// [connection.trace].
+func paced(dial dialFunc) dialFunc {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn := ctx.Value(connectionKey{}).(*connection)
+		d := conn.node.dialer
+		free, err := d.takeSlot(conn)
+		if err != nil {
+			return nil, err
+		}
+		began := time.Now()
+		opened, err := dial(ctx, network, address)
+		if err != nil {
+			if ctx.Err() == nil && conn.node.served.credit(began) == 0 {
+				d.failure.Store(&err)
+			}
+			free()
+			return nil, err
+		}
+		if took := time.Since(began); d.roundTrip() == 0 || took < d.roundTrip() {
+			d.fastest.Store(int64(took))
+		}
+		// net/http reports no end of the handshake if a proxy refuses the tunnel.
+		conn.slot.Store(&slot{began, time.AfterFunc(connectTimeout, free)})
+		if !strings.HasPrefix(conn.node.base, "https:") {
+			conn.dialed()
+		}
+		return opened, nil
+	}
+}
+
+// takeSlot waits until a request may dial.
+func (d *dialer) takeSlot(conn *connection) (free func(), err error) {
+	slots := d.slots[conn.lane]
+	wanted := conn.wanted.Load()
+	if wanted == nil {
+		return nil, errDialNotNeeded
+	}
+	select {
+	case slots <- struct{}{}:
+	case <-*wanted:
+		return nil, errDialNotNeeded
+	case <-conn.ended:
+		return nil, errDialNotNeeded
+	}
+	return sync.OnceFunc(func() { <-slots }), nil
+}
+
+// slot is a dial's permission to proceed.
+type slot struct {
+	taken time.Time
+	free  *time.Timer
+}
+
+// dialed frees the slot of a request's dial after the handshake, or after a further pause.
+func (conn *connection) dialed() {
+	s := conn.slot.Load()
+	if conn.lane == streamLane || conn.lane == urgentLane { // these do not wait to share a connection
+		s.free.Reset(0)
+		return
+	}
+	// TCP and TLS need a round trip each. Any further time means that a CPU or the network is
+	// saturated, and more connections would only slow down the requests.
+	excess := max(0, time.Since(s.taken)-2*conn.node.dialer.roundTrip())
+	s.free.Reset(min(dialPause+4*excess, connectTimeout))
+}

@@ -1,0 +1,108 @@
+package client
+
+import (
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// A timeout should detect a node that has failed, not a slow network or a long queue. So the time up to
+// a request's last progress is credited to it: its timeouts end that much later. A request makes
+// progress when it gets a connection, when a part of a body is transferred, and when a request that it
+// waits behind is served. No credit moves a deadline that the caller has set.
+
+// progress records when something last advanced. It is safe for concurrent use.
+type progress struct{ last atomic.Pointer[time.Time] }
+
+func (p *progress) mark() { p.last.Store(new(time.Now())) }
+
+// credit returns the time from began to the last progress, or 0 if there has been none since.
+func (p *progress) credit(began time.Time) time.Duration {
+	if last := p.last.Load(); last != nil {
+		return max(0, last.Sub(began))
+	}
+	return 0
+}
+
+// maxRead limits each read of a body. net/http may return from a chunked one only when the buffer is
+// full, which would hide the progress.
+const maxRead = 32 << 10
+
+// progressReader marks progress whenever it has read something.
+type progressReader struct {
+	io.ReadCloser
+	progress *progress
+}
+
+func (r progressReader) Read(p []byte) (int, error) {
+	n, err := r.ReadCloser.Read(p[:min(len(p), maxRead)])
+	if err == nil {
+		r.progress.mark()
+	}
+	return n, err
+}
+
+// deadline is a time that progress can postpone, up to a limit.
+type deadline struct{ at, limit time.Time }
+
+// unlimited is the distance to the limit if the caller has set none.
+const unlimited = 100 * 365 * 24 * time.Hour
+
+// fixedDeadline returns a deadline that nothing postpones.
+func fixedDeadline(at time.Time) deadline { return deadline{at, at} }
+
+// movableDeadline returns a deadline that passes after the given time without progress.
+func movableDeadline(after time.Duration) deadline {
+	now := time.Now()
+	return deadline{now.Add(after), now.Add(max(after, unlimited))}
+}
+
+func (d deadline) postponed(credit time.Duration) deadline {
+	if d.at = d.at.Add(credit); d.at.After(d.limit) {
+		d.at = d.limit
+	}
+	return d
+}
+
+// orLater returns a deadline that passes before neither d nor other.
+func (d deadline) orLater(other deadline) deadline {
+	if other.at.After(d.at) {
+		d.at = other.at
+	}
+	if other.limit.After(d.limit) {
+		d.limit = other.limit
+	}
+	return d
+}
+
+func (d deadline) left() time.Duration { return time.Until(d.at) }
+
+// afterFunc calls f when the deadline has passed in spite of the credit, unless stop is called first.
+func (d deadline) afterFunc(credit func() time.Duration, f func()) (stop func()) {
+	if d.left() <= 0 {
+		f() // a timer would let a request begin first
+		return func() {}
+	}
+	var mu sync.Mutex
+	var timer *time.Timer // nil after stop
+	mu.Lock()
+	defer mu.Unlock()
+	timer = time.AfterFunc(d.left(), func() {
+		mu.Lock()
+		defer mu.Unlock()
+		switch left := d.postponed(credit()).left(); {
+		case timer == nil:
+		case left > 0:
+			timer.Reset(left)
+		default:
+			f()
+		}
+	})
+	return func() {
+		mu.Lock()
+		defer mu.Unlock()
+		timer.Stop()
+		timer = nil
+	}
+}
