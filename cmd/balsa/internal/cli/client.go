@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -44,6 +45,8 @@ type connection struct {
 	// singleRequests disables batches: see client.Config.
 	singleRequests bool
 	flags          *pflag.FlagSet
+	// opened is the last client that open has returned, or nil.
+	opened *client.Client
 }
 
 const (
@@ -57,7 +60,7 @@ func (c *connection) addFlags(flags *pflag.FlagSet) {
 	c.flags = flags
 	flags.StringSliceVar(&c.endpoints, endpointsFlag, defaultEndpoints, "API `addresses` of one or more nodes of the cluster, separated by commas")
 	flags.StringVar(&c.clusterID, clusterIDFlag, "", "use only the cluster with this `ID` (default: the one that responds first)")
-	flags.DurationVar(&c.timeout, timeoutFlag, 5*time.Second, "how long to retry before giving up")
+	flags.DurationVar(&c.timeout, timeoutFlag, 5*time.Second, "how long to retry before giving up; if set, it also ends a request whose data is still flowing")
 	flags.StringVar(&c.certificates.Dir, certsDirFlag, "", "`directory` with ca.crt and, if this client has one, its certificate; switches on TLS")
 	addCertificateFlags(flags, &c.certificates.CA, &c.certificates.Cert, &c.certificates.Key, "client")
 	flags.StringVar(&c.token, tokenFlag, "", "`token` that proves who this client is; other users can see the flag, but not the variable")
@@ -73,8 +76,9 @@ func (c *connection) addRetryFlag(flags *pflag.FlagSet) {
 }
 
 // open returns a client for all endpoints.
-func (c *connection) open(cmd *cobra.Command) (*client.Client, error) {
-	return c.openAt(cmd, c.endpoints...)
+func (c *connection) open(cmd *cobra.Command) (_ *client.Client, err error) {
+	c.opened, err = c.openAt(cmd, c.endpoints...)
+	return c.opened, err
 }
 
 // openAt returns a client for other endpoints, with the same timeout.
@@ -86,12 +90,21 @@ func (c *connection) openAt(cmd *cobra.Command, endpoints ...string) (*client.Cl
 	if err != nil {
 		return nil, err
 	}
-	opened, err := client.New(client.Config{Addresses: endpoints, ClusterID: c.clusterID, TLS: secure, Token: c.token, Timeout: c.timeout,
-		WithoutSessions: !c.retry, WithoutBatches: c.singleRequests})
+	config := client.Config{Addresses: endpoints, ClusterID: c.clusterID, TLS: secure, Token: c.token, StallTimeout: c.timeout,
+		WithoutSessions: !c.retry, WithoutBatches: c.singleRequests}
+	if c.timeoutIsSet() {
+		config.Timeout = c.timeout
+	}
+	opened, err := client.New(config)
 	if err != nil {
 		return nil, usageErrorf(cmd, "--endpoints: %w", err)
 	}
 	return opened, nil
+}
+
+// timeoutIsSet reports whether the user has chosen the timeout.
+func (c *connection) timeoutIsSet() bool {
+	return c.flags != nil && c.flags.Changed(timeoutFlag) || os.Getenv(envName("", timeoutFlag)) != ""
 }
 
 // advice contains the next step for each problem type whose own text does not name it: a
@@ -139,15 +152,29 @@ func (c *connection) withAdvice(err error) error {
 			known.Cause = errors.New("this client does not know the CA of the node")
 			return c.withoutCA(&known)
 		}
+	case errors.Is(err, client.ErrUnavailable) && c.wasAnswered(err), errors.Is(err, client.ErrOutcomeUnknown) && errors.Is(err, context.DeadlineExceeded):
+		next := "run " + c.command("status") + " to check the nodes, and " + checkNetwork
+		if c.timeoutIsSet() {
+			next += "; on a slow network, raise or omit --" + timeoutFlag
+		}
+		return fmt.Errorf("%w; %s", err, next)
 	case errors.Is(err, client.ErrUnavailable):
 		const endpoints = "set --endpoints to the API address that a node of your cluster logs when it starts"
-		next := "Start these nodes, or " + endpoints
+		next := "Start these nodes, or " + endpoints + ". If they are running, " + checkNetwork
 		if slices.Equal(c.endpoints, defaultEndpoints) { // the user may have no cluster yet
 			next = "Start a cluster with balsa demo, or " + endpoints
 		}
 		return fmt.Errorf("%w; tried %s. %s", err, strings.Join(c.endpoints, ", "), next)
 	}
 	return err
+}
+
+const checkNetwork = "check the network (firewall, MTU)"
+
+// wasAnswered reports whether a node had begun to respond, or had responded to an earlier request,
+// before the command failed with err.
+func (c *connection) wasAnswered(err error) bool {
+	return errors.Is(err, io.ErrUnexpectedEOF) || c.clusterID == "" && c.opened != nil && c.opened.ClusterID() != ""
 }
 
 // withoutCA adds the next step to the error of a client that does not know the CA of the cluster.

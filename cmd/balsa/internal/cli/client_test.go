@@ -1,9 +1,13 @@
 package cli
 
 import (
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -27,6 +31,56 @@ func TestDemoIsSuggestedOnlyWithoutEndpoints(t *testing.T) {
 		c := connection{endpoints: test.endpoints}
 		if err := c.withAdvice(down); !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%v: %v; want %q", test.endpoints, err, test.want)
+		}
+	}
+}
+
+func TestNodeThatHasAnsweredNeedsNoStart(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set(wire.HeaderCluster, "c") }))
+	defer node.Close()
+	c := connection{endpoints: []string{node.URL}, timeout: time.Minute, flags: new(pflag.FlagSet)}
+	check := func(cause error, start bool) {
+		t.Helper()
+		text := c.withAdvice(&client.Error{Kind: client.ErrUnavailable, Cause: cause}).Error()
+		if strings.Contains(text, "Start these nodes") != start || !strings.Contains(text, "firewall, MTU") {
+			t.Errorf("%s; want the network, and the advice to start: %t", text, start)
+		}
+	}
+	opened, err := c.open(new(cobra.Command))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer opened.Close()
+	check(syscall.ETIMEDOUT, true)
+	check(io.ErrUnexpectedEOF, false)
+	if _, err := opened.Metrics(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	check(syscall.ETIMEDOUT, false)
+}
+
+// The time that the node is told to wait shows whether an upload may outlast the timeout.
+func TestOnlyChosenTimeoutLimitsTransfer(t *testing.T) {
+	waits := make(chan time.Duration, 1)
+	node := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		wait, _ := time.ParseDuration(r.Header.Get(wire.HeaderTimeout) + "ms")
+		waits <- wait
+	}))
+	defer node.Close()
+	for _, source := range []string{"default", "flag", "variable"} {
+		var c connection
+		c.addFlags(new(pflag.FlagSet))
+		c.timeout = time.Minute
+		t.Setenv("BALSA_TIMEOUT", map[string]string{"variable": "1m"}[source])
+		c.flags.Lookup(timeoutFlag).Changed = source == "flag"
+		opened, err := c.openAt(new(cobra.Command), node.URL)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _ = opened.Put(t.Context(), []byte("k"), make([]byte, 1<<20))
+		opened.Close()
+		if wait := <-waits; (wait > time.Minute) != (source == "default") {
+			t.Errorf("%s: the node may wait %v", source, wait)
 		}
 	}
 }

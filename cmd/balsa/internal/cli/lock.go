@@ -198,7 +198,7 @@ func (l lockLease) Deadlines() (stop, kill time.Time) { return l.session.Deadlin
 
 // checkHeld asks the cluster for a lock. It returns ErrLockLost if that is no longer held.
 func checkHeld(c *longLivedClient, lock *client.Lock) error {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second+2*c.latency)
 	defer cancel()
 	holder, err := c.Get(ctx, lock.Key())
 	if errors.Is(err, client.ErrNotFound) || err == nil && holder.Revision != lock.Token() {
@@ -236,7 +236,7 @@ func (l *lockCommand) acquire(ctx context.Context, c *longLivedClient, key, valu
 		defer cancel()
 	}
 	for opened := false; ; {
-		session, err := c.OpenSession(ctx, l.ttl)
+		session, err := c.openSession(ctx, l.ttl)
 		if err == nil {
 			opened = true
 			c.served()
@@ -244,7 +244,7 @@ func (l *lockCommand) acquire(ctx context.Context, c *longLivedClient, key, valu
 			if lock, err = l.acquireIn(ctx, waiting, c, session, key, value); err == nil {
 				return session, lock, nil
 			}
-			_ = endSession(session) // otherwise, the cluster ends it
+			_ = c.endSession(session) // otherwise, the cluster ends it
 		}
 		// With --wait, the user has said how long the cluster may take to start.
 		if !opened && (l.wait == nil || !isStarting(err)) || waiting.Err() != nil || !c.waitsAfter(waiting, err) {
@@ -287,19 +287,27 @@ type lockError struct {
 func (e *lockError) Error() string { return e.text }
 func (e *lockError) Unwrap() error { return e.err }
 
+// openSession opens a session, and measures the latency. It caps that, because the request may have
+// waited for an election.
+func (l *longLivedClient) openSession(ctx context.Context, ttl time.Duration) (*client.Session, error) {
+	began := time.Now()
+	defer func() { l.latency = min(time.Since(began), 3*time.Second) }()
+	return l.OpenSession(ctx, ttl)
+}
+
 // closeSession ends a session that the command no longer needs, and everything that belongs to it.
 func (l *longLivedClient) closeSession(session *client.Session) {
 	if session.Context().Err() != nil {
 		return // the cluster ends it, too
 	}
-	if err := endSession(session); err != nil {
+	if err := l.endSession(session); err != nil {
 		notice(l.notices, "the cluster does not know yet that the command has ended, and will notice in about %v: %v", session.TTL(), err)
 	}
 }
 
 // endSession closes a session. It does not use the context of the command, which a signal ends.
-func endSession(session *client.Session) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+func (l *longLivedClient) endSession(session *client.Session) error {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second+2*l.latency)
 	defer cancel()
 	return session.Close(ctx)
 }

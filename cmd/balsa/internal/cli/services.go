@@ -119,12 +119,12 @@ func (r *registerCommand) run(cmd *cobra.Command, args []string) error {
 // register writes the record of the instance in a new session. It replaces the record of an earlier
 // process, which may have been killed a moment ago.
 func (r *registerCommand) register(ctx context.Context, c *longLivedClient, key, value []byte) (*client.Session, error) {
-	session, err := c.OpenSession(ctx, r.ttl)
+	session, err := c.openSession(ctx, r.ttl)
 	if err != nil {
 		return nil, err
 	}
 	if _, err := session.Put(ctx, key, value); err != nil {
-		_ = endSession(session) // the first error explains more
+		_ = c.endSession(session) // the first error explains more
 		return nil, err
 	}
 	return session, nil

@@ -153,7 +153,7 @@ func (t *tortureRun) findNodes() ([]string, error) {
 const contactTimeout = 2 * time.Second
 
 func (t *tortureRun) statusOf(address string) (wire.ClusterStatus, error) {
-	c, err := client.New(client.Config{Addresses: []string{address}, TLS: t.Config.TLS, Token: t.Config.Token, Timeout: contactTimeout})
+	c, err := client.New(client.Config{Addresses: []string{address}, TLS: t.Config.TLS, Token: t.Config.Token, StallTimeout: contactTimeout})
 	if err != nil {
 		return wire.ClusterStatus{}, err
 	}
