@@ -3,6 +3,7 @@ import logging
 import os
 import time
 from http.client import HTTPException
+from io import BytesIO
 from typing import Any
 from urllib.error import HTTPError
 from urllib.parse import quote
@@ -26,6 +27,9 @@ class Problem(Exception):
 
 
 def send(request: Request) -> Any:
+    if isinstance(data := request.data, bytes):
+        request.data = BytesIO(data)  # the timeout then applies to each block, not to the whole upload
+        request.add_header("Content-Length", str(len(data)))
     try:
         with opener.open(request, timeout=10) as response:
             if cluster := response.headers["Balsa-Cluster"]:
