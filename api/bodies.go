@@ -52,7 +52,10 @@ type requestBody struct {
 
 // Read implements [io.Reader].
 func (b *requestBody) Read(p []byte) (int, error) {
-	n, err := b.content.Read(p[:min(len(p), partSize)]) // a chunked body would fill all of p first
+	if b.r.ContentLength < 0 { // net/http may fill all of p from a chunked body, which hides the progress
+		p = p[:min(len(p), partSize)]
+	}
+	n, err := b.content.Read(p)
 	b.received += int64(n)
 	b.complete = err == io.EOF
 	if err == nil {
