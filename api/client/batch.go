@@ -20,16 +20,20 @@ import (
 // operations would wait too long for longer ones.
 const maxBatched = 64 << 10
 
-// queue collects the operations for a node while a request with others is in flight. There is
-// no timer, so an operation that is alone is sent at once.
+// queue collects the operations for a node while a request with others is in flight. An
+// operation that is alone is sent at once.
 type queue struct {
 	mu sync.Mutex
 	// busy is set while a request is in flight or about to be sent. Its sender must call
-	// next when it has ended.
+	// [Client.begin], which decides when the next one may follow.
 	busy    bool
 	waiting []*operation
 	// last is the number of operations in the last request.
 	last int
+	// fastest is the latency of the fastest recent small request, and overlapping counts those that let the
+	// next one follow early: see overlap.go.
+	fastest     time.Duration
+	overlapping int
 	// alarm is closed at alarmAt. It is nil if that has passed.
 	alarm   chan struct{}
 	alarmAt time.Time
@@ -58,8 +62,8 @@ type operationResult struct {
 	answer *answer
 	err    *Error
 	// alone means that the operation was not executed, and must be sent in a request of its
-	// own. If next is set, the operation also takes the place of a batch: call queue.next
-	// after it.
+	// own. If next is set, the operation also takes the place of a batch: call
+	// [Client.begin] for it.
 	alone, next bool
 }
 
@@ -95,7 +99,8 @@ func (c *Client) attemptTogether(ctx context.Context, at int, r request) (*answe
 	}
 	result := c.await(ctx, at, q, o)
 	if result.next {
-		defer c.next(at, q)
+		ended := c.begin(at, q, 1, len(r.body))
+		defer func() { ended(isServed(result.err)) }()
 	}
 	credit := q.served.credit(began)
 	if result.alone {
@@ -116,10 +121,15 @@ func (c *Client) attemptTogether(ctx context.Context, at int, r request) (*answe
 	return result.answer, result.err
 }
 
-// deadlineOf returns the deadline of an operation, postponed by the queue's progress.
+// deadlineOf returns the deadline of an operation, postponed by the queue's progress. The caller must
+// hold queue.mu.
 func (q *queue) deadlineOf(o *operation) deadline {
 	d := o.deadline
-	if conn := q.inFlight.Load(); conn != nil {
+	conn := q.inFlight.Load()
+	if o.sentIn != nil {
+		conn = o.sentIn.conn
+	}
+	if conn != nil {
 		d = d.postponed(conn.creditWithUpload())
 	}
 	return d.postponed(q.served.credit(o.began))
@@ -136,7 +146,10 @@ func (c *Client) await(ctx context.Context, at int, q *queue, o *operation) oper
 			operationPool.Put(o) // after the result, no other goroutine uses it
 			return result
 		case <-q.wakeUp(d.at):
-			if d = q.deadlineOf(o); d.left() <= 0 {
+			q.mu.Lock()
+			d = q.deadlineOf(o)
+			q.mu.Unlock()
+			if d.left() <= 0 {
 				cause = context.DeadlineExceeded
 			}
 		case <-ctx.Done():
@@ -294,13 +307,13 @@ func (c *Client) sendWaiting(at int, q *queue) {
 		alone.result <- operationResult{alone: true, next: true}
 	case b != nil:
 		c.spawn(func() {
-			c.sendBatch(at, q, b)
-			c.next(at, q)
+			ended := c.begin(at, q, len(b.operations), len(b.request.body))
+			ended(c.sendBatch(at, q, b))
 		})
 	}
 }
 
-// next is called when a request has ended. It sends the operations that have arrived in the
+// next is called when another request may follow. It sends the operations that have arrived in the
 // meantime.
 func (c *Client) next(at int, q *queue) {
 	q.inFlight.Store(nil)
@@ -316,8 +329,8 @@ func (c *Client) next(at int, q *queue) {
 	}
 }
 
-// sendBatch sends a batch and distributes the results.
-func (c *Client) sendBatch(at int, q *queue, b *batch) {
+// sendBatch sends a batch and distributes the results. It reports whether the node has served any.
+func (c *Client) sendBatch(at int, q *queue, b *batch) (served bool) {
 	defer b.cancel()
 	ctx, cancel := c.untilClosed(b.ctx)
 	defer cancel(nil)
@@ -332,7 +345,6 @@ func (c *Client) sendBatch(at int, q *queue, b *batch) {
 		// executed.
 		c.nodes[at].withoutBatches.Store(true)
 	}
-	served := false
 	for i, o := range b.operations {
 		if err != nil {
 			o.result <- o.failed(err)
@@ -346,6 +358,7 @@ func (c *Client) sendBatch(at int, q *queue, b *batch) {
 	if served {
 		q.served.mark()
 	}
+	return served
 }
 
 // decodeResults returns one valid result for each operation.

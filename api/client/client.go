@@ -64,7 +64,8 @@
 // Most of the cost of a small operation is that of its HTTP request. While a request with
 // reads or writes is in flight, the client collects those that other goroutines begin, and
 // sends them together as the next one. So use one client for the whole program. An operation
-// does not wait if there are no others, and each still has its own timeout, retries and error.
+// does not wait if there are no others, and each still has its own timeout, retries and error. On a slow
+// network, the next request begins early, so that operations do not wait for a whole round trip.
 //
 // The operations of a burst share connections and sessions. The client adds more, 64 at a time, as long
 // as operations wait for one. Watches and the renewals of a [Session] do not wait behind a burst.
@@ -73,7 +74,7 @@
 //
 // client.go, txn.go, list.go, exact.go, watch.go, expiring.go, lock.go, members.go and backup.go
 // (the operations), page.go, lock_queue.go, lock_waiters.go, credentials.go, close.go, session.go,
-// do.go (attempts and retries), batch.go (requests with several operations), stream.go,
+// do.go (attempts and retries), batch.go and overlap.go (requests with several operations), stream.go,
 // leader.go, silent.go and connection.go (the choice of the node), dial.go, timeouts.go, progress.go,
 // cluster.go, errors.go, proxy.go.
 package client
