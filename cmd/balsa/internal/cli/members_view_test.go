@@ -68,7 +68,7 @@ Node 1 is the leader. Both voters are up to date. The voters change from 1 and 2
 		`Leadership is being transferred to node 2. Node 4 is catching up and does not vote yet: 43 %. Node 5 is unreachable. ` +
 		`Node 6 cannot join: it was removed with this data directory.
 
-1. Start node 5 again. There is no connection to r5. Check the machine and the network.
+1. Start node 5 again. There is no connection to r5. Check the machine, the network and the firewall.
 
 2. Remove node 5, if it is permanently lost. It does not vote, so this changes nothing else.
 balsa remove 5 --endpoints a1
