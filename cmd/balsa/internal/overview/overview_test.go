@@ -80,7 +80,6 @@ func situations() []situation {
 		r.State, r.LeaderID, r.Term, r.LastIndex = StateDiverged, 0, 0, 0
 		r.SavedDir = r.DataDir + ".diverged"
 	}
-	leaderless := func(f *fakeCluster, since int64) *fakeCluster { f.terms[0].until = now - since; return f }
 	slow := voters(2)
 	slow.node(1).behind = 500_000
 	removed := threeVoters()

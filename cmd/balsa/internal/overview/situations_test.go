@@ -291,3 +291,8 @@ func farFrom(id, ms int64) func(*Report) {
 		}
 	}
 }
+
+func leaderless(f *fakeCluster, since int64) *fakeCluster {
+	f.terms[0].until = now - since
+	return f
+}
