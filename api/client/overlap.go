@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"time"
 
 	"balsa/api/wire"
@@ -33,8 +32,8 @@ func (c *Client) begin(at int, q *queue, operations, bytes int) (ended func(serv
 	return func(served bool) {
 		q.mu.Lock()
 		if took := time.Since(began); served && weight == 1 {
-			// It rises slowly: the leader may have moved away, but a few slow requests mean nothing.
-			q.fastest = min(took, cmp.Or(q.fastest+q.fastest/8, took))
+			// It rises in steps: the leader may have moved away, but one or two slow requests mean nothing.
+			q.fastest = min(took, 2*q.fastest+slowRequest/4)
 		}
 		if early != nil {
 			q.overlapping -= weight

@@ -25,7 +25,7 @@ func TestOnlySlowRequestsOverlap(t *testing.T) {
 		}
 		n.run(t, roundTrip.String(), func(t *testing.T, c *client.Client) {
 			var took [40]time.Duration
-			for range 4 { // the first rounds open the connections
+			for range 6 { // the first rounds measure the latency, and open the connections
 				requests.Store(0)
 				var all sync.WaitGroup
 				for i := range took {
