@@ -85,7 +85,8 @@ type Config struct {
 	// OnConnectionLost, if set, is called when an established connection for Raft
 	// messages breaks, which suggests that the peer has crashed. It is called once, not
 	// for each failed attempt to reconnect, and not if one of the nodes rejected the
-	// other. It must be quick and must not call Close.
+	// other. If a message of the peer arrives afterwards, the next loss is reported, too.
+	// It must be quick and must not call Close.
 	OnConnectionLost func(peer raft.NodeID)
 	// OnRefused, if set, is called when a handshake with a peer is rejected on a
 	// connection that this node opened, or when an established connection ends because

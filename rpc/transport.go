@@ -58,7 +58,7 @@ type Transport struct {
 var _ node.Transport = (*Transport)(nil)
 
 // New starts a transport. It accepts connections immediately, and connects to peers
-// when there is something to send.
+// when there is something to send, or after [Transport.Connect].
 func New(config Config) (*Transport, error) {
 	config, err := config.complete()
 	if err != nil {
