@@ -193,7 +193,8 @@ func (c Call) lines() []RanLine {
 	f := c.describe()
 	lines := make([]RanLine, len(f.Lines))
 	for i, l := range f.Lines {
-		lines[i] = RanLine{Line: l, Ran: i == 0}
+		isHeader := i == 0 && strings.Contains(l.Text, f.Name) // a student's program may not report its functions
+		lines[i] = RanLine{Line: l, Ran: isHeader}
 	}
 	texts := map[int]string{} // the latest value of each point
 	for i := max(0, reached-maxEvents); i < reached; i++ {

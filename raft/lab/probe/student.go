@@ -46,6 +46,8 @@ func Watch(method func(), importance func() int) {
 		if s, found := panicking(p); found {
 			strongest, cause = math.MaxInt, s
 			p = fmt.Sprintf("%v (%s:%d)", p, path.Base(s.describe().File), s.describe().Lines[s.line].Number)
+		} else {
+			cause = statement{} // it would be mistaken for the line of the panic
 		}
 		panic(p)
 	}()
@@ -67,37 +69,39 @@ func panicking(p any) (statement, bool) {
 		if !strings.Contains(frame.Function, "/yourraft.") {
 			continue
 		}
-		if s, found := statementAt(path.Base(frame.File), frame.Line); found {
-			return s, true
+		for e, line := range eventsAround(path.Base(frame.File), frame.Line) {
+			return statement{Call: e.Call, line: line}, true
 		}
 	}
 	return statement{}, false
 }
 
-// statementAt returns a line in the latest call of the function that contains it.
-func statementAt(file string, number int) (statement, bool) {
-	for i := reached - 1; i >= max(0, reached-maxEvents); i-- {
-		c := events[i%maxEvents].Call
-		f := c.describe()
-		if line := number - f.Lines[0].Number; path.Base(f.File) == file && line >= 0 && line < len(f.Lines) {
-			return statement{Call: c, line: line}, true
+// eventsAround returns the events of the functions that contain a line, the latest first. Each comes
+// with the line's index in its function.
+func eventsAround(file string, number int) iter.Seq2[event, int] {
+	return func(yield func(event, int) bool) {
+		for i := reached - 1; i >= max(0, reached-maxEvents); i-- {
+			e := events[i%maxEvents]
+			f := e.describe()
+			if line := number - f.Lines[0].Number; path.Base(f.File) == file && line >= 0 && line < len(f.Lines) && !yield(e, line) {
+				return
+			}
 		}
 	}
-	return statement{}, false
 }
 
 // attribute attributes the effects since the last event to a statement. Package instrument records
 // the statements of a student again at their end.
 func attribute(e event) {
-	s := statement{Call: e.Call, condition: e.value != nil}
+	s, did := statement{Call: e.Call, condition: e.value != nil}, 0
+	// Entering a function has no effect. A program in another language reports it only after its first statement.
 	if e.point != entered {
 		lines := source().Functions[e.function].Points[e.point].Lines
 		if len(lines) == 0 {
 			return // a part of a statement
 		}
-		s.line = lines[0]
+		s.line, did = lines[0], effect()
 	}
-	did := effect()
 	// Without any effect, the last condition has prevented one.
 	if did > 0 && did >= strongest || strongest == 0 && (s.condition || !cause.condition) {
 		strongest, cause = did, s
@@ -105,13 +109,16 @@ func attribute(e event) {
 }
 
 // decideByEffect returns the decision of a step in which a student's code has run. A line such as
-// server.go:57 takes the place of the cause, if its function was called.
+// server.go:57 takes the place of the cause, if it has run.
 func decideByEffect(line string) *Decision {
 	file, digits, _ := strings.Cut(line, ":")
 	number, _ := strconv.Atoi(digits) // no function has a line 0
-	s, found := statementAt(file, number)
-	if !found {
-		s = cause
+	s := cause
+	for e, line := range eventsAround(file, number) {
+		if e.point != entered && slices.Contains(e.describe().Points[e.point].Lines, line) {
+			s = statement{Call: e.Call, line: line}
+			break
+		}
 	}
 	f, lines := s.describe(), s.lines()
 	lines[s.line].Ran = true

@@ -82,7 +82,7 @@ func (w *watcher) run(method func()) {
 		return
 	}
 	w.seen = summarize(w.state)
-	probe.Watch(method, func() int {
+	importance := func() int {
 		now := summarize(w.state)
 		did := max(w.pending, now.since(w.seen))
 		if w.onStore != nil {
@@ -90,7 +90,18 @@ func (w *watcher) run(method func()) {
 		}
 		w.seen, w.pending = now, noEffect
 		return int(did)
-	})
+	}
+	onSkip = func() { importance() }
+	defer func() { onSkip = nil }()
+	probe.Watch(method, importance)
+}
+
+// Skip attributes the effects since the last statement to no line. They come from code that a
+// program has not reported, and would otherwise be blamed on the next line that it reports.
+func Skip() {
+	if onSkip != nil {
+		onSkip()
+	}
 }
 
 // summary is enough of a State to notice its changes.

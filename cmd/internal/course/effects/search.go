@@ -26,6 +26,8 @@ var (
 	// onStatement and onReturn are set during Statement. onStatement replaces the ranks of effects.
 	onStatement func() int
 	onReturn    func()
+	// onSkip is for [Skip]. It is set while a watched method runs.
+	onSkip func()
 	// methodCalls counts the calls of all watched servers.
 	methodCalls int
 )
@@ -74,22 +76,27 @@ func Statement(value func() any, step func()) (line string) {
 		}
 		return 0
 	}
+	onSkip = func() {
+		if onStatement() > 0 {
+			changed = false
+		}
+	}
 	onReturn = func() {
 		if changed {
 			line = LineOf(probe.Decide(""))
 		}
 	}
-	defer func() { onStatement, onReturn = nil, nil }()
+	defer func() { onStatement, onSkip, onReturn = nil, nil, nil }()
 	probe.Reset()
 	step()
 	return line
 }
 
-// Code runs a step, and returns the text of a line that runs in it.
+// Code runs a step, and returns the text of a line that runs in it, or "".
 func Code(line string, step func()) string {
 	probe.Reset()
 	step()
-	if d := probe.Decide(line); d != nil {
+	if d := probe.Decide(line); d != nil && LineOf(d) == line {
 		return d.Lines[d.Highlighted].Text
 	}
 	return ""

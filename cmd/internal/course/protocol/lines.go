@@ -50,6 +50,8 @@ type source struct {
 	// folder is the name of the student's folder, and read returns a file in it.
 	folder string
 	read   func(file string) string
+	// omitsLines is set once the program has reported an action without a line.
+	omitsLines bool
 }
 
 // NewWithLines returns a constructor like [Client.New] whose servers tell package probe about their
@@ -93,8 +95,27 @@ func withTabs(text string) string {
 type trace struct {
 	source *source
 	calls  map[frame]probe.Call
-	// recorded is set if the last line that was reported is in the record.
-	recorded bool
+	// recorded is set if the last line that was reported is in the record, and acted if it has called the host.
+	recorded, acted bool
+	// afterAction is set if the host has been called since that line.
+	afterAction bool
+}
+
+// passed notes that an action has been handled.
+func (t *trace) passed(do action) {
+	if do.Do == "Line" {
+		t.acted, t.afterAction = t.afterAction, false
+		return
+	}
+	t.end()
+	t.afterAction = true
+}
+
+// end notes that no more lines follow the last action.
+func (t *trace) end() {
+	if t.afterAction && t.source != nil {
+		t.source.omitsLines = true
+	}
 }
 
 type frame struct {
@@ -116,6 +137,9 @@ func (t *trace) record(l line, result any) {
 	}
 	if isCondition {
 		effects.Evaluated(fmt.Sprint(path.Base(l.File), ":", l.Line), l.Fields, holds) // the program has inverted it
+	}
+	if l.Line == 0 {
+		panic(invalid("the number of a Line is missing, null or 0"))
 	}
 	if l.First == 0 && l.Last == 0 {
 		l.First, l.Last = max(1, l.Line-context), l.Line+context
@@ -161,6 +185,13 @@ func (t *trace) blame(p any, actions []action) any {
 	}
 	t.record(actions[i].line, nil)
 	return t.panicOf(fmt.Sprint(p))
+}
+
+// exception returns the panic for an answer with Panic. Its last line should be the one that has thrown. But if
+// a program adds a line to each action and none to its exception, that line is innocent.
+func (t *trace) exception(text string) any {
+	t.recorded = t.recorded && !t.afterAction && (!t.acted || t.source.omitsLines)
+	return t.panicOf(text)
 }
 
 func (t *trace) panicOf(text string) any {
