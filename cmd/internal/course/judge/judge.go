@@ -7,9 +7,9 @@
 // whatever it sends when.
 //
 // Files: stages.go (the stages), cases.go, random.go and progress.go (their runs), cluster.go
-// (one run), rules.go, timer.go and indexes.go (the checks of a step), shorten.go, blame.go and
-// locate.go (the step and the line of a mistake), report.go (the result, in words), grade.go
-// (partial credit), script.go (a failed run for a debugger).
+// (one run), rules.go, messages.go, timer.go and indexes.go (the checks of a step), shorten.go, blame.go and
+// locate.go (the step and the line of a mistake), report.go and nulls.go (the result, in words), grade.go
+// (partial credit), script.go (a failed run for a debugger), even.go (advice from a run with four servers).
 // store.go begins those of the second exercise.
 package judge
 
@@ -64,6 +64,7 @@ func Check(exercise string, seeds Seeds, begins func(stage int), replay func(fun
 	for stage := earlier + 1; stage <= earlier+stages; stage++ {
 		begins(stage - earlier)
 		if failed, passed := s.checkStage(stage, seeds); failed != nil {
+			failed.cluster = failed.upToCause()
 			f := explain(failed.cluster, passed+1, failed.source, replay)
 			return Report{Passed: passed - earlier, Advice: s.advice, Failure: f, Hint: failed.failure.rule.hint(passed + 1), Script: failed.script(f)}
 		}

@@ -97,15 +97,16 @@ var reportedMistakes = map[string]edit{
 
 // misleadingMistakes are those next to which a correct line, or an earlier stage, is easily blamed.
 var misleadingMistakes = map[string]edit{
-	"ignores-vote":          {replace("free := s.VotedFor == raft.None || s.VotedFor == m.From", "free := true"), verdict{1, oneVote, "", ""}},
-	"forgets-to-record":     {replace("s.VotedFor = m.From\n", ""), verdict{1, oneVote, "", ""}},
-	"sends-last-committed":  {replace("LastLog: s.last().ID()", "LastLog: s.Log[s.CommitIndex].ID()"), verdict{4, sendsLastLog, "s.Log[s.CommitIndex]", ""}},
-	"refuses-with-round":    {replace(rejectsOld, rejectsPrev), verdict{5, freshReads, near + "heard < s.majority()", ""}},
-	"rejects-and-goes-on":   {replace(rejectsPrev+"\n\t\treturn", rejectsPrev+"\nif req.Prev.Index > s.last().Index {\nreturn\n}"), verdict{2, checksPrev, near + "append(s.Log[:e.Index]", ""}},
-	"compares-in-two-lines": {replace(comparesLogs, "req.LastLog.Index >= mine.Index\nif req.LastLog.Term > mine.Term {\nfresh = req.LastLog.Term > mine.Term\n}"), verdict{4, restriction, near + "if req.LastLog.Term >", ""}},
-	"next-never-raised":     {replace("s.NextIndex[p] = max(s.NextIndex[p], s.MatchIndex[p]+1)", ""), verdict{2, replicates, "", ""}},
-	"commits-a-variable":    {replace("s.CommitIndex = max(s.CommitIndex, min(req.LeaderCommit, end))", "n := min(req.LeaderCommit, s.last().Index)\ns.CommitIndex = n"), verdict{2, commitsKnown, near + "s.CommitIndex = n", ""}},
-	"sends-no-last-log":     {replace("LastLog: s.last().ID()", ""), verdict{4, sendsLastLog, near + "RequestVote{}", ""}},
+	"ignores-vote":              {replace("free := s.VotedFor == raft.None || s.VotedFor == m.From", "free := true"), verdict{1, oneVote, "", ""}},
+	"forgets-to-record":         {replace("s.VotedFor = m.From\n", ""), verdict{1, oneVote, "", ""}},
+	"sends-last-committed":      {replace("LastLog: s.last().ID()", "LastLog: s.Log[s.CommitIndex].ID()"), verdict{4, sendsLastLog, "s.Log[s.CommitIndex]", ""}},
+	"refuses-with-round":        {replace(rejectsOld, rejectsPrev), verdict{5, freshReads, near + "heard < s.majority()", ""}},
+	"rejects-and-goes-on":       {replace(rejectsPrev+"\n\t\treturn", rejectsPrev+"\nif req.Prev.Index > s.last().Index {\nreturn\n}"), verdict{2, checksPrev, near + "append(s.Log[:e.Index]", ""}},
+	"compares-in-two-lines":     {replace(comparesLogs, "req.LastLog.Index >= mine.Index\nif req.LastLog.Term > mine.Term {\nfresh = req.LastLog.Term > mine.Term\n}"), verdict{4, restriction, near + "if req.LastLog.Term >", ""}},
+	"next-never-raised":         {replace("s.NextIndex[p] = max(s.NextIndex[p], s.MatchIndex[p]+1)", ""), verdict{2, replicates, "", ""}},
+	"heartbeat-with-wrong-prev": {replace("next := s.NextIndex[p]", "next := s.NextIndex[p]\nif next > s.last().Index {\ns.Send(p, &raft.AppendEntries{Prev: raft.EntryID{Index: next, Term: s.CurrentTerm}, LeaderCommit: s.CommitIndex})\nreturn\n}"), verdict{2, sendsOwnLog, near + "Index: next,", ""}},
+	"commits-a-variable":        {replace("s.CommitIndex = max(s.CommitIndex, min(req.LeaderCommit, end))", "n := min(req.LeaderCommit, s.last().Index)\ns.CommitIndex = n"), verdict{2, commitsKnown, near + "s.CommitIndex = n", ""}},
+	"sends-no-last-log":         {replace("LastLog: s.last().ID()", ""), verdict{4, sendsLastLog, near + "RequestVote{}", ""}},
 }
 
 // moreMistakes are of the same kinds. They run at night.

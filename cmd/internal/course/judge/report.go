@@ -62,7 +62,7 @@ func explain(c *cluster, stage int, source string, replay func(func())) *Failure
 	r := c.failure.rule
 	f := &Failure{
 		Summary: "Your server harms no data, but the cluster does not work as it should.",
-		Detail:  c.forStudent(c.failure.detail) + ".", Rule: r.text, Chapter: cmp.Or(r.chapter, stageOf(stage).Chapter), Run: source,
+		Detail:  c.withNulls(c.forStudent(c.failure.detail) + "."), Rule: r.text, Chapter: cmp.Or(r.chapter, stageOf(stage).Chapter), Run: source,
 	}
 	if stage != c.stage {
 		f.Run += fmt.Sprint(", from stage ", c.stage)

@@ -22,6 +22,7 @@ func (h countingHost) ResetElectionTimer() {
 func (h countingHost) Send(to raft.NodeID, body raft.Body) {
 	h.c.latest.sends++
 	h.Host.Send(to, body)
+	h.c.latest.outbox = append(h.c.latest.outbox, raft.Message{To: to, Body: body})
 }
 
 func (h countingHost) AnswerRead(id uint64, index raft.Index) {

@@ -4,7 +4,7 @@
 //
 // Files: client.go (one exchange), server.go (the calls and their effects), wire.go (the JSON
 // forms), store.go (what version 2 adds to both), repeat.go (finds a program that is not deterministic), lines.go (the student's lines),
-// recording.go (answers for the lab).
+// nulls.go (numbers that were null), recording.go (answers for the lab).
 package protocol
 
 import (
@@ -136,6 +136,9 @@ func (c *Client) ask(s *server, r request) (a answer) {
 	}
 	if err != nil {
 		panic(invalid("%s", describeMismatch(err)))
+	}
+	if h, ok := s.host.(nullObserver); ok {
+		h.SentNull(s.state.ID, findNulls(line, a))
 	}
 	if a.Note != "" && len(c.notes) < maxNotes && !slices.Contains(c.notes, a.Note) {
 		c.notes = append(c.notes, a.Note)
