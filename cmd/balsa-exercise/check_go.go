@@ -39,7 +39,22 @@ func (f folder) judgeGo(seeds judge.Seeds, r *result) (report judge.Report, err 
 	if report, err = f.runJudge(built, seeds, filepath.Join(dir, "report.json"), r.addPassedStages); err == nil && f.options.json {
 		r.Cases, err = f.gradeGo(built, report.Passed, filepath.Join(dir, "cases.json"))
 	}
+	if err == nil && report.Failure == nil {
+		report.Advice = append(report.Advice, f.tryFourInGo(built, filepath.Join(dir, "four.json"))...)
+	}
 	return report, err
+}
+
+// tryFourInGo returns the advice of [judge.TryFour].
+func (f folder) tryFourInGo(built, file string) []string {
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second) // it needs milliseconds
+	defer cancel()
+	_ = exec.CommandContext(ctx, built, "four", f.Rule, "-", file).Run() // if it fails, there is no report
+	report, err := readReport(file)
+	if err != nil {
+		return []string{judge.StopsWithFour}
+	}
+	return report.Advice
 }
 
 // gradeGo runs the fixed cases after the stages that have passed.

@@ -91,6 +91,17 @@ func (f folder) gradeProgram(p *program.Program, passed int) []judge.Case {
 	return cases
 }
 
+// tryFourInProgram returns the advice of [judge.TryFour].
+func (f folder) tryFourInProgram(p *program.Program) []string {
+	process, failed := p.Start(context.Background(), io.Discard, false)
+	if failed != nil {
+		return nil
+	}
+	defer process.Close()
+	sim.CourseServer = protocol.NewClient(process.Exchange).New
+	return judge.TryFour(f.Rule)
+}
+
 func programFailure(e *protocol.Error, printed *tail) *judge.Failure {
 	return &judge.Failure{Summary: e.Summary + " " + e.Remedy, Detail: e.Detail, Output: lastLines(printed.String())}
 }

@@ -156,16 +156,21 @@ func (r *result) addPassedStages(n int) {
 
 // judge runs the stages on the server in the folder, and meanwhile adds those that pass to r.
 func (f folder) judge(seeds judge.Seeds, r *result) (report judge.Report, err error) {
-	switch p, err := program.Find(f.Root, f.path("")); {
+	p, err := program.Find(f.Root, f.path(""))
+	switch {
 	case err != nil:
 		return report, err
-	case p != nil && f.options.seeds == nil && !f.options.json: // grades must not depend on the language
-		return f.judgeProgramQuickly(p, r)
-	case p != nil:
+	case p == nil:
+		return f.judgeGo(seeds, r)
+	case f.options.seeds == nil && !f.options.json: // grades must not depend on the language
+		report, err = f.judgeProgramQuickly(p, r)
+	default:
 		if report, err = f.judgeProgram(p, seeds, r.addPassedStages); err == nil && f.options.json {
 			r.Cases = f.gradeProgram(p, report.Passed)
 		}
-		return report, err
 	}
-	return f.judgeGo(seeds, r)
+	if err == nil && report.Failure == nil {
+		report.Advice = append(report.Advice, f.tryFourInProgram(p)...)
+	}
+	return report, err
 }

@@ -214,3 +214,18 @@ func TestShortCheckSaysSo(t *testing.T) {
 		}
 	}
 }
+
+func TestFourServersFailNoStageInGo(t *testing.T) {
+	level.CI(t)
+	s := newStudent(t)
+	correct := s.read("../internal/course/judge/testdata/figure2/server.go")
+	for want, edits := range map[string][]string{
+		"two of four servers": {"2*n > len", "2*n >= len"},
+		"does not work in a":  {"import (", `import ("sync"`, "return 2*n", "var m sync.Mutex; for len(s.Peers) == 3 { m.Lock() }; return 2*n"},
+	} {
+		s.write(strings.NewReplacer(edits...).Replace(correct))
+		if r, out := s.checkWith("1"); !r.Solved || !strings.Contains(out, want) {
+			t.Errorf("want all stages, and the advice %q: %s", want, out)
+		}
+	}
+}

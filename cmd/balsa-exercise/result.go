@@ -50,7 +50,7 @@ func (r *result) add(name string, passed bool) {
 // finish prints the failure and returns errUnsolved, or else prints the text for a success.
 func (r *result) finish(success string) error {
 	for _, advice := range r.Advice {
-		fmt.Fprintf(r.text, "\n%s\n", wrap("Advice: "+advice))
+		fmt.Fprint(r.text, "\n", printableLines(wrap("Advice: "+advice)))
 	}
 	if r.Solved = r.Failure == nil; r.Solved {
 		fmt.Fprintf(r.text, "\n%s", success)

@@ -3,6 +3,7 @@
 //
 //	judge check EXERCISE SEEDS FILE     run the stages
 //	judge grade EXERCISE STAGES FILE    run the fixed cases after the first STAGES stages
+//	judge four EXERCISE - FILE          get advice from a run with four servers
 //
 // It writes its result to a file, because the student's code may print anything. It does so after
 // each stage or case, because the code may also end the program. What the code prints in the failed
@@ -25,7 +26,7 @@ import (
 
 func main() {
 	debug.SetGCPercent(1000) // the heap is tiny
-	run := map[string]func(exercise, argument, file string) error{"check": check, "grade": grade}[os.Args[1]]
+	run := map[string]func(exercise, argument, file string) error{"check": check, "grade": grade, "four": four}[os.Args[1]]
 	if err := run(os.Args[2], os.Args[3], os.Args[4]); err != nil {
 		println("judge:", err.Error())
 		os.Exit(1)
@@ -45,6 +46,10 @@ func grade(exercise, stages, file string) error {
 		cases[i].Grade()
 	}
 	return cmp.Or(err, write(file, cases))
+}
+
+func four(exercise, _, file string) error {
+	return write(file, judge.Report{Advice: judge.TryFour(exercise)})
 }
 
 func check(exercise, seedRange, file string) error {

@@ -55,7 +55,7 @@ func (n *node) HeartbeatTimeout() {
 			}
 			p.heard = false
 		}
-		if heard < len(n.peers)/2 {
+		if heard < (len(n.peers)+1)/2 {
 			n.s.Role = raft.Follower
 			return
 		}
@@ -112,7 +112,7 @@ func (n *node) Receive(m raft.Message) {
 		if s.Role != raft.Candidate || !b.Granted || slices.Contains(n.votes, m.From) {
 			return
 		}
-		if n.votes = append(n.votes, m.From); len(n.votes) == len(s.Peers)>>1 {
+		if n.votes = append(n.votes, m.From); len(n.votes) == (len(s.Peers)+1)>>1 {
 			s.Role, n.peers, n.reads, n.beats = raft.Leader, map[raft.NodeID]*probe{}, map[uint64]raft.Index{}, 0
 			for _, id := range s.Peers {
 				n.peers[id] = &probe{next: n.end()}

@@ -1,0 +1,152 @@
+package main
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"balsa/linearizability_test/level"
+)
+
+// checkJavaScript checks a correct server after replacing pairs of texts. It also returns the code of each line, by its place.
+func checkJavaScript(t *testing.T, edits ...string) (r result, out string, code map[string]string) {
+	t.Helper()
+	if _, err := exec.LookPath("node"); err != nil {
+		t.Skip("needs node")
+	}
+	s := student{T: t, dir: t.TempDir()}
+	if _, err := s.run("start", "your-raft", "--language", "other"); err != nil {
+		t.Fatal(err)
+	}
+	text := s.read("testdata/javascript/server.mjs")
+	for pair := range slices.Chunk(edits, 2) {
+		if strings.Count(text, pair[0]) != 1 {
+			t.Fatalf("the server must contain %q once", pair[0])
+		}
+		text = strings.Replace(text, pair[0], pair[1], 1)
+	}
+	writeFile(t, filepath.Join(s.dir, "your-raft", "server.mjs"), text)
+	writeFile(t, filepath.Join(s.dir, "your-raft", "program.json"), `{"command": ["node", "server.mjs"]}`)
+	code = map[string]string{}
+	for i, line := range strings.Split(text, "\n") {
+		code[fmt.Sprint("server.mjs:", i+1)] = strings.TrimSpace(line)
+	}
+	r, out = s.checkWith("1")
+	return r, out, code
+}
+
+// isLine reports whether a line contains the wanted text. An empty text means that there must be no line.
+func isLine(code, want string) bool {
+	return strings.Contains(code, want) && (code == "") == (want == "")
+}
+
+func TestOnlyReportedLinesAreShown(t *testing.T) {
+	level.CI(t)
+	const (
+		replies   = "this.send(m.From, 'RequestVoteReply'"
+		appends   = "for (const e of m.Entries)"
+		truncates = "s.Log.length = m.Prev.Index + 1\n" + appends
+		throws    = "s.missing.field = 1\n" + replies
+		resets    = "this.resetTimer() // always\n" + replies
+		file      = "File: 'server.mjs'"
+	)
+	reported := regexp.MustCompile(`this\.(send|save|resetTimer|answer)\(|s\.missing`)
+	for name, test := range map[string]struct {
+		edits []string
+		// faulty is in the line of the mistake, and shown in the line of the last step.
+		faulty, shown string
+	}{
+		"an action":               {[]string{replies, resets}, "// always", "// always"},
+		"an action in a function": {[]string{replies, resets, file, file + ", Function: 'f', First: 6, Last: 130"}, "// always", "// always"},
+		"an action in a library":  {[]string{replies, "this.actions.push({Do: 'ResetElectionTimer'}, {Do: 'Line', File: 'gone.js', Line: 1})\n" + replies}, "", ""},
+		"a field":                 {[]string{"MatchIndex: end", "MatchIndex: s.Log.length - 1"}, "MatchIndex: s.Log", "MatchIndex: s.Log"},
+		"a change before Save":    {[]string{appends, truncates}, "", ""},
+		"a change before a line with State": {
+			[]string{"m.LeaderCommit, end", "m.LeaderCommit, s.Log.length - 1", file, file + ", State: structuredClone(this.s)"}, "", "Success: true",
+		},
+		"an exception":                    {[]string{replies, throws}, "s.missing", "s.missing"},
+		"an exception with the only line": {[]string{replies, throws, "this.report(new Error(), 3)", ""}, "s.missing", "s.missing"},
+		"an exception without its line":   {[]string{replies, throws, "server.report(error, 1)", ""}, "", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, out, code := checkJavaScript(t, test.edits...)
+			f := r.Failure
+			if f == nil || len(f.Steps) == 0 {
+				t.Fatalf("want a failed run: %s", out)
+			}
+			if shown := code[f.Steps[len(f.Steps)-1].Line]; !isLine(code[f.Line], test.faulty) || !isLine(shown, test.shown) || f.Code != "" && f.Code != code[f.Line] {
+				t.Errorf("the mistake is in %q, and the step shows %q; want %q and %q: %+v", code[f.Line], shown, test.faulty, test.shown, f)
+			}
+			for _, place := range regexp.MustCompile(`server\.mjs:\d+`).FindAllString(out, -1) {
+				if !reported.MatchString(code[place]) {
+					t.Errorf("%s is shown, but was never reported: %s", place, code[place])
+				}
+			}
+		})
+	}
+}
+
+func TestWrongMessageIsShownWhenItIsSent(t *testing.T) {
+	level.CI(t)
+	for want, edits := range map[string][]string{
+		"but its own log ends with":       {"Prev: this.entryID(next - 1)", "Prev: {...this.entryID(next - 1), Index: next < s.Log.length ? next - 1 : next}"},
+		"n1 sends Prev=1/t2 to n2":        {"Prev: this.entryID(next - 1)", "Prev: {Index: next - 1, Term: s.CurrentTerm}"},
+		"but its own entry at that index": {"s.Log.slice(next)", "s.Log.slice(next).map(e => ({...e, Term: s.CurrentTerm}))"},
+		"not with the Kind and Data":      {"s.Log.slice(next)", "s.Log.slice(next).map(e => ({...e, Data: ''}))"},
+		"sends LeaderCommit=2":            {"LeaderCommit: s.CommitIndex", "LeaderCommit: s.Log.length - 1"},
+		"sends LeaderCommit=0":            {"LeaderCommit: s.CommitIndex, ", ""},
+		"with Term=1":                     {"Round: this.round", "Round: this.round, Term: s.Log[next - 1].Term"},
+	} {
+		r, _, code := checkJavaScript(t, edits...)
+		if f := r.Failure; f == nil || !strings.Contains(f.Detail, want) || !strings.Contains(code[f.Steps[len(f.Steps)-1].Line], "this.send(p, 'AppendEntries'") {
+			t.Errorf("want %q, in the step and the line that send the message: %+v", want, f)
+		}
+	}
+}
+
+func TestNullIsReportedAsNull(t *testing.T) {
+	level.CI(t)
+	for want, edits := range map[string][]string{
+		"reports MatchIndex=null":            {"MatchIndex: end", "MatchIndex: NaN"},
+		"null for LeaderCommit (n1, step 3)": {"LeaderCommit: s.CommitIndex", "LeaderCommit: NaN"},
+		"null for Prev.Term":                 {"Prev: this.entryID(next - 1)", "Prev: {Index: next - 1, Term: NaN}"},
+		"null for NextIndex[n2]":             {"s.MatchIndex[m.From] + 1", "NaN"},
+		"null for Log[…].Index":              {"{Index: this.s.Log.length,", "{Index: NaN,"},
+		"null for To":                        {"this.send(p, 'RequestVote'", "this.send(NaN, 'RequestVote'"},
+	} {
+		if r, _, _ := checkJavaScript(t, edits...); r.Failure == nil || !strings.Contains(r.Failure.Detail, want) {
+			t.Errorf("want %q: %+v", want, r.Failure)
+		}
+	}
+}
+
+func TestNullForUnsetFieldIsNoMistake(t *testing.T) {
+	level.CI(t)
+	unset := []string{"...fields", "MatchIndex: null, RejectedPrev: null, LeaderCommit: null, Prev: null, ...fields"}
+	if r, out, _ := checkJavaScript(t, unset...); !r.Solved || len(r.Advice) > 0 {
+		t.Errorf("want all stages, and no advice: %s", out)
+	}
+	if r, out, _ := checkJavaScript(t, append(unset, "MatchIndex: end", "MatchIndex: 0")...); r.Solved || strings.Contains(r.Failure.Detail, "null") {
+		t.Errorf("want a failure without null: %s", out)
+	}
+}
+
+func TestFourServersOnlyGiveAdvice(t *testing.T) {
+	level.CI(t)
+	const helpsOfFour = "p => this.peers.length === 3 && p === 4 || "
+	for want, edits := range map[string][]string{
+		"when it counts votes":     {") > this.peers.length + 1", ") >= this.peers.length + 1"},
+		"when it commits an entry": {"p => s.MatchIndex", helpsOfFour + "s.MatchIndex"},
+		"when it answers a read":   {"p => this.rounds", helpsOfFour + "this.rounds"},
+		"has 3 of 4 votes":         {") > this.peers.length + 1", ") > this.peers.length + 1 + 2 * (this.peers.length % 2)"},
+		"does not work in a":       {"New() {}", "New() { if (this.peers.length === 3) process.exit(1) }"},
+	} {
+		if r, _, _ := checkJavaScript(t, edits...); !r.Solved || passedCases(r) != len(r.Cases) || len(r.Advice) != 1 || !strings.Contains(r.Advice[0], want) {
+			t.Errorf("want all stages, and the advice %q: %q, %+v", want, r.Advice, r.Failure)
+		}
+	}
+}

@@ -1,0 +1,27 @@
+package judge
+
+import (
+	"testing"
+
+	book "balsa/cmd/internal/course/judge/testdata/book"
+	"balsa/cmd/internal/course/judge/testdata/frugal"
+	"balsa/raft/sim"
+)
+
+func TestCorrectServersGetNoAdviceFromFour(t *testing.T) {
+	try := func(name, exercise string) {
+		if advice := TryFour(exercise); advice != nil {
+			t.Errorf("%s in %s, eager=%t: %s", name, exercise, frugal.Eager, advice)
+		}
+	}
+	for _, frugal.Eager = range []bool{false, true} {
+		for name, create := range map[string]constructor{"book": book.New, "figure2": solution(readStage, ""), "frugal": frugal.New} {
+			sim.CourseServer = create
+			try(name, Exercise)
+		}
+		useStore(frugal.NewStore)
+		try("frugal", StoreExercise)
+	}
+	useStore(storeSolution(snapshotStage))
+	try("figure2", StoreExercise)
+}
