@@ -1,7 +1,12 @@
 package client_test
 
 import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -45,4 +50,94 @@ func TestOnlySlowRequestsOverlap(t *testing.T) {
 			}
 		})
 	}
+}
+
+// becomeOverlapping sends enough slow writes that the next ones overlap.
+func becomeOverlapping(t *testing.T, c *client.Client) {
+	for range 6 {
+		burst(t, 4, func() error { return errorOf(c.Put(t.Context(), []byte("k"), nil)) })
+	}
+}
+
+func TestOverlappingBatchesApplyEachWriteOnce(t *testing.T) {
+	const writers, writes = 20, 15
+	var batches, inFlight, overlapped atomic.Int64
+	n := &network{roundTrip: 160 * time.Millisecond, config: client.Config{StallTimeout: time.Hour}}
+	serve := sync.OnceValue(func() http.HandlerFunc { return serveStore(n.store) })
+	n.handler = func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/api/batch" {
+			serve()(w, r)
+			return
+		}
+		if inFlight.Add(1) > 1 {
+			overlapped.Add(1)
+		}
+		time.Sleep(n.roundTrip / 2)
+		inFlight.Add(-1)
+		switch batches.Add(1) % 10 {
+		case 1: // the request is lost
+		case 3: // the response is lost
+			serve()(httptest.NewRecorder(), r)
+			time.Sleep(time.Second)
+		case 5: // the response is incomplete
+			response := httptest.NewRecorder()
+			serve()(response, r)
+			_, _ = w.Write(response.Body.Next(response.Body.Len() / 2))
+			_ = http.NewResponseController(w).Flush()
+		case 7: // the request arrives after its retry
+			body, _ := io.ReadAll(r.Body)
+			late := r.Clone(context.Background())
+			late.Body = io.NopCloser(bytes.NewReader(body))
+			time.AfterFunc(time.Second, func() { serve()(httptest.NewRecorder(), late) })
+		case 9: // later batches overtake it
+			time.Sleep(n.roundTrip)
+			fallthrough
+		default:
+			serve()(w, r)
+			return
+		}
+		panic(http.ErrAbortHandler) // breaks the connection
+	}
+	n.run(t, "puts", func(t *testing.T, c *client.Client) {
+		becomeOverlapping(t, c)
+		before := n.store.Applied()
+		var revisions sync.Map // by key
+		var all sync.WaitGroup
+		for writer := range writers {
+			all.Go(func() {
+				for i := range writes {
+					key := fmt.Sprint(writer, "/", i)
+					revision, err := c.Put(t.Context(), []byte(key), []byte(key))
+					if err != nil {
+						t.Error(err)
+					}
+					revisions.Store(key, revision)
+				}
+			})
+			time.Sleep(n.roundTrip / 40)
+		}
+		all.Wait()
+		time.Sleep(2 * time.Second) // for the late requests
+		if batches.Load() < 20 || overlapped.Load() == 0 {
+			t.Errorf("only %d batches, of which %d overlapped", batches.Load(), overlapped.Load())
+		}
+
+		last := n.store.Applied()
+		for update, err := range c.Watch(t.Context(), nil, before) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, change := range update.Changes {
+				if got, _ := revisions.LoadAndDelete(string(change.Key)); got != change.Revision || !bytes.Equal(change.Key, change.Value) {
+					t.Errorf("%s became %q at revision %d, but its caller got revision %v", change.Key, change.Value, change.Revision, got)
+				}
+			}
+			if update.Revision >= last {
+				break
+			}
+		}
+		for key := range revisions.Range {
+			t.Errorf("%s was not written", key)
+		}
+	})
 }
