@@ -38,7 +38,7 @@ type queue struct {
 	alarm   chan struct{}
 	alarmAt time.Time
 	// served is when the node last served a request of this queue, and inFlight belongs to the
-	// current one. Their progress counts for all operations.
+	// current one. Their progress counts for the waiting operations.
 	served   progress
 	inFlight atomic.Pointer[connection]
 }
@@ -53,6 +53,8 @@ type operation struct {
 	// sentIn is the batch that contains the operation. It is nil until the batch is sent,
 	// and protected by queue.mu.
 	sentIn *batch
+	// queueCredit is the credit for the wait in the queue. It is set together with sentIn.
+	queueCredit time.Duration
 }
 
 // operationPool contains operations that have ended, for reuse.
@@ -124,15 +126,14 @@ func (c *Client) attemptTogether(ctx context.Context, at int, r request) (*answe
 // deadlineOf returns the deadline of an operation, postponed by the queue's progress. The caller must
 // hold queue.mu.
 func (q *queue) deadlineOf(o *operation) deadline {
-	d := o.deadline
-	conn := q.inFlight.Load()
-	if o.sentIn != nil {
-		conn = o.sentIn.conn
+	if o.sentIn != nil { // later batches may be served although this one is lost
+		return o.deadline.postponed(o.queueCredit + o.sentIn.conn.creditWithUpload())
 	}
-	if conn != nil {
-		d = d.postponed(conn.creditWithUpload())
+	credit := q.served.credit(o.began)
+	if conn := q.inFlight.Load(); conn != nil {
+		credit += conn.creditWithUpload()
 	}
-	return d.postponed(q.served.credit(o.began))
+	return o.deadline.postponed(credit)
 }
 
 // await returns the result of an operation, or an error when its time is up. The batch then
@@ -264,8 +265,7 @@ func (q *queue) take(n *node) (*operation, *batch) {
 		q.waiting = q.waiting[:0]
 		return o, nil
 	}
-	b := q.newBatch()
-	b.conn = n.newConnection(urgentLane)
+	b := q.newBatch(n)
 	q.inFlight.Store(b.conn)
 	q.waiting = slices.Delete(q.waiting, 0, len(b.operations))
 	return nil, b
@@ -274,10 +274,11 @@ func (q *queue) take(n *node) (*operation, *batch) {
 // newBatch returns a batch with the first operations: as many as fit. The caller must hold
 // queue.mu. The goroutine of an operation can then not leave before its value is encoded, and
 // change the value.
-func (q *queue) newBatch() *batch {
+func (q *queue) newBatch(n *node) *batch {
 	first := q.waiting[0].request
 	b := &batch{request: request{method: http.MethodPost, path: "/api/batch", contentType: "application/json",
 		writes: first.writes, cluster: first.cluster, staysAtNode: first.staysAtNode}}
+	b.conn = n.newConnection(urgentLane)
 	body := []byte(`{"operations":[`)
 	for i, o := range q.waiting[:min(len(q.waiting), wire.MaxBatchOperations)] {
 		before := len(body)
@@ -290,6 +291,7 @@ func (q *queue) newBatch() *batch {
 			break
 		}
 		o.sentIn, b.operations = b, append(b.operations, o)
+		o.queueCredit = q.served.credit(o.began)
 		b.request.followed = max(b.request.followed, o.request.followed)
 		b.request.deadline = b.request.deadline.orLater(q.deadlineOf(o))
 	}

@@ -390,7 +390,7 @@ func TestWriteThatLeavesUnsentBatchMayHappen(t *testing.T) {
 		o.request, o.deadline = request{method: http.MethodPut, key: []byte("k"), writes: true}, fixedDeadline(time.Now())
 		operations = append(operations, o)
 	}
-	(&queue{waiting: operations}).newBatch()
+	(&queue{waiting: operations}).newBatch(c.nodes[0])
 	if result := c.await(t.Context(), 0, &c.nodes[0].writes, operations[0]); !errors.Is(result.err, ErrOutcomeUnknown) {
 		t.Errorf("%v, want %v", result.err, ErrOutcomeUnknown)
 	}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"balsa/api/client"
@@ -138,6 +139,40 @@ func TestOverlappingBatchesApplyEachWriteOnce(t *testing.T) {
 		}
 		for key := range revisions.Range {
 			t.Errorf("%s was not written", key)
+		}
+	})
+}
+
+// A batch lasts as long as its most patient caller waits, so the others depend on their own timeouts.
+func TestWriteLeavesLostBatchWhileLaterOnesAreServed(t *testing.T) {
+	var loseBatch atomic.Bool
+	n := &network{roundTrip: 160 * time.Millisecond}
+	serve := sync.OnceValue(func() http.HandlerFunc { return serveStore(n.store) })
+	n.handler = func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/api/batch" && loseBatch.Swap(false) {
+			_, _ = io.Copy(io.Discard, r.Body)
+			neverAnswer(w, r)
+			return
+		}
+		serve()(w, r)
+	}
+	n.run(t, "put", func(t *testing.T, c *client.Client) {
+		becomeOverlapping(t, c)
+		loseBatch.Store(true)
+		var others sync.WaitGroup
+		defer others.Wait()
+		patient, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		others.Go(func() {
+			for patient.Err() == nil {
+				_, _ = c.Put(patient, []byte("steady"), nil)
+			}
+		})
+		synctest.Wait() // the next two writes wait behind this one, and form a batch
+		others.Go(func() { _, _ = c.Put(patient, []byte("patient"), nil) })
+		began := time.Now()
+		if _, err := c.Put(t.Context(), []byte("k"), nil); err != nil || time.Since(began) > 10*time.Second || loseBatch.Load() {
+			t.Errorf("%v after %v; a batch was lost: %t", err, time.Since(began), !loseBatch.Load())
 		}
 	})
 }
