@@ -354,11 +354,11 @@ func (c *Client) sendBatch(at int, q *queue, b *batch) (served bool) {
 		}
 		result := o.resultOf(answer, &results[i])
 		c.reconnectAfter(result.err, b.conn, b.conn.began)
-		served = served || isServed(result.err)
+		if !served && isServed(result.err) {
+			served = true
+			q.served.mark() // first, because an operation that is sent again needs the credit
+		}
 		o.result <- result
-	}
-	if served {
-		q.served.mark()
 	}
 	return served
 }

@@ -505,3 +505,20 @@ type idleCounter struct {
 }
 
 func (c *idleCounter) CloseIdleConnections() { c.closed.Add(1) }
+
+// An operation that must be sent again reads its credit as soon as it has its result.
+func TestBatchCountsAsProgressBeforeItsFirstResult(t *testing.T) {
+	c := startBatchNode(t, apitest.NewStore(t), nil).client
+	q := &c.nodes[0].reads
+	for range 2 {
+		q.add(&operation{request: request{method: http.MethodGet, key: []byte("k"), cluster: c.first},
+			deadline: movableDeadline(time.Minute), result: make(chan operationResult)})
+	}
+	first, second := q.waiting[0], q.waiting[1]
+	c.sendWaiting(0, q)
+	<-first.result
+	if q.served.last.Load() == nil {
+		t.Error("the queue has recorded no progress")
+	}
+	<-second.result
+}
