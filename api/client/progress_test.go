@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"io"
 	"net/http"
@@ -119,6 +120,12 @@ func TestDistantNodeReportsReasonInTime(t *testing.T) {
 		answerProblem(wire.NoLeader)(w, r)
 	}
 	n.run(t, "put", func(t *testing.T, c *client.Client) {
+		if _, err := c.Put(t.Context(), []byte("k"), nil); !errors.Is(err, client.ErrUnavailable) {
+			t.Error(err)
+		}
+	})
+	n.run(t, "put with refreshed token", func(t *testing.T, c *client.Client) {
+		c.RefreshCredentials(func() (*tls.Config, string) { return nil, "token" })
 		if _, err := c.Put(t.Context(), []byte("k"), nil); !errors.Is(err, client.ErrUnavailable) {
 			t.Error(err)
 		}
