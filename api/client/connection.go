@@ -22,8 +22,8 @@ type connection struct {
 	// established is set before anything is sent. reused means that the connection was idle.
 	established, reused atomic.Bool
 	progress            progress
-	// buffered is how long the request's body may still be on its way: see uploadTime.
-	buffered atomic.Int64
+	// buffered is set while the request's body may still be on its way: see uploadTime.
+	buffered atomic.Bool
 
 	// wanted is set while the request waits for a connection, and closed when it gets one.
 	wanted atomic.Pointer[chan struct{}]
@@ -44,7 +44,7 @@ func (n *node) newConnection(l lane) *connection {
 func (conn *connection) trace(ctx context.Context, r request, beforeSending func()) context.Context {
 	conn.ended = ctx.Done()
 	size := len(r.body)
-	uploading := func() { conn.buffered.Store(int64(min(uploadTime(size), stallTimeout))) }
+	uploading := func() { conn.buffered.Store(uploadTime(size) > 0) }
 	return httptrace.WithClientTrace(context.WithValue(ctx, connectionKey{}, conn), &httptrace.ClientTrace{
 		GetConn:          func(string) { conn.wanted.Store(new(make(chan struct{}))) },
 		TLSHandshakeDone: func(tls.ConnectionState, error) { conn.dialed() },
@@ -74,9 +74,13 @@ func (conn *connection) credit() time.Duration {
 	return conn.progress.credit(conn.began)
 }
 
-// creditWithUpload adds the time in which an upload may advance unseen.
+// creditWithUpload adds the time in which an upload may advance unseen. It shares the link with the
+// other uploads, so it may take as long as all of them together.
 func (conn *connection) creditWithUpload() time.Duration {
-	return conn.credit() + time.Duration(conn.buffered.Load())
+	if !conn.buffered.Load() {
+		return conn.credit()
+	}
+	return conn.credit() + min(uploadTime(int(conn.node.uploading.Load())), stallTimeout)
 }
 
 // reconnectAfter closes the idle connections if a request that began at the given time has failed

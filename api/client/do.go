@@ -238,6 +238,8 @@ func (c *Client) exchange(ctx context.Context, at int, r request, conn *connecti
 	setTimeout()
 	if uploadTime(len(r.body)) > 0 { // net/http needs another system call for a wrapped body
 		httpRequest.Body = progressReader{httpRequest.Body, &conn.progress}
+		conn.node.uploading.Add(int64(len(r.body)))
+		defer conn.node.uploading.Add(-int64(len(r.body)))
 	}
 	response, err := c.sendAdmitted(at, r, httpRequest, conn, leave)
 	if err != nil {
@@ -250,7 +252,7 @@ func (c *Client) exchange(ctx context.Context, at int, r request, conn *connecti
 	}
 	if response.StatusCode == http.StatusOK {
 		conn.progress.mark()
-		conn.buffered.Store(0)
+		conn.buffered.Store(false)
 		response.Body = progressReader{response.Body, &conn.progress}
 	}
 	var body bytes.Buffer

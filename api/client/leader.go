@@ -24,6 +24,8 @@ type node struct {
 	dialer         *dialer
 	// served is when the node last served a request.
 	served progress
+	// uploading is the total size of the bodies that have an uploadTime, in the requests in progress.
+	uploading atomic.Int64
 }
 
 const unknownID = math.MaxUint64

@@ -162,3 +162,33 @@ func TestDistantWaiterThatGivesUpLearnsOutcome(t *testing.T) {
 		}
 	})
 }
+
+// The kernel accepts all bodies at once. Together, they then need 12 s on a link of 8 Mbit/s.
+func TestBufferedUploadsShareLink(t *testing.T) {
+	const puts, size, packet = 60, 200_000, 10_000
+	var link chan struct{}
+	var uploads atomic.Int64
+	n := &network{config: client.Config{WithoutSessions: true, StallTimeout: 5 * time.Second}}
+	n.handler = func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		if uploads.Add(1) > puts {
+			neverAnswer(w, r)
+			return
+		}
+		for range size / packet {
+			link <- struct{}{}
+			time.Sleep(packet * megabit / 8)
+			<-link
+		}
+		_, _ = io.WriteString(w, `{"revision":1}`)
+	}
+	n.run(t, "puts", func(t *testing.T, c *client.Client) {
+		link = make(chan struct{}, 1)
+		upload := func() error { return errorOf(c.Put(t.Context(), []byte("k"), make([]byte, size))) }
+		burst(t, puts, upload)
+		began := time.Now()
+		if err := upload(); !errors.Is(err, client.ErrOutcomeUnknown) || time.Since(began) > 8*time.Second {
+			t.Errorf("a later upload that gets no response: %v after %v", err, time.Since(began))
+		}
+	})
+}
