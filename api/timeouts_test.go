@@ -1,8 +1,10 @@
 package api_test
 
 import (
+	"fmt"
 	"io"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,4 +23,30 @@ func TestTricklingBodyTimesOut(t *testing.T) {
 			t.Errorf("the request took %v", took)
 		}
 	})
+}
+
+// The body is a single chunk, so net/http returns from a read only when the buffer is full.
+func TestChunkedBodyHasTimeoutForEachPart(t *testing.T) {
+	const part, parts, piece = 64 << 10, 12, 4 << 10
+	for perPart, want := range map[time.Duration]bool{0: true, 28 * time.Second: true, 32 * time.Second: false} {
+		synctest.Test(t, func(t *testing.T) {
+			n := startVirtual(t, api.Config{}, api.Limits{})
+			conn := n.connect().begin(fmt.Sprintf("PUT /api/kv/k HTTP/1.1\r\nHost: localhost\r\n"+
+				"Connection: close\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n", parts*part))
+			var sending sync.WaitGroup
+			defer sending.Wait()
+			sending.Go(func() {
+				for range parts * part / piece {
+					time.Sleep(perPart * piece / part)
+					_, _ = conn.Write(make([]byte, piece))
+				}
+				_, _ = io.WriteString(conn, "\r\n0\r\n\r\n")
+			})
+			response, _ := io.ReadAll(conn)
+			item, _, _ := n.store.Get([]byte("k"))
+			if strings.HasPrefix(string(response), "HTTP/1.1 200") != want || (len(item.Value) == parts*part) != want {
+				t.Errorf("with %v for each part, %d bytes were stored, and the response is %q", perPart, len(item.Value), response)
+			}
+		})
+	}
 }
