@@ -84,6 +84,9 @@ func (c *Client) sendAdmitted(at int, r request, httpRequest *http.Request, conn
 	defer c.leaveIfSilent(ctx, at, r, conn, leave)()
 	response, err := c.http.Do(httpRequest)
 	if err == nil {
+		if s := conn.slot.Load(); s != nil && response.Close {
+			s.free.Reset(0) // no request can share this connection, as behind a proxy without keep-alive
+		}
 		return response, nil
 	}
 	err = cause(ctx, err)

@@ -42,6 +42,19 @@ func TestBurstSharesConnectionsAndSessions(t *testing.T) {
 	}
 }
 
+func TestProxyWithoutKeepAliveIsNotPaced(t *testing.T) {
+	n := &network{roundTrip: 100 * time.Microsecond, addresses: 1, handler: func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Connection", "close")
+	}}
+	n.run(t, "reads", func(t *testing.T, c *client.Client) {
+		began := time.Now()
+		burst(t, 500, func() error { return errorOf(c.Metrics(t.Context())) })
+		if took := time.Since(began); took > 50*time.Millisecond {
+			t.Errorf("the burst took %v", took)
+		}
+	})
+}
+
 func TestBurstLeavesUnreachableNodeTogether(t *testing.T) {
 	n := &network{roundTrip: time.Millisecond, refused: "127.0.0.1:1"}
 	n.run(t, "reads", func(t *testing.T, c *client.Client) {
