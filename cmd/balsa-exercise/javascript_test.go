@@ -52,9 +52,10 @@ func TestOnlyReportedLinesAreShown(t *testing.T) {
 		truncates = "s.Log.length = m.Prev.Index + 1\n" + appends
 		throws    = "s.missing.field = 1\n" + replies
 		resets    = "this.resetTimer() // always\n" + replies
+		condition = "this.actions.push({Do: 'Line', File: 'server.mjs', Line: Number(new Error().stack.match(/:(\\d+):/)[1]), Result: true, State: structuredClone(s)}) // reported\n"
 		file      = "File: 'server.mjs'"
 	)
-	reported := regexp.MustCompile(`this\.(send|save|resetTimer|answer)\(|s\.missing`)
+	reported := regexp.MustCompile(`this\.(send|save|resetTimer|answer)\(|s\.missing|// reported`)
 	for name, test := range map[string]struct {
 		edits []string
 		// faulty is in the line of the mistake, and shown in the line of the last step.
@@ -68,6 +69,8 @@ func TestOnlyReportedLinesAreShown(t *testing.T) {
 		"a change before a line with State": {
 			[]string{"m.LeaderCommit, end", "m.LeaderCommit, s.Log.length - 1", file, file + ", State: structuredClone(this.s)"}, "", "Success: true",
 		},
+		"a change before a condition":     {[]string{"if (m.Success) {", "s.MatchIndex[m.From] = s.Log.length - 1\n" + condition + "if (m.Success) {"}, "", ""},
+		"an exception after a condition":  {[]string{replies, condition + throws, "server.report(error, 1)", ""}, "", ""},
 		"an exception":                    {[]string{replies, throws}, "s.missing", "s.missing"},
 		"an exception with the only line": {[]string{replies, throws, "this.report(new Error(), 3)", ""}, "s.missing", "s.missing"},
 		"an exception without its line":   {[]string{replies, throws, "server.report(error, 1)", ""}, "", ""},
@@ -99,11 +102,28 @@ func TestWrongMessageIsShownWhenItIsSent(t *testing.T) {
 		"not with the Kind and Data":      {"s.Log.slice(next)", "s.Log.slice(next).map(e => ({...e, Data: ''}))"},
 		"sends LeaderCommit=2":            {"LeaderCommit: s.CommitIndex", "LeaderCommit: s.Log.length - 1"},
 		"sends LeaderCommit=0":            {"LeaderCommit: s.CommitIndex, ", ""},
+		"a heartbeat with Prev=0/t0":      {"Prev: this.entryID(next - 1)", "Prev: this.entryID(next < s.Log.length ? next - 1 : 0)"},
+		"its RequestVote with Term=1":     {"{LastLog:", "{Term: this.s.CurrentTerm - 1, LastLog:"},
 		"with Term=1":                     {"Round: this.round", "Round: this.round, Term: s.Log[next - 1].Term"},
 	} {
 		r, _, code := checkJavaScript(t, edits...)
-		if f := r.Failure; f == nil || !strings.Contains(f.Detail, want) || !strings.Contains(code[f.Steps[len(f.Steps)-1].Line], "this.send(p, 'AppendEntries'") {
+		if f := r.Failure; f == nil || !strings.Contains(f.Detail, want) || !strings.Contains(code[f.Steps[len(f.Steps)-1].Line], "this.send(p, ") {
 			t.Errorf("want %q, in the step and the line that send the message: %+v", want, f)
+		}
+	}
+}
+
+func TestHarmlessMessageFailsNoStageAndHidesNoMistake(t *testing.T) {
+	level.CI(t)
+	const noop = "this.append('no-op', '')"
+	wrongPrev := []string{noop, "for (const p of this.peers) this.send(p, 'AppendEntries', {Prev: {...this.last(), Term: s.CurrentTerm}})\n" + noop}
+	for want, edits := range map[string][]string{
+		`"solved": true`:                  nil,
+		"A leader commits an entry only":  {"this.majority(p => s.MatchIndex[p] >= n)", "true"},
+		"that accepts the message raises": {"Math.min(m.LeaderCommit, end)", "0"},
+	} {
+		if r, out, _ := checkJavaScript(t, append(edits, wrongPrev...)...); !strings.Contains(out, want) {
+			t.Errorf("want %q: %+v", want, r.Failure)
 		}
 	}
 }
@@ -113,12 +133,13 @@ func TestNullIsReportedAsNull(t *testing.T) {
 	for want, edits := range map[string][]string{
 		"reports MatchIndex=null":            {"MatchIndex: end", "MatchIndex: NaN"},
 		"null for LeaderCommit (n1, step 3)": {"LeaderCommit: s.CommitIndex", "LeaderCommit: NaN"},
-		"null for Prev.Term":                 {"Prev: this.entryID(next - 1)", "Prev: {Index: next - 1, Term: NaN}"},
+		"Prev=1/tnull":                       {"Prev: this.entryID(next - 1)", "Prev: {Index: next - 1, Term: NaN}"},
 		"null for NextIndex[n2]":             {"s.MatchIndex[m.From] + 1", "NaN"},
 		"null for Log[…].Index":              {"{Index: this.s.Log.length,", "{Index: NaN,"},
+		"Success=false RejectedPrev=null":    {"RejectedPrev: m.Prev.Index", "RejectedPrev: NaN"},
 		"null for To":                        {"this.send(p, 'RequestVote'", "this.send(NaN, 'RequestVote'"},
 	} {
-		if r, _, _ := checkJavaScript(t, edits...); r.Failure == nil || !strings.Contains(r.Failure.Detail, want) {
+		if r, out, _ := checkJavaScript(t, edits...); r.Failure == nil || !strings.Contains(out, want) {
 			t.Errorf("want %q: %+v", want, r.Failure)
 		}
 	}

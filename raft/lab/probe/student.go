@@ -45,13 +45,19 @@ func Watch(method func(), importance func() int) {
 		}
 		if s, found := panicking(p); found {
 			strongest, cause = math.MaxInt, s
-			p = fmt.Sprintf("%v (%s:%d)", p, path.Base(s.describe().File), s.describe().Lines[s.line].Number)
+			p = fmt.Sprintf("%v (%s:%d)", p, s.describe().inFolder(), s.describe().Lines[s.line].Number)
 		} else {
 			cause = statement{} // it would be mistaken for the line of the panic
 		}
 		panic(p)
 	}()
 	method()
+}
+
+// inFolder returns the path of a function's file within the student's folder.
+func (f Function) inFolder() string {
+	_, file, _ := strings.Cut(f.File, "/")
+	return file
 }
 
 // panicking returns the innermost statement of the student on the stack. The record does not
@@ -83,7 +89,7 @@ func eventsAround(file string, number int) iter.Seq2[event, int] {
 		for i := reached - 1; i >= max(0, reached-maxEvents); i-- {
 			e := events[i%maxEvents]
 			f := e.describe()
-			if line := number - f.Lines[0].Number; path.Base(f.File) == file && line >= 0 && line < len(f.Lines) && !yield(e, line) {
+			if line := number - f.Lines[0].Number; f.inFolder() == file && line >= 0 && line < len(f.Lines) && !yield(e, line) {
 				return
 			}
 		}

@@ -2,7 +2,6 @@ package effects
 
 import (
 	"fmt"
-	"path"
 	"strings"
 
 	"balsa/raft/lab/probe"
@@ -104,5 +103,6 @@ func Code(line string, step func()) string {
 
 // LineOf returns the place of a decision, such as server.go:57.
 func LineOf(d *probe.Decision) string {
-	return fmt.Sprintf("%s:%d", path.Base(d.File), d.Lines[d.Highlighted].Number)
+	_, file, _ := strings.Cut(d.File, "/") // without the student's folder
+	return fmt.Sprintf("%s:%d", file, d.Lines[d.Highlighted].Number)
 }

@@ -2,9 +2,11 @@ package judge
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"balsa/raft"
+	"balsa/raft/sim"
 )
 
 // A message that contradicts its sender's state can be harmless: after a wrong Prev, the leader may
@@ -14,38 +16,39 @@ import (
 // wrongMessage is a message that contradicts the state of its sender.
 type wrongMessage struct {
 	*failure
+	message *flight
 	// step counts from 1.
 	step int
-	// explains reports whether a failure can be a consequence.
-	explains func(*failure) bool
 }
 
-func inReplication(f *failure) bool { return f.rule.chapter == replicates.chapter }
+// consequences are the rules that can seem broken, by the rule that a message breaks.
+var consequences = map[*rule][]*rule{
+	sendsTerm:     {campaigns, grantsVote, wins, heartbeats, needsMajority, oneVote, saves, quiet, replicates, commits, learnsCommit},
+	sendsOwnLog:   {quiet, replicates, commits, learnsCommit, answersReads, nextInRange, appendOnly, appendsOnce, reportsMatch, commitsKnown},
+	nextInRange:   {quiet, replicates, commits, learnsCommit, answersReads},
+	sendsFromNext: {learnsCommit},
+	sendsCommit:   {learnsCommit},
+	limitsCommit:  {leaderFirst, commitsKnown},
+}
 
 // checkMessages compares the messages of a step with the state of their sender.
 func (s step) checkMessages() {
 	for _, m := range s.sent {
-		if f, explains := s.checkMessage(m.Message); f != nil {
-			s.c.wrongMessages = append(s.c.wrongMessages, wrongMessage{f, len(s.c.moves), explains})
+		if f := s.checkMessage(m.Message); f != nil {
+			s.c.wrongMessages = append(s.c.wrongMessages, wrongMessage{f, m, len(s.c.moves)})
 		}
 	}
 }
 
-func (s step) checkMessage(m raft.Message) (_ *failure, explains func(*failure) bool) {
+func (s step) checkMessage(m raft.Message) *failure {
 	now := s.now
 	if refusesOld := s.received.Body != nil && s.received.Term < now.CurrentTerm; m.Term != now.CurrentTerm && !refusesOld {
-		f := sendsTerm.broken("%s sends its %s with Term=%d, but its CurrentTerm is %d", now.ID, kindOf(m), m.Term, now.CurrentTerm)
-		return s.here(f, changes(hasSent(m))), func(f *failure) bool {
-			return f.violation != nil && f.rule != stops || f.expected && f.rule.chapter <= replicates.chapter
-		}
+		return s.here(sendsTerm.broken("%s sends its %s with Term=%d, but its CurrentTerm is %d", now.ID, kindOf(m), m.Term, now.CurrentTerm), changes(hasSent(m)))
 	}
 	if request, ok := m.Body.(*raft.AppendEntries); ok && now.Role == raft.Leader {
-		if f := s.checkEntries(m, request); f != nil {
-			return f, inReplication
-		}
-		return s.checkLeaderCommit(m, request)
+		return cmp.Or(s.checkEntries(m, request), s.checkCommit(m, request))
 	}
-	return nil, nil
+	return nil
 }
 
 func (s step) checkEntries(m raft.Message, request *raft.AppendEntries) *failure {
@@ -74,20 +77,22 @@ func (s step) ownEntry(i raft.Index) string {
 	return "its own entry at that index is " + s.now.Log[i].ID().String()
 }
 
-func (s step) checkLeaderCommit(m raft.Message, request *raft.AppendEntries) (_ *failure, explains func(*failure) bool) {
+// checkCommit checks that a message lets the follower commit neither too much nor too little.
+func (s step) checkCommit(m raft.Message, request *raft.AppendEntries) *failure {
+	now, r := s.now, limitsCommit
 	// A leader may leave out what the follower could not commit anyway, as etcd does.
-	least := min(s.before.CommitIndex, s.before.MatchIndex[m.To], s.now.MatchIndex[m.To], request.Prev.Index+raft.Index(len(request.Entries)))
-	var r *rule
-	switch {
-	case request.LeaderCommit > s.now.CommitIndex:
-		r, explains = limitsCommit, func(f *failure) bool { return f.rule == leaderFirst || f.rule == commitsKnown }
-	case request.LeaderCommit < least:
-		r, explains = sendsCommit, func(f *failure) bool { return f.rule == learnsCommit }
+	switch least := min(s.before.CommitIndex, s.before.MatchIndex[m.To], now.MatchIndex[m.To]); {
+	case request.LeaderCommit > now.CommitIndex:
+	case len(request.Entries) == 0 && request.Prev.Index < least:
+		f := sendsFromNext.broken("%s sends a heartbeat with Prev=%s to %s, but its MatchIndex[%s] is %d", now.ID, request.Prev, m.To, m.To, now.MatchIndex[m.To])
+		return s.here(f, changes(hasSent(m)))
+	case request.LeaderCommit < min(least, request.Prev.Index+raft.Index(len(request.Entries))):
+		r = sendsCommit
 	default:
-		return nil, nil
+		return nil
 	}
-	f := r.broken("%s sends LeaderCommit=%s to %s, but its CommitIndex is %d", s.now.ID, showIndex(request.LeaderCommit), m.To, s.now.CommitIndex)
-	return s.here(f, blame{values: []value{hasSent(m)}, field: "LeaderCommit"}), explains
+	f := r.broken("%s sends LeaderCommit=%s to %s, but its CommitIndex is %d", now.ID, showIndex(request.LeaderCommit), m.To, now.CommitIndex)
+	return s.here(f, blame{values: []value{hasSent(m)}, field: "LeaderCommit"})
 }
 
 // hasSent tells one message of a step from the others.
@@ -100,15 +105,31 @@ func hasSent(m raft.Message) value {
 	}
 }
 
-// upToCause returns a failed run up to the first wrong message that explains it, or else the whole run.
+// upToCause returns a failed run up to the wrong message that explains it, or else the whole run.
 func (c *cluster) upToCause() *cluster {
-	for _, m := range c.wrongMessages {
-		if m.explains(c.failure) {
-			shorter := newCluster(c.stage, len(c.nodes))
-			shorter.repeat(c.moves[:m.step], false)
-			shorter.failure = m.failure
-			return shorter
-		}
+	i := slices.IndexFunc(c.wrongMessages, c.isExplainedBy)
+	if i < 0 {
+		return c
 	}
-	return c
+	broken := c.wrongMessages[i].rule
+	first := c.wrongMessages[slices.IndexFunc(c.wrongMessages, func(m wrongMessage) bool { return m.rule == broken })]
+	shorter := newCluster(c.stage, len(c.nodes))
+	shorter.repeat(c.moves[:first.step], false)
+	if shorter.failure = first.failure; first.step < len(c.moves) {
+		shorter.failure.detail += ". The run fails later: " + c.failure.detail
+	}
+	return shorter
+}
+
+func (c *cluster) isExplainedBy(wrong wrongMessage) bool {
+	later := c.moves[wrong.step:]
+	switch {
+	case !slices.Contains(consequences[wrong.rule], c.failure.rule):
+		return false
+	case c.failure.expected: // a correct heartbeat would have ended the stall
+		return !slices.ContainsFunc(later, func(m move) bool { return m.verb == sim.Ticks })
+	}
+	return len(later) == 0 || slices.ContainsFunc(later, func(m move) bool {
+		return (m.verb == sim.Deliver || m.verb == sim.Copy) && m.origin == wrong.message.origin && wrong.message.is(m.node, m.to, m.kind)
+	})
 }

@@ -117,7 +117,7 @@ func (c *cluster) forStudent(text string) string {
 func (f *Failure) addRun(c *cluster, stage int, m mistake) {
 	run, err := lab.Replay(c.scenario(), strings.Join(c.lines, "\n"), "")
 	for i, event := range c.events {
-		s := Step{Event: event}
+		s := Step{Event: c.asSent(c.senderOf(c.moves[i]), event)}
 		if i+1 < len(run.Steps) {
 			s.Result = c.forStudent(run.Steps[i+1].View.Step.Heading)
 			if s.Result == "Nothing changes." {
@@ -131,6 +131,7 @@ func (f *Failure) addRun(c *cluster, stage int, m mistake) {
 				s.Line = effects.LineOf(d)
 			}
 		}
+		s.Result = c.asSent(i+1, s.Result)
 		f.Steps = append(f.Steps, s)
 	}
 	f.addMistake(m, c.failure.panics)

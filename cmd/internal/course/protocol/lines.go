@@ -69,8 +69,8 @@ func (s *source) number(f function) int32 {
 	described := probe.Function{File: path.Join(s.folder, f.File), Name: cmp.Or(f.Function, "a line")}
 	texts := strings.Split(s.read(f.File), "\n")
 	texts = texts[min(f.First-1, len(texts)):min(f.Last, len(texts))]
+	indent := leastIndent(texts)
 	for i, text := range texts {
-		indent := texts[0][:len(texts[0])-len(strings.TrimLeft(texts[0], " \t"))]
 		described.Lines = append(described.Lines, probe.Line{Number: f.First + i, Text: withTabs(strings.TrimPrefix(text, indent))})
 		described.Points = append(described.Points, probe.Point{Lines: []int{i}}, probe.Point{Lines: []int{i}}, probe.Point{})
 	}
@@ -85,6 +85,18 @@ func (s *source) publish() {
 	probe.Generated = string(text)
 }
 
+// leastIndent returns the shortest indentation among the lines that are not blank.
+func leastIndent(lines []string) (least string) {
+	found := false
+	for _, text := range lines {
+		code := strings.TrimLeft(text, " \t")
+		if indent := text[:len(text)-len(code)]; code != "" && (!found || len(indent) < len(least)) {
+			least, found = indent, true
+		}
+	}
+	return least
+}
+
 // withTabs indents a line as the lab expects it.
 func withTabs(text string) string {
 	code := strings.TrimLeft(text, " ")
@@ -95,25 +107,31 @@ func withTabs(text string) string {
 type trace struct {
 	source *source
 	calls  map[frame]probe.Call
-	// recorded is set if the last line that was reported is in the record, and acted if it has called the host.
-	recorded, acted bool
+	// recorded is set if the last line that was reported is in the record.
+	recorded bool
+	// completed is set if that line has evidently run to its end, and so has thrown no exception.
+	completed bool
 	// afterAction is set if the host has been called since that line.
 	afterAction bool
 }
 
 // passed notes that an action has been handled.
 func (t *trace) passed(do action) {
+	if t.source == nil {
+		return
+	}
 	if do.Do == "Line" {
-		t.acted, t.afterAction = t.afterAction, false
+		// In a program that adds a line to each action, this line is the action's.
+		t.completed, t.afterAction = do.Result != nil || t.afterAction && !t.source.omitsLines, false
 		return
 	}
 	t.end()
-	t.afterAction = true
+	t.completed, t.afterAction = true, true
 }
 
-// end notes that no more lines follow the last action.
+// end notes that no line follows the last action.
 func (t *trace) end() {
-	if t.afterAction && t.source != nil {
+	if t.afterAction {
 		t.source.omitsLines = true
 	}
 }
@@ -136,7 +154,7 @@ func (t *trace) record(l line, result any) {
 		return
 	}
 	if isCondition {
-		effects.Evaluated(fmt.Sprint(path.Base(l.File), ":", l.Line), l.Fields, holds) // the program has inverted it
+		effects.Evaluated(fmt.Sprint(path.Clean(l.File), ":", l.Line), l.Fields, holds) // the program has inverted it
 	}
 	if l.Line == 0 {
 		panic(invalid("the number of a Line is missing, null or 0"))
@@ -187,10 +205,10 @@ func (t *trace) blame(p any, actions []action) any {
 	return t.panicOf(fmt.Sprint(p))
 }
 
-// exception returns the panic for an answer with Panic. Its last line should be the one that has thrown. But if
-// a program adds a line to each action and none to its exception, that line is innocent.
+// exception returns the panic for an answer with Panic. Its last line should be the one that has thrown,
+// but the program may have left that line out.
 func (t *trace) exception(text string) any {
-	t.recorded = t.recorded && !t.afterAction && (!t.acted || t.source.omitsLines)
+	t.recorded = t.recorded && !t.completed
 	return t.panicOf(text)
 }
 
