@@ -177,9 +177,9 @@ func inspectStep(t *testing.T, page *browser.Page) {
 	}
 	expect("#source h2", "Decided by n1: ")
 	expect("[data-server='3'] .next", "nextIndex 3")
-	expect("#message output", "success false")
+	expect("#message output", "Success false")
 	browser.Evaluate[bool](page, "document.querySelector('#next [data-action^=\"deliver n1>n3\"]').dispatchEvent(new Event('focusin', {bubbles: true}))")
-	expect("#message output", "prevLogIndex 2, prevLogTerm 2")
+	expect("#message output", "Prev 2/t2 (prevLogIndex 2, prevLogTerm 2)")
 
 	browser.Evaluate[bool](page, "location.hash = '07-figure-8/36', true")
 	page.WaitFor("document.getElementById('count').textContent === '36 of 40'")

@@ -7,38 +7,39 @@ import (
 	"balsa/raft"
 )
 
-// messageFields returns the kind and the fields of a message. Those of Figures 2 and 13 of the
-// paper have its names, and the others follow after a semicolon.
+// messageFields returns the kind and the fields of a message. They have the names that the book and
+// the code use, with the paper's in parentheses if it uses other words. Fields that the paper lacks
+// follow after a semicolon.
 func messageFields(m raft.Message) string {
 	fields := func(kind, format string, args ...any) string {
-		return fmt.Sprintf("%s: term %d", kind, m.Term) + fmt.Sprintf(format, args...)
+		return fmt.Sprintf("%s: Term %d", kind, m.Term) + fmt.Sprintf(format, args...)
 	}
 	switch b := m.Body.(type) {
 	case *raft.RequestVote:
-		return fields(choose(b.PreVote, "PreVote", "RequestVote"), ", candidateId %s, lastLogIndex %d, lastLogTerm %d",
-			m.From, b.LastLog.Index, b.LastLog.Term)
+		return fields(choose(b.PreVote, "PreVote", "RequestVote"), ", From %s (candidateId), LastLog %s (lastLogIndex %d, lastLogTerm %d)",
+			m.From, b.LastLog, b.LastLog.Index, b.LastLog.Term)
 	case *raft.RequestVoteReply:
-		return fields(choose(b.PreVote, "PreVote reply", "RequestVote reply"), ", voteGranted %t", b.Granted)
+		return fields(choose(b.PreVote, "PreVoteReply", "RequestVoteReply"), ", Granted %t (voteGranted)", b.Granted)
 	case *raft.AppendEntries:
-		return fields("AppendEntries", ", leaderId %s, prevLogIndex %d, prevLogTerm %d, entries [%s], leaderCommit %d%s",
-			m.From, b.Prev.Index, b.Prev.Term, entryIDs(b.Entries), b.LeaderCommit, beyondPaper(round(b.Round)))
+		return fields("AppendEntries", ", From %s (leaderId), Prev %s (prevLogIndex %d, prevLogTerm %d), Entries [%s], LeaderCommit %d%s",
+			m.From, b.Prev, b.Prev.Index, b.Prev.Term, entryIDs(b.Entries), b.LeaderCommit, beyondPaper(round(b.Round)))
 	case *raft.AppendEntriesReply:
-		return fields("AppendEntries reply", ", success %t%s", b.Success, beyondPaper(
-			choose(b.Success, fmt.Sprintf("matchIndex %d", b.MatchIndex), ""),
-			choose(b.RejectedPrev > 0, fmt.Sprintf("rejected prevLogIndex %d", b.RejectedPrev), ""),
-			choose(b.Hint.Index > 0, "hint "+b.Hint.String(), ""), round(b.Round)))
+		return fields("AppendEntriesReply", ", Success %t%s", b.Success, beyondPaper(
+			choose(b.Success, fmt.Sprintf("MatchIndex %d", b.MatchIndex), ""),
+			choose(b.RejectedPrev > 0, fmt.Sprintf("RejectedPrev %d", b.RejectedPrev), ""),
+			choose(b.Hint.Index > 0, "Hint "+b.Hint.String(), ""), round(b.Round)))
 	case *raft.InstallSnapshot:
-		return fields("InstallSnapshot", ", leaderId %s, lastIncludedIndex %d, lastIncludedTerm %d",
-			m.From, b.Snapshot.Last.Index, b.Snapshot.Last.Term)
+		return fields("InstallSnapshot", ", From %s (leaderId), Snapshot.Last %s (lastIncludedIndex %d, lastIncludedTerm %d)",
+			m.From, b.Snapshot.Last, b.Snapshot.Last.Index, b.Snapshot.Last.Term)
 	case *raft.ReadIndex:
-		return fields("ReadIndex", ", id %d", b.ID)
+		return fields("ReadIndex", ", ID %d", b.ID)
 	case *raft.ReadIndexReply:
-		return fields("ReadIndex reply", ", id %d, readIndex %d", b.ID, b.Index)
+		return fields("ReadIndexReply", ", ID %d, Index %d", b.ID, b.Index)
 	}
 	return fields(m.Body.String(), "")
 }
 
-func round(n uint64) string { return choose(n > 0, "round "+number(n), "") }
+func round(n uint64) string { return choose(n > 0, "Round "+number(n), "") }
 
 // beyondPaper lists the fields that are not empty.
 func beyondPaper(fields ...string) string {

@@ -213,7 +213,7 @@ func TestMessagesInFlightCanBeDelivered(t *testing.T) {
 	t.Error("messages are in flight after 100 deliveries")
 }
 
-func TestMessagesHaveFieldsOfPaper(t *testing.T) {
+func TestMessagesHaveFieldsOfBookAndPaper(t *testing.T) {
 	var got []string
 	for _, m := range readRun(t, "lessons/log-repair").Steps[12].View.Messages {
 		if m.Fields != "" && (m.From == 3 || m.To == 3) {
@@ -221,8 +221,8 @@ func TestMessagesHaveFieldsOfPaper(t *testing.T) {
 		}
 	}
 	want := []string{
-		"AppendEntries: term 5, leaderId n1, prevLogIndex 3, prevLogTerm 2, entries [4/t4 5/t4], leaderCommit 0; not in Figure 2: round 1",
-		"AppendEntries reply: term 5, success false; not in Figure 2: rejected prevLogIndex 3, hint 2/t2, round 1",
+		"AppendEntries: Term 5, From n1 (leaderId), Prev 3/t2 (prevLogIndex 3, prevLogTerm 2), Entries [4/t4 5/t4], LeaderCommit 0; not in Figure 2: Round 1",
+		"AppendEntriesReply: Term 5, Success false; not in Figure 2: RejectedPrev 3, Hint 2/t2, Round 1",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("the message that has arrived and its reply are %q, want %q", got, want)
