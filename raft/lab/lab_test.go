@@ -132,6 +132,18 @@ func TestLessonsAskQuestionsEarly(t *testing.T) {
 	}
 }
 
+// The book leaves pre-votes out until chapter 8, and its links lead into any lesson.
+func TestLessonsExplainPreVotes(t *testing.T) {
+	polls := func(s view.Server) bool { return s.Role == "pre-candidate" }
+	for _, run := range scriptRuns(t) {
+		steps := run.Steps[run.Start:]
+		first := slices.IndexFunc(steps, func(s Step) bool { return !s.Brief && slices.ContainsFunc(s.View.Servers, polls) })
+		if run.lesson && first >= 0 && !strings.Contains(steps[first].Text, "pre-vote") {
+			t.Errorf("%s stops at a pre-vote in step %d, and does not explain it", run.Name, run.Start+first)
+		}
+	}
+}
+
 // The book links to scripts in the lab, so the lab must show what their files explain.
 func TestScriptsShowTheirComments(t *testing.T) {
 	files, err := filepath.Glob("../testdata/scripts/*")
