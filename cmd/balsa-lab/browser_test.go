@@ -14,12 +14,19 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
-// testPage uses the lab as a reader would who has only a keyboard.
-func testPage(t *testing.T, dir string) {
+// openLab serves the lab, and opens its first lesson.
+func openLab(t *testing.T, dir string) *browser.Page {
+	t.Helper()
 	server := httptest.NewServer(http.FileServer(http.Dir(dir)))
 	t.Cleanup(server.Close)
 	page := browser.Open(t, server.URL+"/#")
 	page.WaitFor("document.body.dataset.ready")
+	return page
+}
+
+// testPage uses the lab as a reader would who has only a keyboard.
+func testPage(t *testing.T, dir string) {
+	page := openLab(t, dir)
 
 	runs := browser.Evaluate[[]struct{ Name, Group string }](page,
 		`fetch('index.json').then(r => r.json()).then(i => i.groups.flatMap(g => g.runs.map(r => ({Name: r.name, Group: g.title}))))`)

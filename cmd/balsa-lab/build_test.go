@@ -21,7 +21,7 @@ const maxSimulatorSize = 1_780_000
 
 // maxPageSize limits the source of the page and of the renderer. It is small because nothing
 // in it is generated and no framework is needed.
-const maxPageSize = 67_000
+const maxPageSize = 76_000
 
 // The lab is built once, because that takes long.
 func TestLab(t *testing.T) {
@@ -36,6 +36,7 @@ func TestLab(t *testing.T) {
 	t.Run("prints the book", func(t *testing.T) { testPrint(t, dir) })
 	t.Run("begins with chapter 0", func(t *testing.T) { testIntro(t, dir) })
 	t.Run("works in a browser", func(t *testing.T) { testPage(t, dir) })
+	t.Run("has labels that cover nothing", func(t *testing.T) { testLabels(t, dir) })
 }
 
 func testFiles(t *testing.T, dir string) {

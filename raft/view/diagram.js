@@ -14,8 +14,9 @@ import {escape, termClass, text} from './svg.js'
 export function diagram(view, width, height = 440) {
   const at = layout(view, width, height)
   const lanes = view.servers.map((server, i) => lane(view, server, at, at.top + i * (at.lane + at.gap)))
+  const cuts = partitions(view, at).map(y => `<path class="partition" d="M${at.past} ${y}H${at.now || at.width}"/>`)
   return `<svg class="diagram${at.narrow ? ' narrow' : ''}" viewBox="0 0 ${width} ${at.height}" width="${width}" height="${at.height}" aria-hidden="true">` +
-    timeLabels(view, at) + indexLabels(view, at) + lanes.join('') + past(view, at) + partition(view, at) + pending(view, at) +
+    timeLabels(view, at) + indexLabels(view, at) + lanes.join('') + past(view, at) + cuts.join('') + pending(view, at) +
     requests(view, at) + writes(view, at) + committed(view, at) + '</svg>'
 }
 
@@ -25,8 +26,8 @@ function layout(view, width, height) {
   const count = view.servers.length
   const at = {
     width, narrow, top: 24, gap: 6,
-    lane: narrow ? 56 : view.live ? 68 : Math.max(45, Math.min(122, Math.floor((height - 66) / count) - 6)),
-    past: narrow && !view.live ? 0 : narrow ? 98 : 136,
+    lane: narrow ? count > 5 && !view.live ? 48 : 56 : view.live ? 68 : Math.max(45, Math.min(122, Math.floor((height - 66) / count) - 6)),
+    past: narrow && !view.live ? 0 : narrow ? 98 : view.live ? 136 : 142,
   }
   at.bottom = at.top + count * (at.lane + at.gap) - at.gap
   at.height = at.bottom + (view.live ? 70 : 42)
@@ -65,7 +66,7 @@ function lane(view, server, at, y) {
 function caption(view, server, at, y) {
   const name = (view.live && !at.narrow ? 'node ' : 'n') + server.id
   const note = votes(view, server, at) || role(server, view.live, at.narrow)
-  if (!view.live) return disc(server, 26, y) + text(52, y - 2, name, 'name') + text(52, y + 14, note, 'note')
+  if (!view.live) return disc(server, 21, y) + text(43, y - 2, name, 'name') + text(43, y + 14, note, 'note')
   return disc(server, 26, y, server.id < 100 ? server.id : '') + text(52, y - 9, name, 'name') + text(52, y + 7, note, 'note') +
     (server.up && server.term ? text(52, y + 21, 'term ' + server.term, 'note') : '')
 }
@@ -83,7 +84,7 @@ export function disc(server, x, y, label = server.term) {
 function role(server, live, narrow) {
   if (!server.up) return live ? server.member ?? '' : 'down'
   if (live) return server.member ?? 'not a member'
-  if (server.role === 'leader') return 'leader'
+  if (narrow && server.role === 'pre-candidate') return 'pre-vote' // a pending message would cover the longer word
   if (server.role !== 'follower') return server.role
   return narrow ? 'follower' : server.leader ? `follows n${server.leader}` : 'no leader'
 }
@@ -124,16 +125,15 @@ export function inFlight(view) {
 }
 
 function button(m, number, x, y, width, narrow) {
-  const label = narrow ? m.text : `<tspan class="number">${number}</tspan> ${escape(m.text)}`
+  const label = narrow ? m.text : `<tspan class="number">${number} </tspan>${escape(m.text)}`
   return `<g class="message ${termClass(m.term)}" data-action="${escape(m.action)}"><title>${escape(m.text)}: click to deliver</title>` +
-    `<rect x="${x}" y="${y + 1}" width="${width}" height="21" rx="10.5"/><text x="${x + 11}" y="${y + 16}">${narrow ? escape(label) : label}</text></g>`
+    `<rect x="${x}" y="${y + 1}" width="${width}" height="21" rx="10.5"/><text x="${x + width / 2}" y="${y + 16}" text-anchor="middle">${narrow ? escape(label) : label}</text></g>`
 }
 
-// partition draws a broken bar between neighbouring lanes that cannot communicate.
-function partition(view, at) {
+// partitions returns the vertical position of each gap between lanes that cannot communicate.
+export function partitions(view, at) {
   const cut = (a, b) => view.cut?.some(l => l.from === a && l.to === b || l.from === b && l.to === a)
-  return view.servers.slice(1).map((server, i) => cut(view.servers[i].id, server.id)
-    ? `<path class="partition" d="M${at.past} ${at.top + (i + 1) * (at.lane + at.gap) - at.gap / 2}H${at.now || at.width}"/>` : '').join('')
+  return view.servers.slice(1).flatMap((server, i) => cut(view.servers[i].id, server.id) ? [at.top + (i + 1) * (at.lane + at.gap) - at.gap / 2] : [])
 }
 
 // describe describes a server in words, for readers who do not see the diagram.

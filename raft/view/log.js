@@ -21,8 +21,9 @@ export function logColumns(view, usual, most) {
 
 export function indexLabels(view, at) {
   if (view.live) return at.narrow ? '' : text(at.log, 15, 'recent log, by term', 'note')
-  let out = at.narrow ? '' : text(at.log - 12, 15, 'log', 'note', 'end')
-  for (let i = 0; i < at.columns; i++) out += text(at.log + (i + 0.5) * at.cell, 15, at.first + i, 'note', 'middle')
+  const word = at.cell < 52 ? '' : 'entry '
+  let out = at.narrow || word ? '' : text(at.log - 12, 15, 'log', 'note', 'end')
+  for (let i = 0; i < at.columns; i++) out += text(at.log + (i + 0.5) * at.cell, 15, word + (at.first + i), 'note', 'middle')
   return out
 }
 

@@ -1,14 +1,15 @@
 // The past on the left of the diagram: the role and term of each server, the messages, and
 // the requests of the clients.
 
-import {middle} from './diagram.js'
-import {termClass, text} from './svg.js'
+import {middle, partitions} from './diagram.js'
+import {besideLine, labelWidth, nearDot, place} from './labels.js'
+import {escape, termClass, text} from './svg.js'
 
 // x returns the position of a time. The steps of a simulation are at equal distances,
-// because their order matters, not their duration.
+// because their order matters, not their duration. The first few are further apart, for their labels.
 function x(view, at, time) {
   if (view.live) return at.past + (at.now - at.past) * Math.max(0, time - view.start) / (view.time - view.start)
-  const distance = (at.now - at.past) / 9.3
+  const distance = (at.now - at.past - 32) / Math.max(5, view.time - view.start)
   return at.past + distance * (Math.max(time, view.start) - view.start)
 }
 
@@ -20,10 +21,11 @@ export function timeLabels(view, at) {
 
 export function past(view, at) {
   if (!at.now) return ''
-  const chain = view.live ? new Set() : why(view), taken = []
-  const dots = view.servers.map(s => marks(view, at, s, chain, taken)).join('')
-  const now = view.live ? '' : `<path class="now" d="M${at.now} ${at.top - 6}V${at.bottom + 28}"/>`
-  return view.servers.map(s => role(view, at, s)).join('') + messages(view, at, chain, taken, dots) + now
+  const roles = view.servers.map(s => role(view, at, s)).join(''), dots = marks(view, at)
+  if (view.live) return roles + dots.map(({point: [cx, y], label}) => text(Math.max(at.past, Math.min(cx + 2, at.now - label.length * 6.6)), y - 10, label, 'event')).join('')
+  const lines = messages(view, at), causes = lines.filter(l => l.kind === 'cause')
+  return roles + [...lines.filter(l => l.kind !== 'cause'), ...causes].map(line).join('') + dots.map(d => dot(d, causes)).join('') +
+    labels(dots, causes, obstacles(view, at, lines, dots)) + `<path class="now" d="M${at.now} ${at.top - 6}V${at.bottom + 6}"/>`
 }
 
 // role draws the line of a server: thick while it leads, broken while it campaigns.
@@ -50,68 +52,74 @@ function why(view) {
   return chain
 }
 
-// messages draws the messages below the dots of the servers, and their labels above them.
-function messages(view, at, chain, taken, dots) {
-  let faint = '', strong = '', labels = ''
-  for (const m of view.messages ?? []) {
-    if (m.from === m.to) continue
+// messages returns a line for each message between two servers.
+function messages(view, at) {
+  const chain = why(view)
+  return (view.messages ?? []).filter(m => m.from !== m.to).map(m => {
     const from = [x(view, at, m.sent), middle(view, at, m.from)], to = [m.arrived ? x(view, at, m.arrived) : at.now, middle(view, at, m.to)]
     if (m.sent < view.start) { // it began outside the picture
       const part = (view.start - m.sent) / (Math.max(m.arrived || view.time + 1, view.start + 1) - m.sent)
       from[1] += (to[1] - from[1]) * Math.min(part, 1)
     }
-    if (m.lost) { // it ends half way
-      const half = [(from[0] + to[0]) / 2, (from[1] + to[1]) / 2]
-      faint += `<path class="lost" d="M${from}L${half}m-4 -4l8 8m0 -8l-8 8"/>`
-    } else if (!m.arrived) {
-      faint += `<path class="flight ${termClass(m.term)}" d="M${from}L${to}"/>`
-    } else if (chain.has(m)) {
-      strong += `<path class="cause" d="M${from}L${to}"/>`
-      labels += pill(from, to, m.text, taken, at.now)
-    } else {
-      faint += `<path class="arrived" d="M${from}L${to}"/>`
-    }
+    const kind = m.lost ? 'lost' : !m.arrived ? `flight ${termClass(m.term)}` : chain.has(m) ? 'cause' : 'arrived'
+    const half = [(from[0] + to[0]) / 2, (from[1] + to[1]) / 2]
+    return {from, to: m.lost ? half : to, kind, label: m.text}
+  })
+}
+
+// marks returns a dot for each moment at which a server acted.
+function marks(view, at) {
+  return view.servers.flatMap(s => (s.marks ?? []).map(m =>
+    ({point: [x(view, at, m.time), middle(view, at, s.id)], label: m.text ?? '', current: m.time === view.time})))
+}
+
+// Lines and dots have a tooltip, because a crowded picture has no space for all labels.
+const tooltip = label => label ? `<title>${escape(label)}</title>` : ''
+
+function line({from, to, kind, label}) {
+  return `<path class="${kind}" d="M${from}L${to}${kind === 'lost' ? 'm-4 -4l8 8m0 -8l-8 8' : ''}">${tooltip(label)}</path>`
+}
+
+function dot({point: [cx, cy], label, current}, causes) {
+  const cause = causes.flatMap(l => [l.from, l.to]).some(end => end[0] === cx && end[1] === cy)
+  return (current ? `<circle class="halo" cx="${cx}" cy="${cy}" r="10"/>` : '') +
+    `<circle class="dot${current ? ' current' : cause ? ' cause' : ''}" cx="${cx}" cy="${cy}" r="${current ? 4.5 : 3.5}">${tooltip(label)}</circle>`
+}
+
+// obstacles returns everything that a label must not cover, including the columns on both sides.
+function obstacles(view, at, lines, dots) {
+  const row = (y, margin) => ({from: [at.past, y], to: [at.now, y], margin})
+  const column = centre => ({from: [centre, 0], to: [centre, at.bottom], margin: 50})
+  return [
+    column(at.past - 50), column(at.now + 48), ...partitions(view, at).map(y => row(y, 1.5)),
+    ...view.servers.map(s => row(middle(view, at, s.id), 5)),
+    ...lines.map(l => ({...l, margin: 2})),
+    ...lines.filter(l => l.kind === 'lost').map(l => ({from: l.to, to: l.to, margin: 5})),
+    ...dots.filter(d => d.current).map(d => ({from: d.point, to: d.point, margin: 11})),
+  ]
+}
+
+// labels places the latest labels first, because they matter most. The best place for a message's
+// label is directly behind its sender's dot: between two lines, it could belong to either.
+function labels(dots, causes, taken) {
+  const latest = dots.filter(d => d.label).sort((a, b) => b.point[0] - a.point[0])
+  const centres = ({label, from, to}) => {
+    const [best, ...shifted] = nearDot(label, from).filter(([, y]) => (y < from[1]) === (from[1] < to[1]))
+    return [best, ...besideLine(label, from, to), ...shifted]
   }
-  return faint + strong + dots + labels
-}
-
-// pill labels a message, at a place on its line that no other label has taken.
-function pill(from, to, label, taken, end) {
-  const half = label.length * 3.1 + 7
-  const places = [0.5, 0.38, 0.62, 0.27, 0.73, 0.18, 0.82].map(t => [from[0] + (to[0] - from[0]) * t, from[1] + (to[1] - from[1]) * t])
-  const free = places.find(p => p[0] + half < end && !taken.some(o => Math.abs(o[0] - p[0]) < half + o[2] + 3 && Math.abs(o[1] - p[1]) < 21))
-  if (!free) return ''
-  taken.push([...free, half])
-  return `<rect class="pill" x="${free[0] - half}" y="${free[1] - 9}" width="${2 * half}" height="18" rx="9"/>` + text(free[0], free[1] + 4, label, 'event', 'middle')
-}
-
-// marks draws the moments at which a server acted, with labels that do not overlap. It adds
-// the places of the labels to taken.
-function marks(view, at, server, chain, taken) {
-  const y = middle(view, at, server.id)
-  const causes = new Set([...chain].flatMap(m => [m.from === server.id ? m.sent : -1, m.to === server.id ? m.arrived : -1]))
-  let free = 0
-  return (server.marks ?? []).map(({time, text: label = ''}) => {
-    const cx = x(view, at, time), current = time === view.time && !view.live
-    const width = label.length * 6.6, centre = Math.min(cx, at.now - width / 2 - 2)
-    if (view.live) return text(Math.max(at.past, Math.min(cx + 2, at.now - width)), y - 10, label, 'event')
-    const above = !label || centre - width / 2 > free
-    if (label && above) free = centre + width / 2
-    if (label) taken.push([centre, above ? y - 18 : y + 18, width / 2])
-    const dot = `<circle class="dot${current ? ' current' : causes.has(time) ? ' cause' : ''}" cx="${cx}" cy="${y}" r="${current ? 4.5 : 3.5}"/>`
-    return (current ? `<circle class="halo" cx="${cx}" cy="${y}" r="10"/>` : '') + dot + text(centre, above ? y - 14 : y + 22, label, 'event', 'middle')
-  }).join('')
+  return latest.map(d => place(d.label, 'event', nearDot(d.label, d.point), taken)).join('') +
+    causes.toReversed().map(l => place(l.label, 'event sent', centres(l), taken)).join('')
 }
 
 // requests draws the clients' requests below the servers, from request to response.
 export function requests(view, at) {
   if (view.live || !at.now || !view.requests?.length) return ''
   const rows = [0, 0] // where the free part of each row begins
-  return text(52, at.bottom + 20, 'clients', 'label') + view.requests.slice(-6).map(r => {
+  return text(43, at.bottom + 20, 'clients', 'label') + view.requests.slice(-6).map(r => {
     const from = x(view, at, r.began), to = r.ended ? x(view, at, r.ended) : at.now
     const outcome = {done: ' ✓', failed: ': failed', waiting: ': waiting', unknown: ': no response'}[r.outcome]
-    const label = r.text + (r.result ? ' = ' + r.result : '') + outcome, width = label.length * 6.2 + 10
-    const inside = to - from > width + 12, before = !inside && from - width > Math.max(at.past, rows[0])
+    const label = r.text + (r.result ? ' = ' + r.result : '') + outcome, width = labelWidth(label) + 10
+    const inside = to - from > width + 12, before = !inside && (from - width > Math.max(at.past, rows[0]) || to + width > at.log)
     const begin = inside || !before ? from : from - width, end = inside || before ? to : to + width
     const row = rows.findIndex(free => begin >= free)
     if (row < 0) return ''

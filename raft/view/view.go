@@ -20,8 +20,8 @@
 //   - What only an observer of all servers can know is drawn outside the lanes.
 //
 // Files: view.go (the JSON types), diagram.js (the renderer: lanes and messages in flight),
-// past.js (the left side), log.js (the right side), svg.js (helpers), diagram.css (colours
-// for light and dark screens), draw.go (embeds these files).
+// past.js (the left side), log.js (the right side), labels.js (places labels), svg.js (helpers),
+// diagram.css (colours for light and dark screens), draw.go (embeds these files).
 package view
 
 // View is a cluster at one moment.
