@@ -176,7 +176,7 @@ func TestPythonIsShownInBrowser(t *testing.T) {
 	page := browser.Open(t, c.lab("your-raft")+link)
 	expectText(page, "#heading.bad", "n1 has 2 of 3 votes, and does not lead.")
 	expectText(page, "#source h2", "vote_reply in your-raft/server.py")
-	expectText(page, "#source", "if 2 <= 2:")
+	expectText(page, "#source .values", "2 <= 2 is true")
 	page.Screenshot("python")
 	browser.Evaluate[bool](page, "document.querySelector('#next [data-action^=timeout]').click(), true")
 	expectText(page, "#source h2", "election_timeout in your-raft/server.py")

@@ -35,15 +35,22 @@ function code(decision, server) {
 }
 
 function line(l, hit) {
-  const text = escape(l.text.trimStart().replaceAll('\t', '  ').replace(/ *\/\/ rule:.*/, '').replace(/ +\/\//, ' //')).replace(/\b(func|def|if|elif|for|while|return|switch|case|else|range|break|continue)\b/g, '<b>$1</b>')
+  const text = escape(l.text.trimStart().replaceAll('\t', '  ').replace(/ *\/\/ rule:.*/, '').replace(/ +\/\//, ' //'))
   const indent = `style="--indent: ${2 * l.text.match(/^\t*/)[0].length}"` // also for the rest of a wrapped line
   const change = {'+': 'added', '-': 'removed'}[l.change]
   const kind = [hit && 'hit', !l.ran && 'idle', change].filter(Boolean).join(' ')
   const values = hit ? '' : l.result || l.values || ''
   const value = values && values.length <= beside ? `<span class="value">${escape(values)}</span>` : ''
   const row = `<div class="${kind}"><span class="number">${change ? l.change.replace('-', '−') : l.number}</span><span class="text" ${indent}>${text}</span>${value}</div>`
-  if (!hit || !l.values) return row
-  return row + `<div class="hit"><span class="number"></span><span class="text" ${indent}>${escape(l.values)}</span><span class="value"><b>${l.result ?? ''}</b></span></div>`
+  return hit && l.values ? row + `<p class="values" ${indent}>${explain(l)}</p>` : row
+}
+
+// explain words a line's values as a note. The whole statement would look like a second line of code.
+function explain({values, result}) {
+  const expression = values.trim().replace(/^(} )?((else|if|elif|for|while|switch|case|return) )+|\s*[{:;]$/g, '')
+  const passed = !result && expression.match(/^[\w.]+\(((?:[^()]|\([^()]*\))+)\)$/)?.[1]
+  const verdict = result ? ` is <b>${result === 'yes'}</b>` : ''
+  return `↳ ${passed ? 'called with' : 'here,'} <code>${escape(passed || expression)}</code>${verdict}`
 }
 
 function describe(name, rule, mutant, off) {
