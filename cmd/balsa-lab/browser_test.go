@@ -27,6 +27,7 @@ func openLab(t *testing.T, dir string) *browser.Page {
 // testPage uses the lab as a reader would who has only a keyboard.
 func testPage(t *testing.T, dir string) {
 	page := openLab(t, dir)
+	click(page, "#details") // testCalm covers the lessons without them
 
 	runs := browser.Evaluate[[]struct{ Name, Group string }](page,
 		`fetch('index.json').then(r => r.json()).then(i => i.groups.flatMap(g => g.runs.map(r => ({Name: r.name, Group: g.title}))))`)
@@ -151,15 +152,17 @@ func solveChallenge(t *testing.T, page *browser.Page, name string) {
 // switchRuleOff presses s at the step where a leader must not commit. Then an entry is lost.
 func switchRuleOff(t *testing.T, page *browser.Page) {
 	t.Helper()
-	browser.Evaluate[bool](page, "location.hash = '07-figure-8/35', true")
-	page.WaitFor("document.getElementById('count').textContent === '35 of 40'")
+	browser.Evaluate[bool](page, "location.hash = '07-figure-8/33', true")
+	page.WaitFor("document.getElementById('count').textContent === '33 of 40'")
 	page.Press("s") // another rule
 	page.WaitFor("document.querySelector('#source input')?.checked === false")
+	page.Press(kb.ArrowRight)
+	expectText(page, "#count", "35 of 40")
 	if got := browser.Evaluate[string](page, "document.getElementById('heading').textContent"); !strings.HasSuffix(got, "?") {
 		t.Errorf("after a rule is switched off, the question is replaced by %q", got)
 	}
 	page.Press("s")
-	page.WaitFor("document.querySelector('#source input')?.checked")
+	page.WaitFor("location.hash === '#07-figure-8/35'")
 	page.Press(kb.ArrowRight)
 	page.WaitFor("document.querySelector('#source .name code')?.textContent === 'commit.ownterm'")
 	page.Press("s")
@@ -182,7 +185,6 @@ func inspectStep(t *testing.T, page *browser.Page) {
 			t.Errorf("%s shows %q, want %q", selector, got, want)
 		}
 	}
-	expect("#source h2", "Decided by n1: ")
 	expect("[data-server='3'] .next", "nextIndex 3")
 	expect("#message output", "Success false")
 	browser.Evaluate[bool](page, "document.querySelector('#next [data-action^=\"deliver n1>n3\"]').dispatchEvent(new Event('focusin', {bubbles: true}))")
@@ -190,6 +192,7 @@ func inspectStep(t *testing.T, page *browser.Page) {
 
 	browser.Evaluate[bool](page, "location.hash = '07-figure-8/36', true")
 	page.WaitFor("document.getElementById('count').textContent === '36 of 40'")
+	expect("#source h2", "Decided by n1: ")
 	for _, width := range []int64{390, 1280} {
 		page.Show(width, false)
 		if browser.Evaluate[bool](page, "[...document.querySelectorAll('.lines, .lines .text')].some(e => e.scrollWidth > e.clientWidth)") {
@@ -289,7 +292,7 @@ func checkStates(t *testing.T, page *browser.Page) {
 		then       string // JavaScript
 	}{
 		{"question", "01-one-copy", 2, ""},
-		{"source-and-message", "log-repair/13", 13, "document.querySelector('#next [data-action^=deliver]').focus()"},
+		{"source-and-message", "log-repair/14", 14, "document.querySelector('#next [data-action^=deliver]').focus()"},
 		{"rule-off", "07-figure-8/36/figure-8", 36, ""},
 		{"violation", "07-figure-8/40/figure-8", 40, ""},
 		{"snapshot", "snapshot/10", 10, ""},
@@ -348,7 +351,7 @@ func checkDiagramContrast(t *testing.T, page *browser.Page, name string) {
 			const [r, g, b] = [...pixel.getImageData(0, 0, 1, 1).data].map(c => (c /= 255) <= 0.04045 ? c / 12.92 : ((c + 0.055) / 1.055) ** 2.4)
 			return 0.2126 * r + 0.7152 * g + 0.0722 * b + 0.05
 		}
-		return [...document.querySelectorAll('.diagram :is(text, tspan)')].flatMap(text => {
+		return [...document.querySelectorAll('.diagram :is(text, tspan)')].filter(text => text.ownerSVGElement.checkVisibility()).flatMap(text => {
 			const box = text.getBBox(), middle = new DOMPoint(box.x + box.width / 2, box.y + box.height / 2)
 			let below = paint(document.body, getComputedStyle(document.body).backgroundColor)
 			for (const shape of text.ownerSVGElement.querySelectorAll('rect, circle')) {

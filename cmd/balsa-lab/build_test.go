@@ -38,6 +38,7 @@ func TestLab(t *testing.T) {
 	t.Run("works in a browser", func(t *testing.T) { testPage(t, dir) })
 	t.Run("has labels that cover nothing", func(t *testing.T) { testLabels(t, dir) })
 	t.Run("shows the deciding line once", func(t *testing.T) { testSourcePane(t, dir) })
+	t.Run("has calm lessons", func(t *testing.T) { testCalm(t, dir) })
 }
 
 func testFiles(t *testing.T, dir string) {

@@ -7,15 +7,26 @@ export function guarantees(all, step) {
   const {violations = [], risks = []} = step, troubles = []
   for (const g of all) {
     const violation = violations.find(v => v.guarantee === g.name), risk = risks.find(v => v.guarantee === g.name)
-    if (violation) troubles.push(item(g, violation, '✕ ', 'violated at', 'bad'))
-    else if (risk) troubles.push(item(g, risk, '! ', 'at risk since', 'risk'))
+    if (violation) troubles.push(violated(g, violation))
+    else if (risk) troubles.push(endangered(g, risk))
   }
   if (troubles.length) return troubles.join('') + `<span>✓ ${all.length - troubles.length} others hold</span>`
   return innerWidth < 640 ? `✓ All ${all.length} guarantees hold` : all.map(g => `<span title="${escape(g.text)}">✓ ${escape(g.title)}</span>`).join('')
 }
 
+// firstTrouble is the row during a lesson: only the first guarantee that is violated, or else at risk.
+export function firstTrouble(all, {violations = [], risks = []}) {
+  const first = violations[0] ?? risks[0], guarantee = all.find(g => g.name === first?.guarantee)
+  if (!guarantee) return ''
+  const named = {title: `Guarantee “${guarantee.title}”`}
+  return violations.length ? violated(named, first) : endangered(named, first)
+}
+
 // atRisk describes a risk in words.
 export const atRisk = (all, risk) => `At risk: “${all.find(g => g.name === risk.guarantee).title}”. ${risk.text}`
+
+const violated = (guarantee, violation) => item(guarantee, violation, '✕ ', 'violated at', 'bad')
+const endangered = (guarantee, risk) => item(guarantee, risk, '! ', 'at risk since', 'risk')
 
 function item(guarantee, {text, found, caused}, mark, state, kind) {
   const cause = caused ? `, caused at ${link(caused)}` : ''

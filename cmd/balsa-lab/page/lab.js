@@ -4,10 +4,10 @@
 import {describe, diagram} from './diagram.js'
 import {escape, termClass} from './svg.js'
 import {button, choices, event, outside} from './choices.js'
-import {atRisk, guarantees} from './guarantees.js'
+import {atRisk, firstTrouble, guarantees} from './guarantees.js'
 import {legend, keys} from './legend.js'
 import {selectMessage, showMessages} from './message.js'
-import {source} from './source.js'
+import {ruleOf, source} from './source.js'
 import {begin, progress} from './challenge.js'
 import {load, readLink, words, writeLink} from './link.js'
 import {simulate} from './engine.js'
@@ -19,6 +19,12 @@ const course = index.groups.slice(0, 2).flatMap(g => g.runs) // the lessons, the
 // run is the current run, at the number of the current step. mutant is the rule that is
 // switched off, as the name of a mutant.
 let run, at = 0, mutant = ''
+
+// A lesson is calm: it shows only its words, the picture and the way forward, until the reader
+// asks for the details. All other runs show everything.
+let details = false
+const inLesson = () => index.groups[0].runs.some(r => r.name === run.name)
+const calm = () => inLesson() && !details
 
 // soon does something after everything before it is done. So quick key presses have the same
 // effect as slow ones, although the simulator needs some time for each.
@@ -96,7 +102,7 @@ function retell(step, {question, answers, brief, broken} = {}, off) {
 // breakRule switches off the rule of a lesson, and goes to the first step that goes wrong.
 async function breakRule() {
   await switchOff(run.mutant)
-  return go(run.steps.findIndex(s => s.heading), 'The rule is off, and this goes wrong:')
+  return go(run.steps.findIndex(s => s.heading))
 }
 
 // solve continues a challenge with the shortest known solution.
@@ -117,17 +123,33 @@ const oldest = () => run.name && !run.challenge ? '' : choices(run.steps[at].vie
 // without the rule.
 const asked = () => mutant && run.steps[at].heading ? undefined : run.steps[at + 1]?.question
 
-// offers returns buttons below the sentence: the answers to a question, and at the end what
-// the reader can do next.
+// answered has the questions that no longer hide the code of their step, if the reader goes back.
+const answered = new Set()
+
+// answer goes on with a verdict. Without a rule there is none, because the author's answer may not hold.
+function answer({question, answers}, chosen) {
+  answered.add(question)
+  if (mutant) return move(1, `You predicted: ${chosen.text}.`)
+  return move(1, `${chosen.right ? '✓ Right' : '✕ Not quite. The answer is'}: ${answers.find(a => a.right).text}.`)
+}
+
+// ruleOff reminds the reader of a missing rule, whose switch a calm lesson hides.
+function ruleOff() {
+  const rule = index.rules[ruleOf(index.rules, mutant)]
+  return rule && !asked() ? `This rule is switched off: “${rule.text}.”` : 'A rule is switched off.'
+}
+
+// offers returns buttons below the sentence: the answers to a question, or what the reader can
+// do next.
 function offers(challenge) {
   const following = run.steps[at + 1], place = course.findIndex(r => r.name === (run.name || run.from?.name))
-  if (asked()) return following.answers.map(a => [a.text, () => move(1, `${mutant ? 'You predicted' : a.right ? '✓ You predicted it' : '✕ You predicted'}: ${a.text}.`)])
+  if (asked()) return following.answers.map(a => [a.text, () => answer(following, a)])
   if (challenge && !challenge.solved) return [['Show the solution', solve]]
   if (run.from && !challenge) return [['← Back to the recorded run', () => open({run: run.from.name, step: run.from.at})]]
-  if (following) return []
+  if (following) return calm() ? [['Continue →', next]] : []
   const list = [], after = place >= 0 && course[place + 1]
-  if (run.name && run.mutant && !mutant) list.push(['See what breaks without this rule', breakRule])
-  if (after) list.push([`Next: ${after.title} →`, () => open({run: after.name})])
+  if (run.name && run.mutant && !mutant) list.push(['See what breaks without this lesson’s rule', breakRule])
+  if (after) list.push([`Next ${index.groups[0].runs.includes(after) ? 'lesson' : 'challenge'}: ${after.title} →`, () => open({run: after.name})])
   return list
 }
 
@@ -146,18 +168,20 @@ async function show(remark = '') {
     trouble ?? step.text ?? (!view.step || !following && (run.hidden || run.name && !mutant) ? run.intro : '')
   const lesson = course.findIndex(r => r.name === run.name) + 1
   $('title').textContent = document.title = lesson && !run.challenge ? `Lesson ${lesson}: ${run.title}` : run.title
-  $('above').textContent = [remark.message ?? remark, challenge?.text, question && `${heading} ${text}`].filter(Boolean).join(' ')
+  $('above').textContent = [remark.message ?? remark, calm() && mutant && ruleOff(), challenge?.text, question && `${heading} ${text}`].filter(Boolean).join(' ')
   $('above').className = remark.message ? 'bad' : ''
   $('heading').textContent = question ?? heading
   $('heading').className = wrong && !question ? 'bad' : ''
   $('text').textContent = question ? '' : text
-  offered = offers(challenge)
-  $('offers').innerHTML = (question ? '<span class="soft">Predict:</span>' : '') + offered.map(([text], i) => button(text, `data-offer="${i}"`)).join('') +
-    (challenge?.solved && !following && !offered.length ? '<span>Next, find bugs in the source code: run <code>balsa exercise</code>.</span>' : '')
+  document.body.classList.toggle('calm', calm())
+  document.body.classList.toggle('explains-indexes', (run.recorded ?? run.steps).some(s => s.text?.includes('nextIndex')))
+  $('details').hidden = !inLesson()
+  $('details').textContent = details ? 'Hide details' : 'Show code, legend and controls'
+  showOffers(challenge)
   $('source').innerHTML = run.hidden ? '<h2>The source is hidden, because you are looking for a bug in it.</h2>' :
-    source(step, index.rules, mutant || run.name && !following && run.mutant, mutant)
+    source(step, index.rules, mutant || run.name && !following && run.mutant, mutant, question && !answered.has(question))
   $('source').querySelector('input')?.toggleAttribute('disabled', Boolean(run.challenge)) // its rules are a part of it
-  $('guarantees').innerHTML = guarantees(index.guarantees, step)
+  $('guarantees').innerHTML = (calm() ? firstTrouble : guarantees)(index.guarantees, step)
   showNext(view)
   showMessages($('message'), view)
   drawDiagram()
@@ -170,6 +194,16 @@ async function show(remark = '') {
   timeline()
   const address = location.href, link = await writeLink(run, at, mutant)
   if (location.href === address) history.replaceState(null, '', link) // else the reader has followed a link
+}
+
+function showOffers(challenge) {
+  const row = $('offers'), focused = row.contains(document.activeElement), main = calm() && !asked()
+  offered = offers(challenge)
+  row.innerHTML = (asked() ? '<span class="soft">Choose an answer:</span>' : '') +
+    offered.map(([text], i) => button(text, `data-offer="${i}"${main && !i ? ' class="main"' : ''}`)).join('') +
+    (challenge?.solved && !run.steps[at + 1] && !offered.length ? '<span>Next, find bugs in the source code: run <code>balsa exercise</code>.</span>' : '')
+  // The focused button is gone. No answer gets the focus, or one Enter too many would choose it.
+  if (focused) (row.querySelector('.main') ?? row).focus()
 }
 
 function drawDiagram() {
@@ -191,7 +225,7 @@ function timeline() {
   $('timeline').innerHTML = run.steps.slice(1).map((s, i) => {
     const term = Math.max(...s.view.servers.filter(x => x.up).map(x => x.term), 0)
     const kind = [termClass(term), s.view.step.major && 'major', i + 1 > at && 'future', i + 1 === at && 'now', found.has(i + 1) && 'violation']
-    return `<i class="${kind.filter(Boolean).join(' ')}" data-step="${i + 1}" title="${escape(s.view.step.heading)}"></i>`
+    return `<i class="${kind.filter(Boolean).join(' ')}" data-step="${i + 1}" title="${asked() && i >= at ? '' : escape(s.view.step.heading)}"></i>`
   }).join('')
   const slider = {valuemin: 0, valuemax: run.steps.length - 1, valuenow: at, valuetext: run.steps[at].view.step?.heading ?? 'the beginning'}
   for (const name in slider) $('timeline').setAttribute('aria-' + name, slider[name])
@@ -242,6 +276,10 @@ $('legend').innerHTML = legend()
 $('back').onclick = () => soon(() => move(-1))
 $('step').onclick = () => soon(next)
 $('why').onclick = () => soon(why)
+$('details').onclick = () => soon(() => {
+  details = !details
+  return show()
+})
 $('share').hidden = !navigator.clipboard
 $('share').onclick = async () => {
   await navigator.clipboard.writeText(location.href)

@@ -11,11 +11,16 @@ const whole = 14, around = 5
 const beside = 16
 
 // source returns the panel. It describes the rule that the mutant switches off, or that of the
-// decision if there is no mutant.
-export function source({decision, server}, rules, mutant, off) {
-  const name = Object.keys(rules).find(name => rules[name].mutants.some(m => m.name === mutant)) ?? decision?.rule
+// decision if there is no mutant. During a question, both would be a distraction or the answer, so
+// only the switch of a rule that is off remains.
+export function source({decision, server}, rules, mutant, off, question) {
+  const name = ruleOf(rules, mutant) ?? decision?.rule
+  if (question) return '<h2>The code appears once you have answered.</h2>' + (off ? `<div class="rule"><div class="name">A rule is off.${control(name, off, off)}</div></div>` : '')
   return (decision ? code(decision, server) : '<h2>No single line of code decided this step.</h2>') + (rules[name] ? describe(name, rules[name], mutant, off) : '')
 }
+
+// ruleOf returns the name of the rule that a mutant switches off.
+export const ruleOf = (rules, mutant) => Object.keys(rules).find(name => rules[name].mutants.some(m => m.name === mutant))
 
 function code(decision, server) {
   const {lines, highlighted} = decision
@@ -53,11 +58,14 @@ function explain({values, result}) {
   return `↳ ${passed ? 'called with' : 'here,'} <code>${escape(passed || expression)}</code>${verdict}`
 }
 
+function control(name, mutant, off) {
+  return `<label>${off ? 'off' : 'on'} <input type="checkbox" role="switch" aria-label="Rule ${escape(name)}" value="${escape(mutant)}"${off ? '' : ' checked'}></label>`
+}
+
 function describe(name, rule, mutant, off) {
   const {name: value, why} = rule.mutants.find(m => m.name === mutant) ?? rule.mutants[0] ?? {}
-  const control = value ? `<label>${off ? 'off' : 'on'} <input type="checkbox" role="switch" aria-label="Rule ${escape(name)}" value="${escape(value)}"${off ? '' : ' checked'}></label>` : ''
   const text = rule.source.startsWith('§') ? 'https://raft.github.io/raft.pdf' : 'https://github.com/ongardie/dissertation'
   const cited = /^(§|thesis)/.test(rule.source) ? `<a href="${text}">${escape(rule.source)}</a>` : escape(rule.source === 'balsa' ? "balsa's own rule" : rule.source)
-  return `<div class="rule"><div class="name"><code>${escape(name)}</code> ${cited}${control}</div><h3>${escape(rule.text)}.</h3>` +
+  return `<div class="rule"><div class="name"><code>${escape(name)}</code> ${cited}${value ? control(name, value, off) : ''}</div><h3>${escape(rule.text)}.</h3>` +
     (why ? `<p>Without this rule: ${escape(why)}</p>` : '') + '</div>'
 }
