@@ -52,7 +52,7 @@ var wrongAnswers = map[string]wrongAnswer{
 
 	"06-longest-log: yes, it has the most entries": {never: func(v cluster) bool { return v.leads(1) && v.has(1, 5, 2) }},
 
-	"07-figure-8: yes, three of five are a majority":  {never: func(v cluster) bool { return v.commits(3, 2) && v.highestCommit() == 3 }},
+	"07-figure-8: yes, a majority has it":             {never: func(v cluster) bool { return v.commits(3, 2) && v.highestCommit() == 3 }},
 	"07-figure-8: no, a majority has the other entry": {can: func(v cluster) bool { return v.leads(5) && v.has(5, 3, 3) }},
 	"07-figure-8-e: yes, no running server knows that entry 3 is committed": {
 		never: func(v cluster) bool { return v.leads(5) && v.has(5, 3, 3) }},
