@@ -397,7 +397,7 @@ func TestMethodsRecoverFromPanics(t *testing.T) {
 		func(in *inbound) any { return raftService{in} },
 		func(in *inbound) any { return commandService{in} },
 		func(in *inbound) any { return questionService{in} },
-		func(in *inbound) any { return snapshotService{in} },
+		func(in *inbound) any { return &snapshotService{in: in} },
 	} {
 		for i := range reflect.TypeOf(service(nil)).NumMethod() {
 			client, server := net.Pipe()

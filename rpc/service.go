@@ -69,7 +69,7 @@ func (in *inbound) serve() {
 		in.t.running.Go(codec.writer.run)
 		server.ServeCodec(codec)
 	case classSnapshot:
-		in.register(server, p, snapshotService{in})
+		in.register(server, p, &snapshotService{in: in})
 		codec := in.codec(p)
 		codec.reader.idle, codec.reader.reuse = in.stall, true
 		// Handle one request at a time here, too, and write each reply at once.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	netrpc "net/rpc"
+	"slices"
 	"time"
 
 	"balsa/raft"
@@ -101,6 +102,8 @@ type pendingCall struct {
 	offset uint64
 }
 
+func (c pendingCall) isDone() bool { return len(c.Done) > 0 }
+
 func (s *transfer) send(o node.SnapshotOffer, source node.SnapshotSource, sent func(uint64)) error {
 	if sent == nil {
 		sent = func(uint64) {}
@@ -113,33 +116,40 @@ func (s *transfer) send(o node.SnapshotOffer, source node.SnapshotSource, sent f
 	if err := source.Seek(v.Position); err != nil {
 		return fmt.Errorf("cannot continue from offset %d: %w", v.Position.Offset, err)
 	}
-	if err := s.chunks(o.ID, source, sent); err != nil {
+	waiting, err := s.chunks(o.ID, source, sent)
+	if err != nil {
 		return err
 	}
-	_, err = s.await(s.call(methodFinish, &o.ID), statusAccepted)
+	// The receiver handles the calls in order, so this one need not wait a round trip for the others.
+	finish := s.call(methodFinish, &o.ID)
+	for _, call := range waiting {
+		if err := s.awaitChunk(call, sent); err != nil {
+			return err
+		}
+	}
+	_, err = s.await(finish, statusAccepted)
 	return err
 }
 
-// chunks sends all chunks of the source and waits until the receiver has taken them.
-func (s *transfer) chunks(id node.SnapshotID, source node.SnapshotSource, sent func(uint64)) error {
-	var waiting []pendingCall
+// chunks sends all chunks of the source, and returns those that the receiver has yet to acknowledge.
+func (s *transfer) chunks(id node.SnapshotID, source node.SnapshotSource, sent func(uint64)) (waiting []pendingCall, _ error) {
 	for last := false; ; {
-		for len(waiting) > 0 && (last || len(waiting) == snapshotWindow || len(waiting[0].Done) > 0) {
-			if _, err := s.await(waiting[0], statusAccepted); err != nil {
-				return err
+		// A call that could not be sent is done before the earlier ones.
+		for len(waiting) == snapshotWindow || slices.ContainsFunc(waiting, pendingCall.isDone) {
+			if err := s.awaitChunk(waiting[0], sent); err != nil {
+				return nil, err
 			}
-			sent(waiting[0].offset)
 			waiting = waiting[1:]
 		}
 		if last {
-			return nil
+			return waiting, nil
 		}
 		chunk, err := source.Next()
 		if err != nil {
-			return fmt.Errorf("cannot read the next chunk: %w", err)
+			return nil, fmt.Errorf("cannot read the next chunk: %w", err)
 		}
 		if err := s.sleep(s.pace.pause(len(chunk.Data), time.Now())); err != nil {
-			return err
+			return nil, err
 		}
 		body := &chunkBody{ID: id, Chunk: chunk}
 		call := s.call(methodChunk, body)
@@ -154,6 +164,14 @@ func (s *transfer) chunks(id node.SnapshotID, source node.SnapshotSource, sent f
 func (s *transfer) call(method string, args any) pendingCall {
 	v := new(snapshotReply)
 	return pendingCall{Call: s.client.Go(method, args, v, make(chan *netrpc.Call, 1)), reply: v}
+}
+
+func (s *transfer) awaitChunk(call pendingCall, sent func(uint64)) error {
+	_, err := s.await(call, statusAccepted)
+	if err == nil {
+		sent(call.offset)
+	}
+	return err
 }
 
 // await waits for the reply to a call. It returns an error if the status is not the

@@ -107,8 +107,8 @@ func TestLatencyDoesNotLowerRate(t *testing.T) {
 		a := start(t, d, 1, &host{}, network.join)
 		began := time.Now()
 		sendSnapshot(t, a, offerOf(1, 2, 5), newGenerated(16<<20, node.ChunkSize))
-		// Add the round trips for the handshake, the offer, the last chunk and the end.
-		want := time.Second*16/64 + 4*2*there
+		// Add the round trips for the handshake, the offer and the end, which travels with the last chunk.
+		want := time.Second*16/64 + 3*2*there
 		if took := time.Since(began); took > want {
 			t.Errorf("16 MiB took %v, want %v", took, want)
 		}

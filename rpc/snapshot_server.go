@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -8,8 +9,8 @@ import (
 	"balsa/raft/node"
 )
 
-// snapshotService is the service for a snapshot: an offer, the chunks, and the end. It
-// has no state. Only the node can decide whether the calls belong together, because it
+// snapshotService is the service for a snapshot: an offer, the chunks, and the end.
+// Only the node can decide whether the calls belong together, because it
 // may have accepted another leader's offer in the meantime. The node serializes the
 // calls of all connections.
 //
@@ -17,10 +18,14 @@ import (
 // fields. It detects every error burst of up to 32 bits, and misses one in four billion
 // other errors, of those that TCP's checksum has missed before. Errors on either side's
 // disk can only be detected by the checksums of the state machine.
-type snapshotService struct{ in *inbound }
+type snapshotService struct {
+	in *inbound
+	// chunkErr is the first error of a chunk since the offer. The sender may call Finish before it learns of it.
+	chunkErr error
+}
 
 // Offer returns whether the snapshot is wanted, and from which position.
-func (s snapshotService) Offer(o *offer, v *snapshotReply) (err error) {
+func (s *snapshotService) Offer(o *offer, v *snapshotReply) (err error) {
 	defer s.in.t.recoverPanic(s.in.conn, methodOffer, &err)
 	t := s.in.t
 	if o.From != s.in.peer.Node || o.To != t.config.Node {
@@ -29,6 +34,7 @@ func (s snapshotService) Offer(o *offer, v *snapshotReply) (err error) {
 		s.in.fail(err)
 		return err
 	}
+	s.chunkErr = nil
 	position, err := t.config.Handler.OfferSnapshot(s.in.ctx, *o)
 	if err == nil {
 		err = raft.CheckSize("the position", len(position.After), node.MaxPosition)
@@ -41,9 +47,10 @@ func (s snapshotService) Offer(o *offer, v *snapshotReply) (err error) {
 }
 
 // Chunk passes a chunk to the node.
-func (s snapshotService) Chunk(p *chunkBody, v *snapshotReply) (err error) {
+func (s *snapshotService) Chunk(p *chunkBody, v *snapshotReply) (err error) {
 	defer s.in.t.recoverPanic(s.in.conn, methodChunk, &err)
-	*v = snapshotReplyOf(s.in.t.config.Handler.SnapshotChunk(s.in.ctx, p.ID, p.Chunk))
+	err = s.in.t.config.Handler.SnapshotChunk(s.in.ctx, p.ID, p.Chunk)
+	*v, s.chunkErr = snapshotReplyOf(err), cmp.Or(s.chunkErr, err)
 	if v.Status == statusAccepted {
 		s.in.t.received.snapshotBytes.Add(uint64(len(p.Chunk.Data)))
 	}
@@ -51,9 +58,12 @@ func (s snapshotService) Chunk(p *chunkBody, v *snapshotReply) (err error) {
 }
 
 // Finish returns when the node has the whole snapshot on disk.
-func (s snapshotService) Finish(id *finish, v *snapshotReply) (err error) {
+func (s *snapshotService) Finish(id *finish, v *snapshotReply) (err error) {
 	defer s.in.t.recoverPanic(s.in.conn, methodFinish, &err)
-	*v = snapshotReplyOf(s.in.t.config.Handler.FinishSnapshot(s.in.ctx, *id))
+	if err = s.chunkErr; err == nil {
+		err = s.in.t.config.Handler.FinishSnapshot(s.in.ctx, *id)
+	}
+	*v = snapshotReplyOf(err)
 	if v.Status == statusAccepted {
 		s.in.t.received.snapshots.Add(1)
 	}

@@ -112,7 +112,7 @@ func TestReceiverLearnsThatConnectionClosed(t *testing.T) {
 	_, server := net.Pipe()
 	in := newInbound(b.Transport, server, hello{class: classSnapshot, from: identityOf(1)})
 	in.fail(errReplaced)
-	s := snapshotService{in}
+	s := &snapshotService{in: in}
 	for name, call := range map[string]func(*snapshotReply) error{
 		"an offer": func(v *snapshotReply) error { return s.Offer(&o, v) },
 		"a chunk":  func(v *snapshotReply) error { return s.Chunk(&chunkBody{ID: o.ID}, v) },

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"balsa/raft"
 	"balsa/raft/node"
@@ -129,6 +131,37 @@ func TestReceiverErrorsReachSender(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestIncompleteSnapshotIsNotFinished(t *testing.T) {
+	for want, lastChunk := range map[error]uint64{ErrReceiver: 1000, raft.ErrTooLarge: node.MaxChunk + 1} {
+		synctest.Test(t, func(t *testing.T) {
+			d, network, receiver := newDirectory(), &pipes{delay: 10 * time.Millisecond}, &host{}
+			receiver.onChunk = func(_ context.Context, c node.Chunk) error { return at(c, 1000, errors.New("no space left")) }
+			start(t, d, 2, receiver, network.join, func(c *Config) { c.Handler = neverFinished{c.Handler, t} })
+			a := start(t, d, 1, &host{}, network.join, fullSpeed)
+			g := newGenerated(1000+lastChunk, lastChunk)
+			g.before = func(offset uint64) error {
+				if g.chunk = 1000; offset > 0 {
+					g.chunk = lastChunk
+				}
+				return nil
+			}
+			if err := a.SendSnapshot(t.Context(), offerOf(1, 2, 5), g, nil); !errors.Is(err, want) {
+				t.Errorf("%v, want %v", err, want)
+			}
+		})
+	}
+}
+
+type neverFinished struct {
+	Handler
+	t *testing.T
+}
+
+func (h neverFinished) FinishSnapshot(context.Context, node.SnapshotID) error {
+	h.t.Error("the handler was told to finish a snapshot that lacks a chunk")
+	return nil
 }
 
 // textError is an error with its own text that wraps another one.
