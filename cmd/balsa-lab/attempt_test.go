@@ -74,10 +74,6 @@ func (c course) lab(name string) string {
 	return server.URL
 }
 
-func expectText(page *browser.Page, selector, want string) {
-	page.WaitFor(fmt.Sprintf("document.querySelector(%q)?.textContent.includes(%q)", selector, want))
-}
-
 // A student goes from the empty skeleton to a failure at a line of their own file, twice.
 func TestStudentSeesMistakeInBrowser(t *testing.T) {
 	level.CI(t)

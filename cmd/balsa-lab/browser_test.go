@@ -365,3 +365,7 @@ func checkDiagramContrast(t *testing.T, page *browser.Page, name string) {
 		t.Errorf("%s: these texts of the diagram have a contrast below 4.5: %q", name, faint)
 	}
 }
+
+func expectText(page *browser.Page, selector, want string) {
+	page.WaitFor(fmt.Sprintf("document.querySelector(%q)?.textContent.includes(%q)", selector, want))
+}
