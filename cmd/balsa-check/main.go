@@ -64,6 +64,7 @@ func newRoot() *cobra.Command {
 	}
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return flagvalue.Explain(err) })
+	flagvalue.ShortenHelp(root)
 	root.AddCommand(newTorture(&output))
 	for _, cmd := range append(root.Commands(), root) {
 		flagvalue.AddChoice(cmd.Flags(), &output, "output", "format of the result, and of an error on stderr", "text", "json")

@@ -43,6 +43,7 @@ import (
 
 	"balsa/cmd/balsa/internal/supervise"
 	"balsa/cmd/internal/duration"
+	"balsa/cmd/internal/flagvalue"
 	"balsa/cmd/internal/logqueue"
 )
 
@@ -111,6 +112,7 @@ Exit codes:
 	root.SetVersionTemplate("balsa {{.Version}}\n")
 	root.SetGlobalNormalizationFunc(flagName)
 	root.SetFlagErrorFunc(flagError)
+	flagvalue.ShortenHelp(root)
 	root.AddGroup(
 		&cobra.Group{ID: groupServer, Title: "Run nodes:"},
 		&cobra.Group{ID: groupClient, Title: "Use and test a cluster:"},
