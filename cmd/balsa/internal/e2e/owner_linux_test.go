@@ -27,7 +27,9 @@ func serviceHome(t *testing.T) string {
 	if os.Geteuid() != 0 {
 		t.Skip("this needs root, to run a program as another user")
 	}
-	home := filepath.Dir(t.TempDir())
+	home, err := os.MkdirTemp("/tmp", "balsa-owner-") // TMPDIR may be in a home directory that is closed to other users
+	noErrors(t, err)
+	t.Cleanup(func() { noErrors(t, os.RemoveAll(home)) })
 	self, err := os.Executable()
 	noErrors(t, err)
 	noErrors(t, exec.Command("cp", self, filepath.Join(home, "balsa")).Run(), os.Chown(home, serviceUser, serviceUser))
