@@ -41,8 +41,8 @@ func prepareNewNodes(ctx context.Context, c *contestant, state contents) error {
 
 // catchUp adds a learner with an empty disk, measures the time until it serves all keys, and
 // removes it again.
-func (cl *cluster) catchUp(ctx context.Context, db database, state contents, n node) (r result, err error) {
-	own, err := cl.reserveEndpoints(n.ID)
+func (c *contestant) catchUp(ctx context.Context, db database, state contents, n node) (r result, err error) {
+	own, err := c.reserveEndpoints(n.ID)
 	if err != nil {
 		return r, err
 	}
@@ -55,19 +55,19 @@ func (cl *cluster) catchUp(ctx context.Context, db database, state contents, n n
 		member, err = db.admit(ctx, n)
 	}
 	if err == nil {
-		err = cl.startNode(ctx, n)
+		err = c.startNode(ctx, n)
 	}
 	if err != nil {
 		return r, err
 	}
 	defer func() {
-		cl.processes[nodes].Process.Kill()
-		cl.processes[nodes].Wait()
-		cl.processes = cl.processes[:nodes]
+		c.processes[nodes].Process.Kill()
+		c.processes[nodes].Wait()
+		c.processes = c.processes[:nodes]
 		os.RemoveAll(n.Directory)
 	}()
 	stopWrites := keepWriting(ctx, db) // without writes, a node of etcd may never get ready after a snapshot
-	learner, err := cl.awaitLastKey(ctx, own.API)
+	learner, err := c.awaitLastKey(ctx, own.API)
 	r.median = time.Since(began)
 	if err == nil {
 		defer learner.close()
@@ -76,7 +76,7 @@ func (cl *cluster) catchUp(ctx context.Context, db database, state contents, n n
 	if err := cmp.Or(err, errWrites); err != nil {
 		return r, err
 	}
-	if r.memory, err = cl.peakMemory(); err != nil {
+	if r.memory, err = c.peakMemory(); err != nil {
 		return r, err
 	}
 	if err := state.checkSample(ctx, learner); err != nil {
@@ -86,7 +86,7 @@ func (cl *cluster) catchUp(ctx context.Context, db database, state contents, n n
 }
 
 // awaitLastKey returns a client of a new node when that has caught up.
-func (cl *cluster) awaitLastKey(ctx context.Context, address string) (database, error) {
+func (c *contestant) awaitLastKey(ctx context.Context, address string) (database, error) {
 	// Both clients pause between their attempts, so each attempt here is short. etcd's would also
 	// pause for a second if the port were closed.
 	const interval, attemptTime = 10 * time.Millisecond, 50 * time.Millisecond
@@ -96,7 +96,7 @@ func (cl *cluster) awaitLastKey(ctx context.Context, address string) (database, 
 			break
 		}
 	}
-	db, err := cl.connect([]string{address})
+	db, err := c.connect([]string{address})
 	if err != nil {
 		return nil, err
 	}

@@ -14,7 +14,7 @@ import (
 
 func TestEachSystemAndOperationIsMeasured(t *testing.T) {
 	o := options{rounds: 1, duration: 450 * time.Millisecond, keys: 100, shrink: 200, etcdClients: 1, data: t.TempDir(), programs: []string{""}}
-	rows, err := selectRows("1,3-4,6,11-12,14-15,17-18,20,24") // the others differ only in their numbers
+	rows, err := selectRows("1,3-4,6,11-12,14-15,17-18,20,24,30") // the others differ only in their numbers
 	if err != nil {
 		t.Fatal(err)
 	}

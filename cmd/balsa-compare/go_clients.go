@@ -61,13 +61,13 @@ func (c *contestant) openDatabase() (database, error) {
 }
 
 // connect returns a client that uses the first address. balsa's follows the leader to the others.
-func (cl *cluster) connect(addresses []string) (database, error) {
-	if cl.system == balsaStore {
-		c, err := client.New(client.Config{Addresses: addresses, TLS: cl.tls})
-		return balsaClient{c}, err
+func (c *contestant) connect(addresses []string) (database, error) {
+	if c.system == balsaStore {
+		db, err := client.New(client.Config{Addresses: addresses, TLS: c.tls, WithoutBatches: c.load.withoutBatches})
+		return balsaClient{db}, err
 	}
-	c, err := clientv3.New(clientv3.Config{Endpoints: addresses[:1]})
-	return etcdClient{c}, err
+	db, err := clientv3.New(clientv3.Config{Endpoints: addresses[:1]})
+	return etcdClient{db}, err
 }
 
 type balsaClient struct{ *client.Client }

@@ -63,7 +63,7 @@ func compareFromFlags(ctx context.Context) error {
 	flag.IntVar(&o.keys, "keys", 10_000, "`number` of keys")
 	flag.IntVar(&o.shrink, "shrink", 1, "`divisor` for the watchers, waiters and keys of the rows 14 to 18 and 20 to 22, for a quick trial")
 	chart := flag.String("chart", "", "`file` to draw the results in, as SVG")
-	flag.IntVar(&o.etcdClients, "etcd-clients", 1, "`number` of etcd's Go clients that the 64 goroutines share, from 1 to 64")
+	flag.IntVar(&o.etcdClients, "etcd-clients", 1, "`number` of etcd's Go clients that the 64 goroutines share, from 1 to 64; row 30 always has 8")
 	flag.StringVar(&o.data, "data", os.TempDir(), "`directory` on a disk, for temporary data")
 	programs := flag.String("balsa", "", "`programs` of balsa's store to measure, separated by commas (default: build it from this repository)")
 	modes := flag.String("modes", "strict", "`values` of balsa's --log-loss-detection to measure, separated by commas")

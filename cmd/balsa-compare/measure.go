@@ -19,6 +19,8 @@ type load struct {
 	goClient bool // otherwise HTTP
 	clients  int  // 0: the nodes are at rest
 	size     int  // of values, in bytes
+	// withoutBatches makes balsa's Go client send a request for each operation, as etcd's does.
+	withoutBatches bool
 	// brief shortens a measurement and its warm-up to a third. It is for loads that write too little
 	// to cause flushes, snapshots or compactions.
 	brief bool

@@ -38,11 +38,15 @@ var (
 	rest         = &load{name: "no clients", prepare: prepareWrites, brief: true}
 )
 
+// batched marks the loads in which balsa's Go client combines operations. etcd's never does.
+const batched = ", balsa in batches"
+
 // The loads through the Go clients.
 var (
-	goSmallWrites = &load{name: smallWrites.name, prepare: prepareWrites, clients: 64, size: 128, goClient: true, flags: steadyEtcd}
-	goLargeWrites = &load{name: largeWrites.name, prepare: prepareWrites, clients: 64, size: 4 << 10, goClient: true, flags: steadyEtcd}
-	goReads       = &load{name: reads.name, prepare: prepareReads, clients: 64, size: 128, goClient: true, brief: true}
+	unbatched     = &load{name: smallWrites.name + ", no batches", prepare: prepareWrites, clients: 64, size: 128, goClient: true, withoutBatches: true, flags: steadyEtcd}
+	goSmallWrites = &load{name: smallWrites.name + batched, prepare: prepareWrites, clients: 64, size: 128, goClient: true, flags: steadyEtcd}
+	goLargeWrites = &load{name: largeWrites.name + batched, prepare: prepareWrites, clients: 64, size: 4 << 10, goClient: true, flags: steadyEtcd}
+	goReads       = &load{name: reads.name + batched, prepare: prepareReads, clients: 64, size: 128, goClient: true, brief: true}
 	transactions  = &load{name: "64 clients run transactions", prepare: prepareTransactions, clients: 64, size: 128, goClient: true, flags: steadyEtcd}
 	oneWatcher    = &load{name: "a write reaches one watcher", prepare: prepareWatchers, clients: 1, size: 128, brief: true}
 	manyWatchers  = &load{name: "a write reaches 1,000 watchers", prepare: prepareWatchers, clients: 1000, size: 128, brief: true}
@@ -72,6 +76,7 @@ type row struct {
 }
 
 var table = []row{
+	{30, againstEtcd, unbatched, []*figure{throughput}},
 	{2, againstEtcd, goSmallWrites, []*figure{throughput}},
 	{11, againstEtcd, goLargeWrites, []*figure{throughput}},
 	{4, againstEtcd, goReads, []*figure{throughput}},
@@ -109,7 +114,7 @@ var table = []row{
 }
 
 // loopbackRows are the default, because the others need root's rights.
-const loopbackRows = "1-24"
+const loopbackRows = "1-24,30"
 
 // selectRows parses a list of numbers such as 1,3-5, and returns these rows in the order of the table.
 func selectRows(numbers string) ([]row, error) {

@@ -29,6 +29,9 @@ func (c *contestant) openStores(o options, n int) (stores []store, err error) {
 			shared = n // balsa's client would combine the writes, and hide how the leader sends them
 		} else if c.system == etcd {
 			shared = o.etcdClients
+			if c.load.withoutBatches {
+				shared = 8 // balsa's client then has many connections, but each of etcd's has only one
+			}
 		}
 		for range shared {
 			db, err := c.openDatabase()
