@@ -27,11 +27,11 @@ func otherLanguages(t *testing.T) (found []language) {
 	if exec.Command("python3", "-c", "from typing import NotRequired").Run() == nil {
 		found = append(found, language{"python", []string{"python3", "-B", languagesDir + "/testdata/outlive.py"}})
 	} else {
-		t.Log("without Python, which needs python3, version 3.11 or later")
+		t.Run("python", func(t *testing.T) { t.Skip("this needs python3, version 3.11 or later") })
 	}
 	modules := filepath.Join(cmp.Or(os.Getenv("XDG_CACHE_HOME"), filepath.Join(os.Getenv("HOME"), ".cache")), "balsa-lint", "npm", "node_modules")
 	if _, err := os.Stat(filepath.Join(modules, "openapi-fetch")); err != nil {
-		t.Log("without TypeScript, which needs the packages of bash .ci/lint install")
+		t.Run("typescript", func(t *testing.T) { t.Skip("this needs packages from npm: run bash .ci/lint install") })
 		return found
 	}
 	dir := t.TempDir()

@@ -146,14 +146,17 @@ func TestPartitionCutsOnlyConnectionsOfItsNode(t *testing.T) {
 		_ = node.Wait()
 	}()
 	groups := [][]int{{node.Process.Pid}}
-	if _, err := exec.LookPath("lsof"); err == nil {
+	t.Run("lsof", func(t *testing.T) {
+		if _, err := exec.LookPath("lsof"); err != nil {
+			t.Skip("this test needs lsof")
+		}
 		for _, conn := range []net.Conn{from, other} {
 			s := socket{conn.LocalAddr().(*net.TCPAddr).Port, conn.RemoteAddr().(*net.TCPAddr).Port}
 			if owner := lsofOwners(groups)[s]; (owner == 1) != (conn == from) {
 				t.Errorf("for lsof, %v belongs to node %d", s, owner)
 			}
 		}
-	}
+	})
 	dialerOf, err := dialers(groups)
 	if err != nil {
 		t.Skip(err)

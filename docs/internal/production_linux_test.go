@@ -48,8 +48,13 @@ balsa status --endpoints 10.0.0.22:8080 --wait 1m
 // needs root.
 func TestProductionCommands(t *testing.T) {
 	level.Night(t)
+	for _, program := range []string{"ip", "nft"} {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Skip("this test needs", program)
+		}
+	}
 	if out, err := exec.Command("unshare", "--mount", "--net", "sh", "-c", "ip link && nft list tables").CombinedOutput(); err != nil {
-		t.Skipf("this test needs ip, nft and the right to create namespaces: %v: %s", err, out)
+		t.Skipf("this test needs the right to create namespaces: %v: %s", err, out)
 	}
 	script := productionCommands(t)
 	// The nodes on the new machines must be able to answer, too.

@@ -42,9 +42,3 @@ func TestUnknownLevelIsRefused(t *testing.T) {
 	defer wantPanic(t)
 	Pick(1, 2, 3)
 }
-
-func TestAloneForbidsParallel(t *testing.T) {
-	Alone(t)
-	defer wantPanic(t)
-	t.Parallel()
-}

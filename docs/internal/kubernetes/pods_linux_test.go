@@ -43,8 +43,11 @@ func isolated(t *testing.T) bool {
 	if os.Getenv(programVariable) != "" {
 		return true
 	}
-	if _, err := exec.LookPath("ip"); err != nil || os.Getuid() != 0 {
-		t.Skip("starts pods: needs root and ip")
+	if _, err := exec.LookPath("ip"); err != nil {
+		t.Skip("needs ip, to start pods")
+	}
+	if os.Getuid() != 0 {
+		t.Skip("needs root, to start pods")
 	}
 	program := filepath.Join(t.TempDir(), "balsa")
 	run(t, "go", "build", "-C", "../../..", "-o", program, "./cmd/balsa")
