@@ -169,9 +169,9 @@ func startDemo(t *testing.T, dir string) (endpoints []string) {
 func TestReadmeQuickStart(t *testing.T) {
 	t.Parallel()
 	needTools(t)
-	blocks := consoleBlocks(t, "../README.md", "Quick start")
-	if len(blocks) != 2 {
-		t.Fatalf("the quick start has %d blocks of commands, want 2; update this test", len(blocks))
+	blocks := consoleBlocks(t, "../README.md", "Run it")
+	if len(blocks) != 3 {
+		t.Fatalf("the quick start has %d blocks of commands, want 3; update this test", len(blocks))
 	}
 	if got := blocks[0][1].command; got != "./balsa demo" {
 		t.Fatalf("the quick start runs %q, want ./balsa demo", got)
@@ -191,7 +191,7 @@ func TestNodesStartByHand(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	needTools(t)
-	blocks := consoleBlocks(t, "run/installing.md", "Start three nodes by hand")
+	commands := consoleBlocks(t, "../README.md", "Run it")[2]
 	dir := build(t)
 
 	// Replace each address on the page by a free one.
@@ -199,7 +199,7 @@ func TestNodesStartByHand(t *testing.T) {
 	var replace []string
 	seen := map[string]bool{}
 	var api []string
-	for _, s := range blocks[0] {
+	for _, s := range commands {
 		for _, a := range address.FindAllString(s.command, -1) {
 			if seen[a] {
 				continue
@@ -212,7 +212,7 @@ func TestNodesStartByHand(t *testing.T) {
 			}
 		}
 	}
-	for _, s := range blocks[0] {
+	for _, s := range commands {
 		args := strings.Fields(strings.NewReplacer(replace...).Replace(s.command))
 		start(t, dir, args[1:]...)
 	}
