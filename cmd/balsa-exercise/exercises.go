@@ -7,7 +7,7 @@ type exercise struct {
 	// Mutant is the name of the bug.
 	Mutant string
 	// Read lists the sections of the book that explain the rule and the code around the bug.
-	// The tests in docs/internal check that they exist, and copy them to docs/course/exercises.md.
+	// The tests in docs/internal check that they exist, and copy them to docs/reference/exercise-reading.md.
 	Read []string
 	// Title and Report describe the symptom, not the cause. The report also contains the
 	// purpose of the rule.

@@ -73,7 +73,7 @@ var (
 )
 
 func TestReadingsOfExercisesAreThoseOfTheSource(t *testing.T) {
-	const file = "course/exercises.md"
+	const file = "reference/exercise-reading.md"
 	page := readText(t, file)
 	exercises := exerciseReading.FindAllStringSubmatch(readText(t, "../cmd/balsa-exercise/exercises.go"), -1)
 	if len(exercises) < 25 || !readingTable.MatchString(page) {
@@ -90,7 +90,7 @@ func TestReadingsOfExercisesAreThoseOfTheSource(t *testing.T) {
 	checkPage(t, file, readingTable.ReplaceAllLiteralString(page, readingHeader+rows.String()))
 }
 
-// sectionLink returns a link from the course to a section of the book, followed by its chapter or appendix.
+// sectionLink returns a link from a reference page to a section of the book, followed by its chapter or appendix.
 func sectionLink(t *testing.T, file, anchor string) string {
 	text := prose(t, file)
 	i := slices.Index(anchors(text), anchor)
