@@ -89,7 +89,7 @@
 //
 //	go test ./raft/modelcheck -effort=quick                              the quick scopes
 //	go test ./raft/modelcheck -run TestScope -v -effort=thorough -timeout 30m
-//	go test ./raft/modelcheck -run TestScope -v -effort=nightly -minutes=60 -parallel 1 -timeout 0
+//	go test ./raft/modelcheck -run TestScope -v -effort=nightly -timeout 0
 //	TEST_LEVEL=night go test ./raft/mutants -run Killed//model           bugs that must be found
 //	go test ./raft/modelcheck -run NONE -bench .                         states per second
 package modelcheck

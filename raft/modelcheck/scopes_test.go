@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"flag"
+	"runtime/debug"
 	"slices"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 var (
 	effort  = flag.String("effort", "", "explore scopes up to this effort, whatever the level is: quick, thorough or nightly; the last needs about 6 GB of memory, and over 20 minutes for four-servers")
 	minutes = flag.Float64("minutes", 0, "time limit for each scope, in minutes; 0: none")
+	turn    = flag.Int("turn", -1, "with -effort=nightly: explore only half of the nightly scopes, and no others; an even and an odd number together cover them all")
 )
 
 // TestScope explores every scope up to the given effort. Reaching the time limit is not a
@@ -30,10 +32,14 @@ func TestScope(t *testing.T) {
 	if !known {
 		t.Fatalf("unknown effort %q", *effort)
 	}
-	for _, scope := range Scopes() {
+	scopes := Scopes()
+	if *turn >= 0 {
+		scopes = scopesOfTurn(*turn)
+	}
+	for _, scope := range scopes {
 		t.Run(scope.Name, func(t *testing.T) {
 			if scope.Effort > most {
-				t.Skipf("run it with: go test ./raft/modelcheck -run '%s$' -effort=nightly -timeout 0", t.Name())
+				t.Skip("needs -effort=nightly -timeout 0; the step scopes of .ci/run explores half of the largest scopes each night")
 			}
 			switch {
 			case *effort != "":
@@ -42,7 +48,11 @@ func TestScope(t *testing.T) {
 			case !slices.Contains([]string{"elections", "snapshots", "reads"}, scope.Name):
 				level.CI(t)
 			}
-			t.Parallel()
+			if scope.Effort == Nightly {
+				debug.FreeOSMemory() // two such scopes might not fit into memory together
+			} else {
+				t.Parallel()
+			}
 			c, err := New(scope)
 			if err != nil {
 				t.Fatal(err)
@@ -68,6 +78,25 @@ func TestScope(t *testing.T) {
 				t.Error("the exploration is incomplete")
 			}
 		})
+	}
+}
+
+// scopesOfTurn returns every second Nightly scope.
+func scopesOfTurn(turn int) (scopes []Scope) {
+	for i, scope := range slices.DeleteFunc(Scopes(), func(s Scope) bool { return s.Effort != Nightly }) {
+		if i%2 == turn%2 {
+			scopes = append(scopes, scope)
+		}
+	}
+	return scopes
+}
+
+func TestTwoTurnsCoverNightlyScopes(t *testing.T) {
+	both := slices.Concat(scopesOfTurn(7), scopesOfTurn(8))
+	for _, scope := range Scopes() {
+		if covered := slices.ContainsFunc(both, func(s Scope) bool { return s.Name == scope.Name }); covered != (scope.Effort == Nightly) {
+			t.Errorf("%s has a turn: %v", scope.Name, covered)
+		}
 	}
 }
 
