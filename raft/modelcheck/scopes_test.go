@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"flag"
+	"math"
 	"runtime/debug"
 	"slices"
 	"testing"
@@ -14,10 +15,14 @@ import (
 )
 
 var (
-	effort  = flag.String("effort", "", "explore scopes up to this effort, whatever the level is: quick, thorough or nightly; the last needs about 6 GB of memory, and over 20 minutes for four-servers")
+	effort  = flag.String("effort", "", "explore scopes up to this effort, whatever the level is: quick, thorough or nightly; the last needs about 6 GB of memory, and up to 20 minutes for a scope")
 	minutes = flag.Float64("minutes", 0, "time limit for each scope, in minutes; 0: none")
 	turn    = flag.Int("turn", -1, "with -effort=nightly: explore only half of the nightly scopes, and no others; an even and an odd number together cover them all")
 )
+
+// maxDepth limits the scopes that do not fit into memory to all runs of this many actions. four-servers has
+// 35 million states by then, and each further action adds about half as many again.
+var maxDepth = map[string]int{"four-servers": 23}
 
 // TestScope explores every scope up to the given effort. Reaching the time limit is not a
 // failure. Package mutants runs this test on cores with bugs.
@@ -57,6 +62,7 @@ func TestScope(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			depth := cmp.Or(maxDepth[scope.Name], math.MaxInt)
 			began := time.Now()
 			reported := began
 			r, err := c.Explore(func(r Result) bool {
@@ -64,7 +70,7 @@ func TestScope(t *testing.T) {
 					reported = time.Now()
 					t.Logf("%s: %s ...", scope.Name, r)
 				}
-				return *minutes == 0 || time.Since(began).Minutes() < *minutes
+				return r.Depth < depth && (*minutes == 0 || time.Since(began).Minutes() < *minutes)
 			})
 			if err != nil {
 				t.Fatal(err)
@@ -74,7 +80,7 @@ func TestScope(t *testing.T) {
 				t.Fatalf("violates %s, %s\n%s",
 					r.Counterexample.Violation.Rule, replayInSimulator(t, scope, r.Counterexample), r.Counterexample)
 			}
-			if *minutes == 0 && !r.Exhausted {
+			if *minutes == 0 && !r.Exhausted && r.Depth < depth {
 				t.Error("the exploration is incomplete")
 			}
 		})
