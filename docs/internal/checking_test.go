@@ -105,7 +105,7 @@ func TestCommandsTestRealStores(t *testing.T) {
 			}
 			if slices.Contains(c.needs, "nats-server") {
 				if version, _ := exec.Command("nats-server", "--version").Output(); !strings.Contains(string(version), "v2.9.10") {
-					t.Skipf("this test needs the bugs of NATS 2.9.10, from Debian 12, not %s", version)
+					t.Skipf("this test needs the bugs of NATS 2.9.10, from Debian 12: found %s", version)
 				}
 			}
 			repository, err := filepath.Abs("..")

@@ -24,7 +24,7 @@ var (
 // 35 million states by then, and each further action adds about half as many again.
 var maxDepth = map[string]int{"four-servers": 23}
 
-// TestScope explores every scope up to the given effort. Reaching the time limit is not a
+// TestScope explores every scope up to the given effort. Reaching the time limit or maxDepth is not a
 // failure. Package mutants runs this test on cores with bugs.
 //
 //	go test ./raft/modelcheck -run TestScope/figure-8 -v -effort=quick

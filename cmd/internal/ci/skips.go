@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-var errSkipped = errors.New("the tests marked FAIL must run here: check that .ci/run selects them, and that they find the programs it installs")
+var errSkipped = errors.New("the tests marked FAIL must run here: check that .ci/run selects them, and that they find its programs and the whole git history")
 
 var levels = []string{"first", "ci", "night"}
 
@@ -49,12 +49,13 @@ func reportSkips(out io.Writer, in io.Reader, level string, installed []string) 
 	return err
 }
 
-// lacksOneOf reports whether a reason names one of the programs before its first colon. After the
-// colon, a program that exists may explain why it has failed.
+// lacksOneOf reports whether a reason names one of the programs before its first colon. That includes "the git
+// history". After the colon, a program that exists may explain why it has failed, so the name alone is not enough.
 func lacksOneOf(reason string, programs []string) bool {
 	lacking, _, _ := strings.Cut(reason, ":")
 	return slices.ContainsFunc(programs, func(program string) bool {
-		return regexp.MustCompile(`(?i)\b` + regexp.QuoteMeta(program) + `\b`).MatchString(lacking)
+		return regexp.MustCompile(`(?i)\b` + regexp.QuoteMeta(program) + `\b`).MatchString(lacking) ||
+			strings.Contains(reason, "needs the program "+program) || strings.Contains(reason, `exec: "`+program+`"`)
 	})
 }
 

@@ -46,9 +46,12 @@ func TestSkipsAreListedOrRefused(t *testing.T) {
 		{"ci", []string{ci}, "FAIL: " + ci + test},
 		{"night", []string{night}, "FAIL: " + night + test},
 		{"first", []string{"install Node.js", ci}, "FAIL: install Node.js" + test},
+		{"ci", []string{"FUSE: it needs the program fusermount3"}, "FAIL: FUSE: it needs the program fusermount3" + test},
+		{"ci", []string{`exec: "ip": not found`}, `FAIL: exec: "ip": not found` + test},
+		{"ci", []string{"not in the git history"}, "FAIL: not in the git history" + test},
 	} {
 		var out strings.Builder
-		err := reportSkips(&out, runsOfTest(c.reasons), c.level, []string{"node", "ip", "fusermount3"})
+		err := reportSkips(&out, runsOfTest(c.reasons), c.level, []string{"node", "ip", "git", "fusermount3"})
 		if out.String() != c.want || errors.Is(err, errSkipped) != strings.HasPrefix(c.want, "FAIL") {
 			t.Errorf("%q at level %s: got %q and error %v, want %q", c.reasons, c.level, &out, err, c.want)
 		}
