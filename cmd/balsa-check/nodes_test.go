@@ -4,7 +4,6 @@ package main
 
 import (
 	"bufio"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -152,6 +151,7 @@ func TestNoProcessIsLeftBehind(t *testing.T) {
 // correct store must always pass.
 func TestBugsOfStoreAreFound(t *testing.T) {
 	level.Night(t)
+	level.Alone(t)
 	store := buildStore(t)
 	for _, bug := range []string{
 		"stale-cache", "non-atomic-cas", "early-ack", "lost-delete", "repeat-20ms", "repeat-5s", "ignored-snapshot", "cut-off-leader", "none",
@@ -169,10 +169,14 @@ func TestBugsOfStoreAreFound(t *testing.T) {
 					t.Errorf("want at least %d", needed)
 				}
 			})
-			for i := range runs {
-				t.Run(fmt.Sprint(i), func(t *testing.T) {
-					t.Parallel()
-					cmd, began := tortureCommand(t, storeFlags(store, bug)...), time.Now()
+			var running sync.WaitGroup
+			defer running.Wait()
+			slots := make(chan struct{}, 3)
+			for range runs {
+				slots <- struct{}{}
+				cmd, began := tortureCommand(t, storeFlags(store, bug)...), time.Now()
+				running.Go(func() {
+					defer func() { <-slots }()
 					out, _ := cmd.CombinedOutput()
 					took := time.Since(began).Round(time.Second)
 					if cmd.ProcessState.ExitCode() != code || took > limit {

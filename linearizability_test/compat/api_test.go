@@ -14,6 +14,7 @@ const apidiff = "golang.org/x/exp/cmd/apidiff@v0.0.0-20261121134650-e1094eeca1b5
 
 func TestExportedNamesRemain(t *testing.T) {
 	level.CI(t)
+	t.Parallel()
 	today := exportData(t, repository)
 	forEachRelease(t, func(t *testing.T, r release) {
 		compareWithAccepted(t, incompatible(t, exportData(t, r.source(t)), today), r.file("accepted-api.txt"))
@@ -22,6 +23,7 @@ func TestExportedNamesRemain(t *testing.T) {
 
 func TestRemovalOfExportedNameIsNoticed(t *testing.T) {
 	level.CI(t)
+	t.Parallel()
 	module := func(declarations string) string {
 		dir := t.TempDir()
 		writeFile(t, filepath.Join(dir, "go.mod"), "module balsa\n")

@@ -27,6 +27,7 @@ func TestProgramOfUserWorks(t *testing.T) {
 // Clients can be upgraded before the nodes.
 func TestClientWorksWithReleasedNodes(t *testing.T) {
 	level.CI(t)
+	t.Parallel()
 	forEachRelease(t, func(t *testing.T, r release) {
 		n := startCluster(t, r.program(t), 1)[0]
 		if r == releases[0] {

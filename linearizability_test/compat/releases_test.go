@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"testing"
 )
 
@@ -87,9 +88,14 @@ func (r release) source(t *testing.T) string {
 	return dir
 }
 
+// building keeps parallel tests from writing the same program.
+var building sync.Mutex
+
 // program builds the release, and returns the path of its program.
 func (r release) program(t *testing.T) string {
 	t.Helper()
+	building.Lock()
+	defer building.Unlock()
 	dir := r.source(t)
 	mustRun(t, dir, "go", "build", "-buildvcs=false", "./cmd/balsa")
 	path, err := exec.LookPath(filepath.Join(dir, "balsa")) // adds .exe on Windows

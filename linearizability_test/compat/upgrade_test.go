@@ -24,6 +24,7 @@ import (
 // Fault 60.
 func TestRollingUpgrade(t *testing.T) {
 	level.CI(t)
+	t.Parallel()
 	for _, r := range releases {
 		if !r.stopAll {
 			t.Run(r.String(), r.testRollingUpgrade)
@@ -74,6 +75,7 @@ func (r release) testRollingUpgrade(t *testing.T) {
 // All nodes stop, each in another state, and start with today's program.
 func TestUpgradeOfStoppedCluster(t *testing.T) {
 	level.CI(t)
+	t.Parallel()
 	forEachRelease(t, func(t *testing.T, r release) {
 		program := r.program(t)
 		nodes := startCluster(t, program, 3, shortLog(t, program)...)
