@@ -54,7 +54,7 @@ func reportSkips(out io.Writer, in io.Reader, level string, installed []string) 
 func lacksOneOf(reason string, programs []string) bool {
 	lacking, _, _ := strings.Cut(reason, ":")
 	return slices.ContainsFunc(programs, func(program string) bool {
-		return regexp.MustCompile(`(?i)\b` + regexp.QuoteMeta(program) + `\b`).MatchString(lacking) ||
+		return regexp.MustCompile(`(?i)\b`+regexp.QuoteMeta(program)+`\b`).MatchString(lacking) ||
 			strings.Contains(reason, "needs the program "+program) || strings.Contains(reason, `exec: "`+program+`"`)
 	})
 }
