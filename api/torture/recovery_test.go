@@ -91,6 +91,7 @@ func TestClientThatGetsNoAnswerAgainIsReservation(t *testing.T) {
 			cfg, _ := withLateClient(t, Config{FaultInterval: faultInterval, RecoveryTimeout: 2 * time.Second})
 			r := startSlowly(t, cfg)
 			untilFaults(t, r, faults)
+			until(t, r, func() bool { return r.Load().OK > 100 }) // the fault can precede the workload's first write
 			report := r.Stop(t.Context())
 			wantLines(t, report, `linearizable, no lost writes; operations checked: \d+; client 1 got no answer within 2s after nemesis 1$`, "warning: .* raise --recovery-timeout")
 		})
