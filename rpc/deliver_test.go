@@ -38,8 +38,10 @@ func TestMessagesArriveInOrderInBatches(t *testing.T) {
 		}
 	}
 	stats := a.Stats().Peers[2]
-	if stats.MessagesSent != total || stats.MessagesDropped != 0 || stats.CallsSent > total/100 {
-		t.Errorf("sent %+v, want %d messages in a few calls", stats, total)
+	// A fast sender fills its window while the receiver is held. All other messages fit into one call.
+	const mostCalls = callWindow + 1
+	if stats.MessagesSent != total || stats.MessagesDropped != 0 || stats.CallsSent > mostCalls {
+		t.Errorf("sent %+v, want %d messages in at most %d calls", stats, total, mostCalls)
 	}
 	if got := b.Stats(); got.MessagesReceived != total || got.CallsReceived != stats.CallsSent || got.BytesReceived == 0 {
 		t.Errorf("received %+v, want what was sent: %+v", got, stats)
