@@ -62,7 +62,7 @@ func TestSolutionsOfReleasesAreCarriedOver(t *testing.T) {
 	for _, e := range exercises {
 		f := startSolved(t, e.Rule)
 		today := newListing([]byte(readFile(t, filepath.Join(root, f.Mutant.File))))
-		for _, commit := range []string{"ce76c38", "fe347baa", "e68a2cf2", "8c431278"} {
+		for _, commit := range []string{"ce76c38", "fe347baa", "e68a2cf2", "8c431278", "16fe39fd"} {
 			solution, err := exec.Command("git", "show", commit+":"+f.Mutant.File).Output()
 			if err != nil {
 				t.Skipf("needs commit %s in the git history: %v", commit, err)

@@ -39,6 +39,9 @@ func TestRecord(t *testing.T) {
 	if i > 2 {
 		t.Run("python", func(t *testing.T) { recordPython(t, program, r.source(t), r.file(pythonArchive)) })
 	}
+	if i > 4 {
+		t.Run("small server", func(t *testing.T) { recordSmallServer(t, r.source(t), r.file(smallServerArchive)) })
+	}
 }
 
 // recordDirectory archives the data directory of node 1, the only one of its cluster. The first

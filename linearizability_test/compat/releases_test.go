@@ -17,6 +17,7 @@ var releases = []release{
 	{commit: "fe347baa965cab190991b63bb0825031c26d7f36"},
 	{commit: "e68a2cf200a4e6feaee09ad359cd80ed0062ed1a"},
 	{commit: "8c4312788ac7500f935a273c9eef89dce1022963"},
+	{commit: "16fe39fd18e5a84502d1a9db2d34831d2d8b30ba"},
 }
 
 type release struct {

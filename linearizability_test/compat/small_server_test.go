@@ -1,0 +1,70 @@
+package compat
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
+	"balsa/raft/platform"
+)
+
+// smallServerArchive has the directory of balsa-mini, the only server of its cluster. It has written so
+// many keys that the first ones are no longer in the log.
+const (
+	smallServerArchive = "mini.zip"
+	smallServerKeys    = 250
+)
+
+// startSmallServer starts the balsa-mini of a module, and waits until it leads.
+func startSmallServer(t *testing.T, module, dir string) (p *testcluster.Process, api string) {
+	program, a := filepath.Join(t.TempDir(), platform.Program("balsa-mini")), testcluster.FreeAddresses(t, 3)
+	mustRun(t, module, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, "./cmd/balsa-mini")
+	// A member keeps its RPC address. Nobody connects to that of a single server.
+	p = testcluster.Start(t, exec.Command(program, "--id", "1", "--data-dir", dir,
+		"--api-addr", a[0], "--rpc-addr", a[1], "--gossip-addr", a[2], "--advertise-rpc-addr", "127.0.0.1:21001"))
+	eventually(t, "the small server leads", func() error {
+		r, err := http.Get("http://" + a[0] + "/api/consistent_read/missing")
+		if err == nil && (r.Body.Close() != nil || r.StatusCode != http.StatusNotFound) {
+			return errors.New(r.Status)
+		}
+		return err
+	})
+	return p, a[0]
+}
+
+func writeToSmallServer(t *testing.T, api string, i int) {
+	t.Helper()
+	if r := send(t, api, "POST /api/write", fmt.Sprintf(`{"key":"k%d","value":"v%[1]d"}`, i)); r.status != http.StatusOK {
+		t.Fatalf("write %d: %s", i, r.body)
+	}
+}
+
+func recordSmallServer(t *testing.T, module, archive string) {
+	dir := t.TempDir()
+	p, api := startSmallServer(t, module, dir)
+	for i := range smallServerKeys {
+		writeToSmallServer(t, api, i)
+	}
+	p.Kill()
+	zipDir(t, dir, archive)
+}
+
+func TestDirectoriesOfSmallServerOpen(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	forEachArchive(t, smallServerArchive, func(t *testing.T, dir string) {
+		_, api := startSmallServer(t, repository, dir)
+		writeToSmallServer(t, api, smallServerKeys)
+		for i := range smallServerKeys + 1 {
+			r := send(t, api, fmt.Sprint("GET /api/consistent_read/k", i), "")
+			if decode[struct{ Value string }](t, r.body).Value != fmt.Sprint("v", i) {
+				t.Fatalf("key %d: %s", i, r.body)
+			}
+		}
+	})
+}
