@@ -14,6 +14,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"balsa/gossip"
 	"balsa/gossip/autopilot"
 	"balsa/gossip/bootstrap"
@@ -55,6 +57,9 @@ type Config struct {
 	RPC       rpc.Config
 	Node      node.Config
 	Autopilot autopilot.Config
+
+	// wrapFS lets this package's tests change the file system below a replica's safeguards.
+	wrapFS func(vfs.FS) vfs.FS
 }
 
 // filledIn lists the fields of the parts that this package sets.

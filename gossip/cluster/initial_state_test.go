@@ -25,7 +25,7 @@ func crashImages(t *testing.T, initial string) (dirs []string) {
 			dirs = append(dirs, dir)
 		}
 	}
-	cfg.Log.FS = errorfs.Wrap(vfs.Default, errorfs.InjectorFunc(func(op errorfs.Op) error {
+	cfg.Log.FS = errorfs.Wrap(withoutSyncs(vfs.Default), errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind == errorfs.OpFileWrite || op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData {
 			take()
 		}
@@ -45,7 +45,7 @@ func TestFounderHasItsInitialStateOrHasFoundedNothing(t *testing.T) {
 		for _, dir := range crashImages(t, "imported") {
 			cfg, want := testConfig(t, 1), "imported"
 			cfg.DataDir = dir
-			log, err := logstore.Open(filepath.Join(dir, "log"), logstore.Options{NodeID: 1})
+			log, err := logstore.Open(filepath.Join(dir, "log"), logstore.Options{NodeID: 1, FS: withoutSyncs(vfs.Default)})
 			check(t, err)
 			_, noSnapshot := os.Stat(filepath.Join(dir, "snapshot"))
 			switch {

@@ -40,6 +40,9 @@ func (d *replicaDisk) open(cfg *Config) {
 		}
 	}, cfg.Logger)
 	d.files = cfg.Log.FS.(*guardedFS)
+	if cfg.wrapFS != nil {
+		d.files.FS = cfg.wrapFS(d.files.FS)
+	}
 	d.files.Require(filepath.Join(cfg.DataDir, "state"))
 	share := d.files.sizeOfDisk(cfg.DataDir) / 32
 	d.maxProposed = int64(share)

@@ -80,6 +80,7 @@ func testContext(t *testing.T) context.Context {
 func testConfig(t *testing.T, id raft.NodeID) Config {
 	cfg := Config{ID: id, DataDir: filepath.Join(t.TempDir(), "data"), RPCAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}
 	cfg.Node.Heartbeat, cfg.Node.Election = 20*time.Millisecond, 150*time.Millisecond
+	cfg.wrapFS = withoutSyncs
 	return cfg
 }
 
