@@ -146,7 +146,7 @@ func (j *job) wait() error {
 			j.pass(received.(syscall.Signal))
 		case <-j.s.children:
 			for _, status := range reap(j.group, j.s.config.Contain) {
-				if !status.Stopped() {
+				if hasEnded(status) {
 					return j.end(status)
 				}
 				j.stopped(status.StopSignal())
@@ -154,6 +154,9 @@ func (j *job) wait() error {
 		}
 	}
 }
+
+// hasEnded does not ask status.Stopped, because on macOS that is false after SIGSTOP.
+func hasEnded(status syscall.WaitStatus) bool { return status.Exited() || status.Signaled() }
 
 // pass handles a signal while the job runs.
 func (j *job) pass(received syscall.Signal) {

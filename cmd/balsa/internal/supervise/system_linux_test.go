@@ -265,3 +265,11 @@ func TestJobDoesNotContinueAfterItsLease(t *testing.T) {
 		t.Error("the job has continued")
 	}
 }
+
+func TestJobThatIsNotReportedAsStoppedNeedNotHaveEnded(t *testing.T) {
+	// The methods of this status give the same answers as those on macOS after SIGSTOP.
+	const continued syscall.WaitStatus = 0xffff
+	if continued.Stopped() || hasEnded(continued) {
+		t.Error("balsa lock would kill a job that is suspended on macOS")
+	}
+}
