@@ -43,6 +43,12 @@ func FuzzDecodeWrite(f *testing.F) {
 	} {
 		f.Add([]byte(seed))
 	}
+	// Found by the fuzzer:
+	f.Add([]byte("{ \"mmmmmmmmmmmmmmme\" : \"v\" }"))
+	f.Add([]byte("{y\xff,"))
+	f.Add([]byte("1"))
+	f.Add([]byte("value\":\"\\ud8\x00\x00\\udc22"))
+	f.Add([]byte("{\"value\":\"\"y"))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		before := bytes.Clone(body)
 		write, err := decodeWrite(body)

@@ -38,6 +38,12 @@ func FuzzRequest(f *testing.F) {
 	store := apitest.NewStore(f)
 	store.RaiseVersion(f)
 	handler := api.New(api.Config{Store: apitest.Always(store), Cluster: &apitest.Cluster{Result: wire.MemberResult{Done: true}}})
+	// Found by the fuzzer:
+	f.Add(string("PUT"), string("/api/kv/a"), string("If-Nonz-Match"), string("*"), []byte(""))
+	f.Add(string("PUT"), string("/api/kv/a%2Fb"), string("If-Match"), string("\xd0L\""), []byte("LL\"#\xff\x03"))
+	f.Add(string("HEAD"), string("/xpi/read/k"), string("Origin"), string("http://x"), []byte(""))
+	f.Add(string("POST"), string("/api/write"), string("Content-Type"), string("application/json"), []byte("v\"key\":\"k\",\"value\":\"{\"}"))
+	f.Add(string("POST"), string("/api/members"), string("Content-Type"), string("ap\xfa\x00\x00\xfaan"), []byte("ap\xfa\x00\x00\xfaanA4,\"voter\":true,\"rpc_addr\":\"[::1]:1\"}"))
 	f.Fuzz(func(t *testing.T, method, target, header, value string, body []byte) {
 		u, err := url.ParseRequestURI(target)
 		if err != nil || method == "" {

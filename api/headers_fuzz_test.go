@@ -15,6 +15,10 @@ func FuzzPrecondition(f *testing.F) {
 	for _, seed := range [][2]string{{`"12"`, ""}, {"", "*"}, {` "1" `, ""}, {`W/"1"`, ""}, {`"0"`, ""}, {`"01"`, ""}, {`"1", "2"`, ""}, {"*", "*"}, {"", `"1"`}} {
 		f.Add(seed[0], seed[1], uint64(1))
 	}
+	// Found by the fuzzer:
+	f.Add(string("0 "), string(""), uint64(1))
+	f.Add(string(""), string("0"), uint64(1))
+	f.Add(string("0"), string("0Ҁ"), uint64(0))
 	f.Fuzz(func(t *testing.T, ifMatch, ifNoneMatch string, revision uint64) {
 		p, err := writePrecondition(ifMatch, ifNoneMatch)
 		switch {
@@ -61,6 +65,11 @@ func FuzzMembership(f *testing.F) {
 		f.Add([]byte(body), "application/json")
 	}
 	f.Add([]byte(`{"id":4}`), "text/plain")
+	// Found by the fuzzer:
+	f.Add([]byte("0"), string("ޢPP"))
+	f.Add([]byte("0\xa3"), string("application/json"))
+	f.Add([]byte("{\x01"), string("application/json"))
+	f.Add([]byte("{\"id\":4,"), string("application/json"))
 	f.Fuzz(func(t *testing.T, body []byte, contentType string) {
 		in := &changeInput{ContentType: contentType, RawBody: body}
 		if request, err := decodeMember(in); err == nil {

@@ -15,6 +15,9 @@ func FuzzGeneration(f *testing.F) {
 	for _, text := range []string{"7\n", "", "-1", " 12 ", "281474976710655", "007", "18446744073709551616"} {
 		f.Add([]byte(text))
 	}
+	// Found by the fuzzer:
+	f.Add([]byte("0  "))
+	f.Add([]byte("ɯ"))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		file := filepath.Join(t.TempDir(), "starts")
 		if err := os.WriteFile(file, text, 0o600); err != nil {

@@ -90,6 +90,11 @@ func FuzzDecodeCommand(f *testing.F) {
 	}
 	f.Add([]byte{})
 	f.Add([]byte{1, 0xff, 0xff})
+	// Found by the fuzzer:
+	f.Add([]byte("\x02\x01\x00ax"))
+	f.Add([]byte("\x04\x11\x00a\x03\x17\x9b;\x002ۖ\xe0\x00\x00\x00\x00\x00\x00\x00"))
+	f.Add([]byte("\x03\x01\x00\x00"))
+	f.Add([]byte("x\x01\x01"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, err := decodeCommand(b)
 		if err != nil {
@@ -127,6 +132,12 @@ func FuzzDecodeOutcome(f *testing.F) {
 	f.Add(outcome{code: outcomeNotLeader, leader: 2}.encode())
 	f.Add(outcome{}.encode())
 	f.Add(append(applied(7).encode(), 0))
+	// Found by the fuzzer:
+	f.Add([]byte("\x02\xde\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"))
+	f.Add([]byte("\x06\x01\a\x00\x00\x00\x00\x00\x00\x00\x00\x00\xff\xff\xff\xe8\x00\x00"))
+	f.Add([]byte("\a\x01\a\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"))
+	f.Add([]byte("\b\x01\a\x00\x00\x00\x00\x00\x00\x00\x19\x00\x00\x00\x00\x01\x00\x00"))
+	f.Add([]byte("\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\xe6\x00\x00\x00\x00"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		o, err := decodeOutcome(b)
 		if err != nil {

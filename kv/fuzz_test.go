@@ -27,6 +27,12 @@ func FuzzRecords(f *testing.F) {
 	for _, record := range [][]byte{value, owned, id, encodeConfiguration(5, l.entries[0].Data), encodeIdentity(testIdentity), used, expiring, encodeLost([]lostRevisions{{3, 9}, {20, 30}}), encodeVersion(2), {1, 2, 3, 4}} {
 		f.Add(record[checksumSize:])
 	}
+	// Found by the fuzzer:
+	f.Add([]byte("00000000\x0100"))
+	f.Add([]byte("00000000\x01\x03\x00000000000000000000000000\x01\v\x0000000000000\x00\x00\x00\x00\x00\x00\x00\x000000000000000000\x01\v\x0000000000000000000000000000000000000\x01\v\x0000000000000\x00\x00"))
+	f.Add([]byte("\x020000000\x01\x00\x00\x00\x00000000000000"))
+	f.Add([]byte("\x020000000"))
+	f.Add([]byte("00000000\x01\x03\x00000000000000000000000000\x01\v\x00000000000\xff\xff\xff\xff\x00\x00\x00\x00\x00\x000000000000000000\x01\v\x000000000000000000-000000000000000000\x01\v\x000000000000\x000\x00"))
 	f.Fuzz(func(t *testing.T, payload []byte) {
 		record := func(key []byte) []byte {
 			b := append(make([]byte, checksumSize), payload...)

@@ -34,6 +34,11 @@ func FuzzAnswer(f *testing.F) {
 	} {
 		f.Add(seed.status, seed.etag, []byte(seed.body), seed.write)
 	}
+	// Found by the fuzzer:
+	f.Add(int(415), string(""), []byte("0"), bool(true))
+	f.Add(int(102), string(""), []byte("n"), bool(false))
+	f.Add(int(500), string("0"), []byte("0"), bool(false))
+	f.Add(int(510), string(""), []byte(" "), bool(true))
 	f.Fuzz(func(t *testing.T, status int, tag string, body []byte, write bool) {
 		sent := 0
 		c, err := New(Config{Addresses: []string{"127.0.0.1:1"}})

@@ -172,6 +172,11 @@ func FuzzRead(f *testing.F) {
 		f.Add([]byte(lines[0] + l))
 	}
 	f.Add([]byte(lines[0] + `{"OP":{"output":null,"input":{"key":"\ud800"}}}`))
+	// Found by the fuzzer:
+	f.Add([]byte("{\"format\":\"balsa-history\",\"version\":1}\n{\"op\":{\"client\":1,\"node\":1,\"call\":5,\"return\":6,\"input\":{\"kind\":\"get\",\"key\":\"k\"},\"output\":{\"outcome\":\"ok\",\"found\":true,\"value\":\"1\",\"revision\":6}}}"))
+	f.Add([]byte("{\"format\":\"balsa-history\",\"version\":1}\n{\"op\":{\"clie\x7f\x7f\x7f\x7f\x7f\x7f\"n"))
+	f.Add([]byte("t"))
+	f.Add([]byte("ί\",\"v\xces"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		h, err := Read(bytes.NewReader(b))
 		if err != nil {

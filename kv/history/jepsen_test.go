@@ -231,6 +231,8 @@ func FuzzReadJepsen(f *testing.F) {
 		f.Add(string(text))
 	}
 	f.Add(`({:type :invoke :f :cas :value ["a" [nil #{1 "\u00e9"}]] :process 7N} #_ x #inst "2026" ; end`)
+	// Found by the fuzzer:
+	f.Add(string("[{:process 0 :type :invoke :f :read}{:process :}]"))
 	f.Fuzz(func(t *testing.T, text string) {
 		h, err := ReadJepsen(strings.NewReader(text))
 		if err != nil {

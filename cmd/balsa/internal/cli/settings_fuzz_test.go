@@ -20,6 +20,10 @@ func FuzzConfigFile(f *testing.F) {
 	} {
 		f.Add([]byte(text))
 	}
+	// Found by the fuzzer:
+	f.Add([]byte("'"))
+	f.Add([]byte("-ip-addrs = [\"a:1\", \"b:2\"]"))
+	f.Add([]byte(""))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		flags := newServe().Flags()
 		given := map[*pflag.Flag]bool{}
@@ -49,6 +53,9 @@ func FuzzByteSize(f *testing.F) {
 	for _, text := range []string{"0", "17B", "4KiB", "2 MiB", "1GiB", "-1", "1.5MiB", "99999999999999999999", "1023GiB", "+1"} {
 		f.Add(text)
 	}
+	// Found by the fuzzer:
+	f.Add(string("\x89#B"))
+	f.Add(string(" "))
 	f.Fuzz(func(t *testing.T, text string) {
 		var b, again byteSize
 		if b.Set(text) != nil {

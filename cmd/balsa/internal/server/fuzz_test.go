@@ -16,6 +16,9 @@ func FuzzUUID(f *testing.F) {
 	} {
 		f.Add(text)
 	}
+	// Found by the fuzzer:
+	f.Add(string("9F0B4D54E9C4AF5A8A55067F4D3F0C02"))
+	f.Add(string("--"))
 	f.Fuzz(func(t *testing.T, text string) {
 		id, err := parseUUID(text)
 		if err != nil {
