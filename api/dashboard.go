@@ -8,7 +8,7 @@ import (
 	"balsa/raft/view"
 )
 
-//go:embed dashboard
+//go:embed dashboard/index.html dashboard/[a-z]*.js dashboard/[a-z]*.css
 var dashboardFiles embed.FS
 
 // dashboardPolicy allows nothing but this node's own files and its API.

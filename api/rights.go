@@ -10,6 +10,7 @@ import (
 
 	"balsa/api/access"
 	"balsa/api/wire"
+	"balsa/raft/platform"
 	"balsa/rpc/certs"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -144,7 +145,7 @@ func byCertificate(clients *access.File, certificate *x509.Certificate) (access.
 		}
 		if _, ok := clients.ByLimitedCertificate(name); ok {
 			return access.Client{Name: name}, newProblem(wire.Forbidden, fmt.Sprintf("%s is limited to prefixes, but its certificate is not: "+
-				"create a new one with balsa cert client %s --limited", name, name))
+				"create a new one with balsa cert client %s --limited", name, platform.ShellWord(name)))
 		}
 		return access.Client{Name: name}, nil
 	}
@@ -156,7 +157,7 @@ func byCertificate(clients *access.File, certificate *x509.Certificate) (access.
 		return client, nil
 	}
 	return access.Client{Name: name}, newProblem(wire.Forbidden, fmt.Sprintf("%s has a limited certificate, but no prefixes: run "+
-		"balsa token %s write --certificate --prefix PREFIX, and copy the token file to each node", name, name))
+		"balsa token %s write --certificate --prefix PREFIX, and copy the token file to each node", name, platform.ShellWord(name)))
 }
 
 func unauthenticated(detail string) *problem {

@@ -11,6 +11,7 @@ import (
 
 	"balsa/raft"
 	"balsa/raft/pebblefs"
+	"balsa/raft/platform"
 )
 
 // open opens the Pebble store. It returns [ErrCorrupt] if a file is damaged or missing.
@@ -78,7 +79,7 @@ func (s *State) checkBlobFiles(files vfs.FS, needed uint64) error {
 	}
 	found := uint64(0)
 	for _, name := range names {
-		if isBlobFile(name) {
+		if isBlobFile(name) && !platform.IsStray(name) {
 			found++
 		}
 	}

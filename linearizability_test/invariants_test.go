@@ -3,8 +3,10 @@ package linearizability_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
+	"balsa/raft/platform"
 	"balsa/raft/sim"
 )
 
@@ -20,6 +22,7 @@ func TestRaftKeepsItsInvariants(t *testing.T) {
 	}
 	// Random runs seldom reach situations such as the paper's Figure 8, so replay the recorded ones, too.
 	recorded, _ := filepath.Glob("../raft/mutants/runs/*") // the pattern is valid
+	recorded = slices.DeleteFunc(recorded, platform.IsStray)
 	if len(recorded) == 0 {
 		t.Fatal("there are no recorded runs")
 	}

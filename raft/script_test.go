@@ -9,6 +9,7 @@ import (
 
 	"balsa/raft"
 	"balsa/raft/lab"
+	"balsa/raft/platform"
 	"balsa/raft/sim"
 )
 
@@ -29,6 +30,9 @@ func TestChallenges(t *testing.T) { runScripts(t, "testdata/challenges") }
 
 func runScripts(t *testing.T, dir string) {
 	datadriven.Walk(t, dir, func(t *testing.T, path string) {
+		if platform.IsStray(path) {
+			return
+		}
 		var world *sim.Hand
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			var out strings.Builder

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"balsa/raft/platform"
 )
 
 // windowsCopy copies the files that match the patterns, as an editor on Windows may save them.
@@ -18,6 +20,7 @@ func windowsCopy(t *testing.T, patterns ...string) (copied string) {
 			t.Fatal(err)
 		}
 		files, _ := filepath.Glob(filepath.Join(root, pattern))
+		files = slices.DeleteFunc(files, platform.IsStray)
 		for _, file := range files {
 			text, err := os.ReadFile(file)
 			if err == nil {

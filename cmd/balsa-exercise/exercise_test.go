@@ -22,7 +22,7 @@ const root = "../.."
 
 // The mutation tests prove that the checks fail on the broken copy and pass on the real code.
 func TestExercisesAreComplete(t *testing.T) {
-	files, _ := filepath.Glob(filepath.Join(root, "raft", "*.go"))
+	files, _ := filepath.Glob(filepath.Join(root, "raft", "[^.]*.go"))
 	comments := ""
 	for _, file := range files {
 		text, err := os.ReadFile(file)
@@ -90,7 +90,7 @@ var comparison = regexp.MustCompile(`c\.[\w.]+ (==|!=|<|<=|>|>=) [\w.]+`)
 // The reader's folder has all files of package raft, and an editor leads to those that the broken
 // function calls.
 func TestCalledFunctionsDoNotShowTheSolution(t *testing.T) {
-	files, _ := filepath.Glob(filepath.Join(root, "raft", "*.go"))
+	files, _ := filepath.Glob(filepath.Join(root, "raft", "[^.]*.go"))
 	var source []byte
 	for _, file := range files {
 		text, err := os.ReadFile(file)

@@ -172,7 +172,7 @@ func (f folder) writeSurroundings(broken []byte) (err error) {
 
 func (f folder) isStarted() bool {
 	files, _ := os.ReadDir(f.path(""))
-	return len(files) > 0
+	return slices.ContainsFunc(files, func(file fs.DirEntry) bool { return !platform.IsStray(file.Name()) })
 }
 
 // create creates the folder, unless it contains the reader's work. The folder above it is a
@@ -237,10 +237,13 @@ The rule is called ` + "`{{.Rule}}`" + `. Find the bug and fix it in this file:
 
     {{.Source}}
 
-The other files in that folder are copies for your editor.
+The other files in that folder are copies for your editor. To check your solution:
 
-    {{.Command "check"}}    # check your solution
-    {{.Command "hint"}}     # get a hint; there are three
+    {{.Command "check"}}
+
+To get the next of three hints:
+
+    {{.Command "hint"}}
 
 ## What to read
 

@@ -44,7 +44,7 @@ func TestFigures(t *testing.T) {
 		t.Fatal(err)
 	}
 	const remedy = "run go generate -skip matrix ./docs"
-	committed, err := fs.Glob(os.DirFS(root), "docs/book/figures/*.svg")
+	committed, err := fs.Glob(os.DirFS(root), "docs/book/figures/[^.]*.svg")
 	if err != nil || len(committed) == 0 {
 		t.Errorf("found no figures: %v", err)
 	}

@@ -19,7 +19,7 @@ import (
 	"balsa/raft/view"
 )
 
-//go:embed page
+//go:embed page/index.html page/[a-z]*.js page/[a-z]*.css
 var page embed.FS
 
 // build writes the whole page to an empty directory. The working directory must be in the module.

@@ -15,7 +15,7 @@ var (
 )
 
 func bookPages(t *testing.T) []string {
-	pages, err := filepath.Glob("book/*.md")
+	pages, err := filepath.Glob("book/[^.]*.md")
 	if err != nil || len(pages) < 12 {
 		t.Fatalf("the book has the pages %q: %v", pages, err)
 	}

@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"balsa/raft/platform"
 )
 
 // The book's appendix quotes a line of code for each line of the paper's Figure 2. To update it
@@ -107,7 +109,7 @@ func fieldLine(name string) (string, error) {
 	}
 	var problems []error
 	for _, entry := range entries {
-		if entry.IsDir() || !strings.HasSuffix(entry.Name(), ".go") || strings.HasSuffix(entry.Name(), "_test.go") {
+		if entry.IsDir() || platform.IsStray(entry.Name()) || !strings.HasSuffix(entry.Name(), ".go") || strings.HasSuffix(entry.Name(), "_test.go") {
 			continue
 		}
 		path := "raft/" + entry.Name()

@@ -18,7 +18,7 @@ func TestLanguagesPageHasThePrograms(t *testing.T) {
 		return fmt.Sprintf("%s```%s\n%s```\n", m[1], names[path.Ext(m[2])], readText(t, m[2]))
 	})
 	checkPage(t, "use/languages.md", page)
-	files, _ := filepath.Glob("languages/*")
+	files, _ := filepath.Glob("languages/[^.]*")
 	for _, file := range files {
 		if names[path.Ext(file)] != "" && !strings.Contains(page, "](../"+filepath.ToSlash(file)+")") {
 			t.Errorf("languages.md does not link to %s", file)

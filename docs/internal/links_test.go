@@ -2,7 +2,6 @@ package docs_test
 
 import (
 	"flag"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -22,12 +21,9 @@ var pagesRoot = flag.String("pages", "..", "follow the links of the pages in thi
 
 func TestLinksLeadSomewhere(t *testing.T) {
 	links := 0
-	err := filepath.WalkDir(*pagesRoot, func(page string, d fs.DirEntry, err error) error {
-		if err != nil || isIgnored(d) || d.Name() == "node_modules" {
-			return skipHidden(err)
-		}
+	for _, page := range projectFiles(t, *pagesRoot) {
 		if !strings.HasSuffix(page, ".md") {
-			return nil
+			continue
 		}
 		for _, link := range relativeLink.FindAllStringSubmatch(prose(t, page), -1) {
 			links++
@@ -41,10 +37,9 @@ func TestLinksLeadSomewhere(t *testing.T) {
 				t.Errorf("%s: %s has no heading #%s", page, target, anchor)
 			}
 		}
-		return nil
-	})
-	if err != nil || links < 500 {
-		t.Errorf("found %d links: %v", links, err)
+	}
+	if links < 500 {
+		t.Errorf("found %d links", links)
 	}
 }
 
@@ -53,12 +48,9 @@ var pageInSource = regexp.MustCompile(`(?:\\?"([^"\\]+)\\?" (?:in|of) )?\b(docs/
 
 func TestPagesThatTheSourceNamesExist(t *testing.T) {
 	kinds, named := []string{".go", ".js", ".html", ".py", ".ts", ".sh", ".yml", ".service", ".timer"}, 0
-	err := filepath.WalkDir("..", func(file string, d fs.DirEntry, err error) error {
-		if err != nil || isIgnored(d) || d.Name() == "node_modules" {
-			return skipHidden(err)
-		}
+	for _, file := range projectFiles(t, "..") {
 		if !slices.Contains(kinds, filepath.Ext(file)) || strings.HasSuffix(file, "_test.go") {
-			return nil
+			continue
 		}
 		for line := range strings.Lines(readText(t, file)) {
 			if !strings.Contains(line, ".md") {
@@ -77,10 +69,9 @@ func TestPagesThatTheSourceNamesExist(t *testing.T) {
 				}
 			}
 		}
-		return nil
-	})
-	if err != nil || named < 30 {
-		t.Errorf("found %d pages: %v", named, err)
+	}
+	if named < 30 {
+		t.Errorf("found %d pages", named)
 	}
 }
 
@@ -99,7 +90,7 @@ func anchors(text string) (names []string) {
 
 func TestIndexListsEveryPage(t *testing.T) {
 	index := readText(t, "README.md")
-	for _, pattern := range []string{"course/*.md", "run/*.md", "use/*.md", "check/*.md", "reference/*.md", "design/*.md"} {
+	for _, pattern := range []string{"course/[^.]*.md", "run/[^.]*.md", "use/[^.]*.md", "check/[^.]*.md", "reference/[^.]*.md", "design/[^.]*.md"} {
 		pages, err := filepath.Glob(pattern)
 		if err != nil {
 			t.Fatal(err)

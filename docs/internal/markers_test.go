@@ -7,7 +7,6 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -57,42 +56,25 @@ var (
 func findMarkers(t *testing.T, root string) []marker {
 	t.Helper()
 	var found []marker
-	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		if isIgnored(d) {
-			return filepath.SkipDir
-		}
-		if d.IsDir() {
-			return nil
-		}
+	for _, path := range projectFiles(t, root) {
 		file, err := filepath.Rel(root, path)
 		if err != nil {
-			return err
+			t.Fatal(err)
 		}
 		file = filepath.ToSlash(file)
 		script := strings.Contains(file, "testdata/scripts/")
 		if !script && !strings.HasSuffix(file, ".go") {
-			return nil
-		}
-		text, err := os.ReadFile(path)
-		if err != nil {
-			return err
+			continue
 		}
 		read := goMarkers
 		if script {
 			read = scriptMarkers
 		}
-		markers, err := read(file, string(text))
+		markers, err := read(file, readText(t, path))
 		if err != nil {
 			t.Error(err)
 		}
 		found = append(found, markers...)
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
 	}
 	return found
 }

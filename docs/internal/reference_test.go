@@ -118,7 +118,7 @@ func constantText(e ast.Expr) string {
 var operation = regexp.MustCompile(`Method: +http\.Method(\w+),\s+Path: +"([^"]+)"`)
 
 func TestRoutesAreListed(t *testing.T) {
-	files, err := filepath.Glob("../api/*.go")
+	files, err := filepath.Glob("../api/[^.]*.go")
 	if err != nil {
 		t.Fatal(err)
 	}

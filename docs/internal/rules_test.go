@@ -14,6 +14,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"balsa/raft/platform"
 )
 
 // sections contains all sections and figures of the paper and the dissertation, and the two other
@@ -43,36 +45,32 @@ var (
 // goFiles calls f with the path and the lines of every Go file in the module.
 func goFiles(t *testing.T, f func(path string, lines []string)) {
 	t.Helper()
-	err := filepath.WalkDir("..", func(path string, d fs.DirEntry, err error) error {
-		if err != nil || isIgnored(d) {
-			return skipHidden(err)
+	for _, path := range projectFiles(t, "..") {
+		if strings.HasSuffix(path, ".go") {
+			f(strings.TrimPrefix(filepath.ToSlash(path), "../"), strings.Split(readText(t, path), "\n"))
 		}
-		if d.IsDir() || !strings.HasSuffix(path, ".go") {
-			return nil
-		}
-		text, err := os.ReadFile(path)
-		if err != nil {
+	}
+}
+
+// projectFiles returns the paths of the files below root. It leaves out what is not part of the project:
+// hidden folders, stray files, and the reader's work on "balsa exercise".
+func projectFiles(t *testing.T, root string) (paths []string) {
+	t.Helper()
+	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil || path == root:
 			return err
+		case d.IsDir() && (platform.IsStray(path) || d.Name() == "exercises" || d.Name() == "node_modules"):
+			return filepath.SkipDir
+		case !d.IsDir() && !platform.IsStray(path):
+			paths = append(paths, path)
 		}
-		f(filepath.ToSlash(strings.TrimPrefix(path, "../")), strings.Split(string(text), "\n"))
 		return nil
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-}
-
-// isIgnored reports whether d is a folder that is not part of the project: a hidden one, or the
-// reader's work on "balsa exercise".
-func isIgnored(d fs.DirEntry) bool {
-	return d.IsDir() && (strings.HasPrefix(d.Name(), ".") && strings.Trim(d.Name(), "./") != "" || d.Name() == "exercises")
-}
-
-func skipHidden(err error) error {
-	if err != nil {
-		return err
-	}
-	return filepath.SkipDir
+	return paths
 }
 
 func TestRulesAreCovered(t *testing.T) {
@@ -210,7 +208,7 @@ func ruleTags(t *testing.T) map[string][]string {
 // mutant is a composite literal with the fields Name and Rule.
 func mutantsByRule(t *testing.T, dir string) map[string][]string {
 	t.Helper()
-	paths, err := filepath.Glob(dir + "/*.go")
+	paths, err := filepath.Glob(dir + "/[^.]*.go")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"balsa/gossip"
 	"balsa/raft"
+	"balsa/raft/platform"
 )
 
 // TestScripts runs the files in testdata/scripts. Each describes what a leader sees of
@@ -22,6 +23,9 @@ import (
 // ./gossip/autopilot -run Scripts -rewrite" and check the diff.
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
+		if platform.IsStray(path) {
+			return
+		}
 		datadriven.RunTest(t, path, (&script{}).run)
 	})
 }

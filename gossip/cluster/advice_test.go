@@ -16,7 +16,7 @@ var ofProgram = regexp.MustCompile("[ `(]--[a-z]|[ `]balsa (status|members|remov
 func TestNoMessageOfLibraryNamesFlagOrCommand(t *testing.T) {
 	for _, dir := range []string{"gossip", "gossip/autopilot", "gossip/bootstrap", "gossip/cluster", "gossip/internal/disk",
 		"raft", "raft/divergence", "raft/logstore", "raft/node", "raft/platform", "rpc", "rpc/certs"} {
-		files, _ := filepath.Glob(filepath.Join("..", "..", dir, "*.go"))
+		files, _ := filepath.Glob(filepath.Join("..", "..", dir, "[^.]*.go"))
 		if len(files) == 0 {
 			t.Errorf("%s has no files", dir)
 		}

@@ -9,10 +9,11 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
+
+	"balsa/raft/platform"
 )
 
 // ExplainOwner rewrites the error of an operation on the data directory dir, if the cause is a file of
@@ -49,7 +50,7 @@ func ExplainOwner(dir string, err error) error {
 		"permission denied: %q belongs to user %s, but this process runs as user %s. "+
 			"If %q holds only balsa's data, and no node is running on it, run `chown -R %s %s` as root. "+
 			"Otherwise check the path, or run as user %[2]s",
-		path, userName(owner), self, dir, quote(self), quote(dir))}
+		path, userName(owner), self, dir, platform.ShellWord(self), platform.ShellWord(dir))}
 }
 
 // ownerError omits the text of its cause, whose advice would be wrong.
@@ -87,12 +88,4 @@ func userName(uid int) string {
 		return u.Username
 	}
 	return strconv.Itoa(uid)
-}
-
-// quote returns a word for a shell.
-func quote(word string) string {
-	if regexp.MustCompile(`^[\w./-]+$`).MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

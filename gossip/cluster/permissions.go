@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -27,7 +26,7 @@ func (s *Server) removeAccess() {
 			err = os.Chmod(path, info.Mode().Perm()&^0o077)
 		}
 		if err != nil {
-			s.log.Warn(fmt.Sprintf("other users may be able to read the data of this node: run chmod -R go= %s", s.cfg.DataDir), "error", err)
+			s.log.Warn("other users may be able to read the data of this node: run chmod -R go= "+platform.ShellWord(s.cfg.DataDir), "error", err)
 			return
 		}
 		if name != "log.marker" { // it has no values, and the umask decides its permissions

@@ -16,6 +16,7 @@ import (
 	"balsa/raft"
 	"balsa/raft/logstore"
 	"balsa/raft/node"
+	"balsa/raft/platform"
 )
 
 // Restore creates the data directory of a node that is the only member of a new cluster. Start that node
@@ -79,7 +80,7 @@ func checkEmpty(dir string) error {
 		return fmt.Errorf("Config.DataDir: %w", err)
 	}
 	for _, e := range entries {
-		if e.Name() != "lost+found" { // the directory may be the root of a file system
+		if e.Name() != "lost+found" && !platform.IsStray(e.Name()) { // the directory may be the root of a file system
 			return fmt.Errorf("Config.DataDir %q is not empty (%q: %w): restore into a new directory", dir, e.Name(), fs.ErrExist)
 		}
 	}

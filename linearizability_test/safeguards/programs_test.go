@@ -96,7 +96,7 @@ func build(t *testing.T, source string) string {
 	}
 	// The cache of go test notices changes only in files that the test has looked at. Those of
 	// package cluster are among the sources of balsa.
-	files, _ := filepath.Glob(source + "/*.go")
+	files, _ := filepath.Glob(source + "/[^.]*.go")
 	for _, file := range files {
 		_, err := os.Stat(file)
 		check(t, err)

@@ -18,6 +18,7 @@ import (
 	"testing"
 
 	"balsa/linearizability_test/level"
+	"balsa/raft/platform"
 	"balsa/raft/view"
 )
 
@@ -27,6 +28,7 @@ var update = flag.Bool("update", false, "write the expected results")
 func scriptRuns(t *testing.T) []Run {
 	t.Helper()
 	files, err := filepath.Glob("../testdata/[sl]*s/*")
+	files = slices.DeleteFunc(files, platform.IsStray)
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no scripts: %v", err)
 	}
@@ -147,6 +149,7 @@ func TestLessonsExplainPreVotes(t *testing.T) {
 // The book links to scripts in the lab, so the lab must show what their files explain.
 func TestScriptsShowTheirComments(t *testing.T) {
 	files, err := filepath.Glob("../testdata/scripts/*")
+	files = slices.DeleteFunc(files, platform.IsStray)
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no scripts: %v", err)
 	}

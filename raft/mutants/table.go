@@ -83,7 +83,10 @@ func (m Mutant) citation() string {
 	return " Source: " + m.Source + "."
 }
 
-//go:embed runs
+// The patterns leave out NAME:Zone.Identifier, which Windows creates beside each downloaded file that
+// it copies into WSL. Go cannot embed a file with such a name.
+//
+//go:embed runs/[a-z]*[^r] runs/[a-z]*[^i]er
 var runs embed.FS
 
 // labLink returns a link that shows the bug in the lab, or "".

@@ -1,7 +1,8 @@
 // Package platform hides the differences between Linux, macOS and Windows that concern several
 // packages of balsa. docs/run/installing.md describes them for users.
 //
-// Files: platform.go (files and processes), errno.go (error numbers), text.go (text files).
+// Files: platform.go (files and processes), errno.go (error numbers), text.go (text files),
+// stray.go (files that other programs leave behind), shell.go (commands for the user).
 package platform
 
 import (

@@ -48,8 +48,8 @@ func TestConsequenceUsesTitlesOfGuarantees(t *testing.T) {
 // o.violated("Core", ...) and o.about(...)("Core", ...).
 func reportedRules(t *testing.T) []string {
 	t.Helper()
-	files, err := filepath.Glob("*.go")
-	shared, err2 := filepath.Glob("../check/*.go")
+	files, err := filepath.Glob("[^.]*.go")
+	shared, err2 := filepath.Glob("../check/[^.]*.go")
 	if err != nil || err2 != nil || len(shared) == 0 {
 		t.Fatal(err, err2, len(shared))
 	}

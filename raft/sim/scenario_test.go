@@ -69,7 +69,7 @@ var updateFlag = flag.Bool("update", false, "TestScenarios: update the end line 
 
 // The scenarios in testdata end with the results in their last lines.
 func TestScenarios(t *testing.T) {
-	files, err := filepath.Glob("testdata/scenarios/*.txt")
+	files, err := filepath.Glob("testdata/scenarios/[^.]*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("%d scenarios, %v", len(files), err)
 	}

@@ -5,5 +5,5 @@ import "embed"
 // Files are the renderer: diagram.css, and JavaScript modules of which diagram.js is the
 // entry point. A page loads them as they are.
 //
-//go:embed *.js *.css
+//go:embed [a-z]*.js [a-z]*.css
 var Files embed.FS

@@ -18,7 +18,7 @@ func CheckPrivate(path string) error {
 	if err != nil || !platform.HasFileModes || info.Mode().Perm()&0o027 == 0 || isInPodVolume(path) {
 		return err
 	}
-	remedy := "run chmod 600 " + path
+	remedy := "run chmod 600 " + platform.ShellWord(path)
 	if isOnReadOnlyMount(path) {
 		if info.Mode().Perm()&0o022 == 0 && isDockerSecret(path) {
 			return nil

@@ -18,6 +18,7 @@ import (
 
 	"balsa/raft/lab"
 	"balsa/raft/lab/probe"
+	"balsa/raft/platform"
 )
 
 func main() {
@@ -71,10 +72,11 @@ func place(file string) int {
 func record(dir string) error {
 	all := index{Guarantees: lab.Guarantees()}
 	for _, g := range []struct{ title, folder string }{{"Lessons", "lessons"}, {"Challenges", "challenges"}, {"Runs from the tests", "scripts"}} {
-		files, err := filepath.Glob(filepath.Join("raft/testdata", g.folder, "[^.#]*[^~]")) // not .DS_Store, or an editor's backup
+		files, err := filepath.Glob(filepath.Join("raft/testdata", g.folder, "*"))
 		if err != nil {
 			return err
 		}
+		files = slices.DeleteFunc(files, platform.IsStray)
 		slices.SortStableFunc(files, func(a, b string) int { return place(a) - place(b) })
 		listed := group{Title: g.title}
 		for _, file := range files {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"balsa/raft"
+	"balsa/raft/platform"
 	"balsa/raft/sim"
 )
 
@@ -54,7 +55,7 @@ func byHand(o sim.Options) (sim.Scenario, error) {
 func stalling() (shortest sim.Scenario, err error) {
 	files, _ := filepath.Glob("raft/mutants/runs/*") // the pattern is valid
 	err = errors.New("no known run shows that the cluster does not recover")
-	for _, file := range files {
+	for _, file := range slices.DeleteFunc(files, platform.IsStray) {
 		s, invalid := read(file)
 		if invalid == nil && s.ByHand && (err != nil || len(s.Actions) < len(shortest.Actions)) && sim.EndingOf(sim.Replay(s, nil)).Rule == liveness {
 			shortest, err = s, nil

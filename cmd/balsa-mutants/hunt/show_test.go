@@ -3,13 +3,16 @@ package main
 import (
 	"path/filepath"
 	"reflect"
+	"slices"
 	"testing"
 
+	"balsa/raft/platform"
 	"balsa/raft/sim"
 )
 
 func TestSingleDeliveriesLeadToTheSameState(t *testing.T) {
 	files, _ := filepath.Glob("../../../raft/mutants/runs/*")
+	files = slices.DeleteFunc(files, platform.IsStray)
 	longer := 0
 	for _, file := range files {
 		s, err := read(file)

@@ -12,6 +12,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"balsa/raft/platform"
 )
 
 var testName = regexp.MustCompile(`^(Test|Fuzz|Example)`)
@@ -50,7 +52,7 @@ func readUsers(dir string) (users, error) {
 	}
 	u := users{}
 	for _, entry := range entries {
-		if !strings.HasSuffix(entry.Name(), "_test.go") {
+		if !strings.HasSuffix(entry.Name(), "_test.go") || platform.IsStray(entry.Name()) {
 			continue
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(dir, entry.Name()), nil, parser.SkipObjectResolution)

@@ -1,24 +1,17 @@
-// Package shell writes commands that a user can copy into a POSIX shell.
+// Package shell writes commands that a user can copy into bash or zsh.
 package shell
 
 import (
-	"fmt"
 	"strings"
+
+	"balsa/raft/platform"
 )
 
 // Command returns the command line for the given words, and quotes them where necessary.
 func Command(words ...string) string {
 	quoted := make([]string, len(words))
 	for i, word := range words {
-		quoted[i] = quote(word)
+		quoted[i] = platform.ShellWord(word)
 	}
 	return strings.Join(quoted, " ")
-}
-
-func quote(word string) string {
-	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_=+:,./@%"
-	if word != "" && strings.Trim(word, plain) == "" {
-		return word
-	}
-	return fmt.Sprintf("'%s'", strings.ReplaceAll(word, "'", `'\''`))
 }

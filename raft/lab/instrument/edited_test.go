@@ -12,7 +12,7 @@ func TestMutantsThatDoNotFitAreOmitted(t *testing.T) {
 	edited := filepath.Join(t.TempDir(), "balsa [copy]") // a path is no pattern
 	edit := strings.NewReplacer("term != c.currentTerm {", "term == 0 {", "truncateFrom(", "cutFrom(")
 	for _, directory := range []string{"raft", "raft/check", "raft/course", "raft/platform", "raft/sim"} {
-		files, _ := filepath.Glob(filepath.Join(root, directory, "*.go"))
+		files, _ := filepath.Glob(filepath.Join(root, directory, "[^.]*.go"))
 		if err := os.MkdirAll(filepath.Join(edited, directory), 0o755); err != nil {
 			t.Fatal(err)
 		}

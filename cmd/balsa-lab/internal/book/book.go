@@ -155,7 +155,9 @@ func (s *sources) read(file string) (*page, error) {
 func listing(dir string, entries []fs.DirEntry) []byte {
 	text := fmt.Appendf(nil, "# %s\n\nThis folder of the repository contains:\n\n", dir)
 	for _, entry := range entries {
-		text = fmt.Appendf(text, "- `%s`\n", entry.Name())
+		if !platform.IsStray(entry.Name()) {
+			text = fmt.Appendf(text, "- `%s`\n", entry.Name())
+		}
 	}
 	return text
 }

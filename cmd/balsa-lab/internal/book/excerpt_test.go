@@ -20,7 +20,7 @@ var update = flag.Bool("update", false, "write the excerpts in docs/book")
 
 func TestQuotedFunctionsAreThoseOfTheSource(t *testing.T) {
 	repository := os.DirFS(root)
-	pages, err := fs.Glob(repository, folder+"*.md")
+	pages, err := fs.Glob(repository, folder+"[^.]*.md")
 	if err != nil || len(pages) < 12 {
 		t.Fatalf("the book has the pages %q: %v", pages, err)
 	}

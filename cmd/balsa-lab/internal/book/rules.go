@@ -39,7 +39,7 @@ func findRules(repository fs.FS) map[string]rule {
 	for _, m := range ruleRow.FindAllStringSubmatch(string(table), -1) {
 		rules[m[1]] = rule{code: m[2], passage: rulesFile}
 	}
-	pages, _ := fs.Glob(repository, "docs/*/*.md")
+	pages, _ := fs.Glob(repository, "docs/*/[^.]*.md")
 	for _, file := range pages {
 		text, _ := fs.ReadFile(repository, file)
 		for _, m := range explanation.FindAllStringSubmatch(string(text), -1) {

@@ -25,8 +25,8 @@ func TestLinksToRunsHaveTheSiteAddress(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	top, _ := fs.Glob(repository, "*.md")
-	guides, _ := fs.Glob(repository, "docs/*/*.md")
+	top, _ := fs.Glob(repository, "[^.]*.md")
+	guides, _ := fs.Glob(repository, "docs/*/[^.]*.md")
 	links := 0
 	for _, file := range slices.Concat(top, []string{"docs/README.md"}, guides) {
 		content, err := fs.ReadFile(repository, file)

@@ -102,7 +102,7 @@ func TestEveryFileOfCoreAndSmallServerHasItsPage(t *testing.T) {
 	markup := regexp.MustCompile(`<a tabindex="-1" href="#L\d+">\d+</a>|<[^>]*>`)
 	links, mention := regexp.MustCompile(`<a .*?</a>`), regexp.MustCompile(`[\w/]+\.(go|md)\b|rule:\w+`)
 	for _, dir := range completeFolders {
-		files, _ := fs.Glob(os.DirFS(root), dir+"/*.go")
+		files, _ := fs.Glob(os.DirFS(root), dir+"/[^.]*.go")
 		if len(files) < 10 {
 			t.Fatalf("%s has the files %q", dir, files)
 		}

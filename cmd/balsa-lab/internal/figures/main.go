@@ -42,7 +42,7 @@ func drawAll() (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	pages, err := filepath.Glob("docs/book/*.md")
+	pages, err := filepath.Glob("docs/book/[^.]*.md")
 	problems := []error{err}
 	for _, page := range pages {
 		content, err := os.ReadFile(page)

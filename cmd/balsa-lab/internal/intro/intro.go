@@ -14,7 +14,7 @@ import (
 	"path"
 )
 
-//go:embed page
+//go:embed page/[0-9]*.html page/[a-z]*.js page/[a-z]*.css
 var page embed.FS
 
 // Files returns the files of the chapter, by their paths in the lab's site. The page has the

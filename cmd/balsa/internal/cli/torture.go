@@ -59,10 +59,9 @@ Exit codes:
   0  linearizable, and no write lost
   1  violation found
   2  no result, for example because the cluster did not recover; or invalid usage`,
-		Example: `  balsa demo                               # in another terminal
-  balsa torture
+		Example: `  balsa torture
   balsa torture --endpoints db1:3001,db2:3001 --duration 10m --rate 200
-  balsa torture --workload locks --unfenced   # fails: shows why a lock needs fencing
+  balsa torture --workload locks --unfenced
   balsa torture --workload counters --record history.jsonl --visualize out.html
   balsa torture --driver 'python3 driver.py' --pause '$(cat server.pid)'
   balsa torture --nodes 3 --node 'balsa serve --id {id} --data-dir {dir} --api-addr {api} \

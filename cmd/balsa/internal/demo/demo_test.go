@@ -86,7 +86,7 @@ func TestBannerSetsOnlyWhatShellLacks(t *testing.T) {
 		d.nodes = append(d.nodes, &process{nodePlan: nodePlan{apiAddr: addr}})
 	}
 	t.Setenv("PATH", t.TempDir())
-	if got, want := d.clientSettings(), []string{"alias balsa=" + executable}; !slices.Equal(got, want) {
+	if got, want := d.clientSettings(), []string{"function balsa { " + executable + ` "$@"; }`}; !slices.Equal(got, want) {
 		t.Errorf("outside of the PATH: %q, want %q", got, want)
 	}
 	t.Setenv("PATH", bin)

@@ -86,23 +86,24 @@ func (d *demo) banner(found census, took time.Duration) {
 	}
 	line("  data    %s (%s)", d.dir, kept)
 	line("")
-	line("Try in another terminal:")
+	// The explanations are not shell comments, because zsh has no comments at its prompt.
+	line("Try the indented commands in another terminal.")
 	line("")
 	if settings := d.clientSettings(); len(settings) > 0 {
-		line("  # let the commands below find balsa and this cluster")
+		line("Let the commands below find balsa and this cluster:")
 		for _, command := range settings {
 			line("  %s", command)
 		}
 		line("")
 	}
-	line("  # watch the cluster: open %s://%s/ui in a browser, or run", d.api.scheme, first.apiAddr)
+	line("To watch the cluster, open %s://%s/ui in a browser, or run:", d.api.scheme, first.apiAddr)
 	line("  balsa status")
 	if d.cfg.Secure {
-		line("  # the browser does not know the CA of the demo, and asks for the token that this prints")
+		line("The browser does not know the demo's CA, and asks for this token:")
 		line("  echo $BALSA_TOKEN")
 	}
 	line("")
-	line("  # write on one node, read on another")
+	line("Write on one node, and read on another:")
 	line("  %s%s/api/write -X POST -H 'Content-Type: application/json' -d '{\"key\":\"hello\",\"value\":\"world\"}'", curl, first.apiAddr)
 	line("  %s%s/api/consistent_read/hello", curl, last.apiAddr)
 	line("  balsa get hello")
@@ -112,14 +113,14 @@ func (d *demo) banner(found census, took time.Duration) {
 	if d.cfg.Secure {
 		security = " \\\n    " + shell.Command(securityFlags(d.dir, joiner)...)
 	}
-	line("  # add node %d; balsa members shows its progress", joiner)
+	line("Add node %d, and follow its progress with balsa members:", joiner)
 	line("  balsa serve --id %d --rpc-addr 127.0.0.1:0 --api-addr 127.0.0.1:0 --gossip-addr 127.0.0.1:0 \\", joiner)
 	line("    --seed-gossip-addrs %s --data-dir %s --stabilization-time %s%s", first.gossipAddr,
 		shell.Command(nodeDir(d.dir, joiner)), stabilizationTime, security)
 	line("")
 	if found.running() > found.majority() && found.leader != 0 && found.leader <= uint64(len(d.nodes)) {
 		leader := d.nodes[found.leader-1]
-		line("  # kill the leader, node %d: the others elect a new one; this terminal then shows how to restart it", leader.id)
+		line("Kill the leader, node %d. The others elect a new one, and this terminal shows how to restart it:", leader.id)
 		line("  %s %d", child.KillCommand, leader.pid())
 		line("")
 	}
@@ -132,7 +133,8 @@ func (d *demo) banner(found census, took time.Duration) {
 // its commands do not find this cluster.
 func (d *demo) clientSettings() (commands []string) {
 	if !inPath(d.cfg.Executable) {
-		commands = append(commands, shell.Command("alias", "balsa="+shell.Command(d.cfg.Executable)))
+		// zsh would not apply an alias to the commands that are pasted together with it.
+		commands = append(commands, fmt.Sprintf(`function balsa { %s "$@"; }`, shell.Command(d.cfg.Executable)))
 	}
 	var endpoints []string
 	for _, p := range d.nodes {

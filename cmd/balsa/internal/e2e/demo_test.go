@@ -86,11 +86,21 @@ func (d *demoProcess) interrupt(t *testing.T) {
 // commands use by default.
 func (d *demoProcess) tryBanner(t *testing.T) {
 	t.Helper()
-	_, commands, _ := strings.Cut(d.out.String(), "another terminal:\n")
-	commands, _, _ = strings.Cut(commands, "# add node 4")
-	if out, err := exec.Command("sh", "-e", "-c", commands).CombinedOutput(); err != nil ||
-		!strings.Contains(string(out), allHealthy) || !strings.HasSuffix(string(out), "world") {
-		t.Errorf("%v\n%s\nprinted\n%s", err, commands, out)
+	_, text, _ := strings.Cut(d.out.String(), "another terminal.\n")
+	text, _, _ = strings.Cut(text, "Add node 4")
+	commands := strings.Join(regexp.MustCompile(`(?m)^  .*\n`).FindAllString(text, -1), "")
+	if strings.Contains(commands, "#") {
+		t.Errorf("zsh has no comments at its prompt:\n%s", commands)
+	}
+	for _, shell := range [][]string{{"bash"}, {"zsh", "-f"}} { // zsh parses all lines first, as it does after a paste
+		if _, err := exec.LookPath(shell[0]); err != nil {
+			t.Logf("not tried in %s: %v", shell[0], err)
+			continue
+		}
+		if out, err := exec.Command(shell[0], append(shell[1:], "-e", "-c", commands)...).CombinedOutput(); err != nil ||
+			!strings.Contains(string(out), allHealthy) || !strings.HasSuffix(string(out), "world") {
+			t.Errorf("%s: %v\n%s\nprinted\n%s", shell[0], err, commands, out)
+		}
 	}
 }
 
@@ -248,7 +258,7 @@ func TestDemoCountsVotersOfEarlierRun(t *testing.T) {
 	d := run("3", ready)
 	banner := d.out.String()
 	if !strings.Contains(banner, "does not start nodes 4, 5: to start all, run the demo with --nodes 5") ||
-		!strings.Contains(banner, "# add node 6") || bannerKill.MatchString(banner) {
+		!strings.Contains(banner, "Add node 6") || bannerKill.MatchString(banner) {
 		t.Errorf("the banner ignores nodes 4 and 5:\n%s", banner)
 	}
 	killProcess(t, atoi(t, bannerNode.FindStringSubmatch(banner)[2]))

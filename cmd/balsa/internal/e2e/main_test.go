@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"testing"
 
@@ -52,8 +53,9 @@ func TestMain(m *testing.M) { testscript.Main(m, programs) }
 // expects the exit code N, and $ADDR1 to $ADDR4 are free addresses. "level-ci" is [level.CI].
 func TestCommandLine(t *testing.T) {
 	t.Parallel()
+	scripts, _ := filepath.Glob("testdata/script/[^.]*.txtar") // Run fails if there are none
 	testscript.Run(t, testscript.Params{
-		Dir: "testdata/script",
+		Files: scripts,
 		Setup: func(env *testscript.Env) error {
 			env.Values["test"] = env.T()
 			for i, address := range testcluster.FreeAddresses(t, 4) {

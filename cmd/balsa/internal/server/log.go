@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"balsa/raft/logstore"
+	"balsa/raft/platform"
 )
 
 // openLog opens the log and locks the data directory until the log is closed.
@@ -50,7 +51,9 @@ func (s *server) checkNotReplica() error {
 // was interrupted.
 func (s *server) checkLogExists() error {
 	files, err := os.ReadDir(s.stateDir())
-	files = slices.DeleteFunc(files, func(f fs.DirEntry) bool { return f.Name() == "lost+found" }) // of a mounted disk
+	files = slices.DeleteFunc(files, func(f fs.DirEntry) bool {
+		return f.Name() == "lost+found" || platform.IsStray(f.Name()) // the former is on every mounted disk
+	})
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(files) == 0 {
 		return nil
 	}

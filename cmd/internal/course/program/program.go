@@ -84,7 +84,7 @@ func Find(root, dir string) (*Program, error) {
 func findPython(root, dir string) (*Program, error) {
 	files, _ := os.ReadDir(dir) // the check of Go code reports a missing folder
 	has := func(matches func(string) bool) bool {
-		return slices.ContainsFunc(files, func(f fs.DirEntry) bool { return matches(f.Name()) })
+		return slices.ContainsFunc(files, func(f fs.DirEntry) bool { return matches(f.Name()) && !platform.IsStray(f.Name()) })
 	}
 	if !has(func(name string) bool { return name == "server.py" }) || has(func(name string) bool { return strings.HasSuffix(name, ".go") }) {
 		return nil, nil
