@@ -76,7 +76,7 @@ func assessGossip(self Server, expect int, members []gossip.Member, conflicts []
 		a.state = statef("%s already belongs to a cluster", serverName(a.bootstrapped[0].ID))
 	case a.state != state{}:
 	case have < expect:
-		a.state = statef("waiting for %d nodes to appear in gossip: have %d (%s); if this lasts, check that the others run and that the seeds are correct", expect, have, plan)
+		a.state = statef("waiting for %d nodes to appear in gossip: have %d (%s); if this lasts, check that the others run, and that the nodes can reach each other", expect, have, plan)
 	case have > expect:
 		a.state = statef("cannot bootstrap: %d nodes (%s) take part, but %d are expected; stop the extra ones, or restart all with the correct number",
 			have, plan, expect)

@@ -25,11 +25,21 @@ func withAdvice(err error) error {
 	case errors.Is(err, ErrIDInUse):
 		advice = "Correct Config.ID or Config.DataDir, or call Replica.Remove on a member"
 	case errors.Is(err, ErrNoClusterFound):
-		advice = "Config.Seeds must lead to nodes with the same Config.Gossip.Cluster. For a new cluster, give each of them the same Config.BootstrapExpect"
+		advice = "Config.Seeds must lead to nodes with the same Config.Gossip.Cluster, whose Config.GossipAddr this machine can reach. " +
+			"For a new cluster, give each of them the same Config.BootstrapExpect"
 	default:
 		return err
 	}
 	return fmt.Errorf("%w. %s", err, advice)
+}
+
+// notJoined describes what a replica is waiting for before it becomes a member.
+func (r *Replica) notJoined() error {
+	err := r.server.NotJoined()
+	if r.loopbackProblem != "" && !errors.Is(err, ErrIDInUse) {
+		return fmt.Errorf("%w; %s", err, r.loopbackProblem)
+	}
+	return withAdvice(err)
 }
 
 // gossipField returns the name in [Config] for the field of a [gossip.FieldError].

@@ -46,6 +46,7 @@
 //	room.go             the free space on the disk
 //	permissions.go      the permissions of existing data; owner_unix.go explains files of another user
 //	listen.go           addresses and host names that do not exist yet
+//	loopback.go         addresses that other machines cannot reach
 //
 // Package raft/divergence detects diverged logs.
 package cluster

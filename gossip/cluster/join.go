@@ -199,7 +199,7 @@ func (s *Server) setWaitingFor(what error) {
 // Reasons of [Server.NotJoined].
 var (
 	// ErrNoClusterFound means that gossip has not found enough other nodes to join or to bootstrap a cluster.
-	ErrNoClusterFound = errors.New("no cluster member found yet; check the seeds")
+	ErrNoClusterFound = errors.New("no cluster member found yet")
 	// ErrIDInUse means that the cluster has a member with the ID of this node and another data directory.
 	ErrIDInUse = errors.New("the ID belongs to a member with another data directory")
 )

@@ -23,6 +23,8 @@ type Replica struct {
 	state   *node.InMemory
 	machine *clusterMachine
 	disk    replicaDisk
+	// loopbackProblem is the result of [Config.LoopbackProblem] at the start.
+	loopbackProblem string
 
 	// started is closed once node is set.
 	started chan struct{}
@@ -111,6 +113,9 @@ func (r *Replica) start(ctx context.Context, cfg *Config, m node.Machine) (err e
 		return err
 	}
 	cfg.Logger.Info("listening", "rpc", cfg.Gossip.RPCAddr, "gossip", r.server.Gossip.Self().GossipAddr, "data", cfg.DataDir)
+	if r.loopbackProblem = cfg.LoopbackProblem(ctx, func(field string) string { return "Config." + field }); r.loopbackProblem != "" {
+		cfg.Logger.Warn(r.loopbackProblem)
+	}
 	isMember := !r.log.Empty() && !r.server.mayBeSecondRestore()
 	if err = r.server.Start(replicaService{r}); err != nil || !isMember {
 		return err

@@ -136,7 +136,7 @@ func (r *Replica) checkRunning() error {
 // explainTimeout adds the error of ctx to err and, if this node is no member yet, the reason for that.
 func (r *Replica) explainTimeout(ctx context.Context, err error) error {
 	if !r.hasStarted() {
-		err = fmt.Errorf("%w: %v", err, withAdvice(r.server.NotJoined()))
+		err = fmt.Errorf("%w: %v", err, r.notJoined())
 	}
 	return fmt.Errorf("%w (%w)", err, ctx.Err())
 }

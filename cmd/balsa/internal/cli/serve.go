@@ -140,7 +140,7 @@ all goroutines for a bug report, and exits.`,
 	flags.StringVar(&cfg.GossipKeyFile, "gossip-key-file", "", "`file` with the keys that encrypt gossip, in place of gossip.key in --certs-dir")
 	flags.StringVar(&cfg.TokenFile, tokenFileFlag, "", "`file` with the clients and their rights, to which balsa token adds; switches on access control")
 	flags.BoolVar(&cfg.Insecure, "insecure", false, "allow non-loopback addresses without --certs-dir and --token-file; anyone on the network can then read and change all data")
-	flags.StringSliceVar(&cfg.AllowedHosts, "allowed-hosts", nil, "host `names`, in addition to localhost, that API requests from this machine may use; others are rejected as DNS rebinding; in a container, add '!*' to check all requests")
+	flags.StringSliceVar(&cfg.AllowedHosts, "allowed-hosts", nil, "host `names`, in addition to localhost and the host in --api-addr, that API requests from this machine may use; others are rejected as DNS rebinding; in a container, add '!*' to check all requests")
 	flags.StringSliceVar(&cfg.AllowedOrigins, "allowed-origins", nil, "`origins`, such as https://app.example.com, whose web pages may use the API; no wildcards")
 	flags.DurationVar(&cfg.HeartbeatInterval, "heartbeat-interval", cfg.HeartbeatInterval, "time between two heartbeats of the leader")
 	flags.DurationVar(&cfg.Election, "election-timeout", cfg.Election, "minimum election timeout; each timeout is random, up to twice this value")

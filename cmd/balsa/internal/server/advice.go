@@ -29,11 +29,21 @@ func (s *server) withAdvice(err error) error {
 	case errors.Is(err, cluster.ErrIDInUse):
 		advice = fmt.Sprintf("Correct --id or --data-dir, or run `balsa remove %d`", s.cfg.ID)
 	case errors.Is(err, cluster.ErrNoClusterFound):
-		advice = "--seed-gossip-addrs must lead to nodes with the same --cluster-name. For a new cluster of N nodes, start each of them with --bootstrap-expect N"
+		advice = "--seed-gossip-addrs must lead to nodes with the same --cluster-name, whose --gossip-addr this machine can reach. " +
+			"For a new cluster of N nodes, start each of them with --bootstrap-expect N"
 	default:
 		return err
 	}
 	return fmt.Errorf("%w. %s", err, advice)
+}
+
+// describeWaiting describes what this server is waiting for before it becomes a member.
+func (s *server) describeWaiting() string {
+	err := s.cluster.NotJoined()
+	if s.loopbackProblem != "" && !errors.Is(err, cluster.ErrIDInUse) {
+		return err.Error() + "; " + s.loopbackProblem
+	}
+	return s.withAdvice(err).Error()
 }
 
 // newDirectory is what a node needs to join again. The old directory stays, in case it is still needed.

@@ -108,7 +108,7 @@ type Config struct {
 	// WatchHistory limits the recent changes that are kept in memory for watches, in bytes. 0 means
 	// that it follows from Memory.
 	WatchHistory int
-	// AllowedHosts are the host names, in addition to localhost, that API requests over the
+	// AllowedHosts are the host names, in addition to localhost and that in APIAddr, that API requests over the
 	// loopback interface may use: see api.Config.
 	AllowedHosts []string
 	// AllowedOrigins are the origins whose web pages may use the API.

@@ -136,11 +136,6 @@ func (s *server) configuration() (c raft.Configuration) {
 	return c
 }
 
-// describeWaiting describes what this server is waiting for before it becomes a member.
-func (s *server) describeWaiting() string {
-	return s.withAdvice(s.cluster.NotJoined()).Error()
-}
-
 // asMember returns the parts that only a member has. If this server is not a member yet, it
 // returns a not-a-member problem with the reason.
 func (s *server) asMember() (*member, error) {

@@ -1,0 +1,82 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"balsa/gossip"
+)
+
+// A node whose ports are open only on loopback waits forever for nodes on other machines. That is easy to
+// miss, because Debian and Ubuntu resolve a machine's own name to 127.0.1.1. The node still starts,
+// because a tunnel may lead to its ports.
+
+// LoopbackProblem describes why other machines cannot reach a node with these settings, and what to
+// change. It returns "" if they can, or if the cluster seems to be meant for one machine. The text uses
+// the function setting to name the fields "RPCAddr", "GossipAddr" and "Gossip.Advertise".
+func (c Config) LoopbackProblem(ctx context.Context, setting func(field string) string) string {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	resolver := cmp.Or[gossip.Resolver](c.Gossip.Resolver, net.DefaultResolver)
+	var mistakes []string
+	var namesMachine, usesNetwork bool
+	check := func(field, addr, advertised string) {
+		host := hostOf(addr)
+		switch ip, onLoopback := resolveLoopback(ctx, resolver, host); {
+		case !onLoopback:
+			usesNetwork = true
+		case isMachineName(host):
+			namesMachine = true
+			mistakes = append(mistakes, fmt.Sprintf("%s %s (this machine resolves %s to %s)", setting(field), addr, host, ip))
+		case advertised == "" || hostOf(advertised) == host: // otherwise, a proxy forwards to the port
+			mistakes = append(mistakes, setting(field)+" "+addr)
+		}
+	}
+	check("RPCAddr", c.RPCAddr, c.Gossip.RPCAddr)
+	check("GossipAddr", c.GossipAddr, c.Gossip.Advertise)
+	if c.Gossip.Advertise != "" { // gossip announces the IP address, not the name
+		check("Gossip.Advertise", c.Gossip.Advertise, "")
+	}
+	if len(mistakes) == 0 {
+		return ""
+	}
+	others := slices.DeleteFunc(slices.Clone(c.Seeds), func(seed string) bool { return seed == c.GossipAddr })
+	hasRemoteSeed := slices.ContainsFunc(others, func(seed string) bool {
+		_, onLoopback := resolveLoopback(ctx, resolver, hostOf(seed))
+		return !onLoopback
+	})
+	// The first node of a cluster may have no other seed. Then only its own addresses show the intention.
+	if !hasRemoteSeed && (len(others) > 0 || !namesMachine && !usesNetwork) {
+		return ""
+	}
+	return "other machines cannot reach this node, because it uses loopback for " + strings.Join(mistakes, " and for ") +
+		". Use this machine's IP address on the network instead"
+}
+
+// resolveLoopback returns an address of a host, and whether it has only loopback addresses.
+func resolveLoopback(ctx context.Context, resolver gossip.Resolver, host string) (ip netip.Addr, onLoopback bool) {
+	if ip, err := netip.ParseAddr(host); err == nil {
+		return ip, ip.IsLoopback()
+	}
+	ips, err := resolver.LookupNetIP(ctx, "ip", host)
+	if err != nil || len(ips) == 0 {
+		return ip, false
+	}
+	return ips[0].Unmap(), !slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !ip.IsLoopback() })
+}
+
+// isMachineName reports whether a host is neither an IP address nor localhost.
+func isMachineName(host string) bool {
+	_, notIP := netip.ParseAddr(host)
+	return notIP != nil && !strings.HasSuffix("."+strings.ToLower(host), ".localhost")
+}
+
+func hostOf(addr string) string {
+	host, _, _ := net.SplitHostPort(addr)
+	return host
+}
