@@ -23,7 +23,7 @@ concurrency:
 
 jobs:
   ci:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 360
     steps:
       - uses: actions/checkout@v6
@@ -33,7 +33,7 @@ jobs:
         with:
           go-version: "1.26" # go.mod names the oldest patch that works
           check-latest: true
-      # It installs Kubernetes and the linter for Python.
+      # It installs the linters, promtool and Kubernetes.
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

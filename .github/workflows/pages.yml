@@ -12,7 +12,7 @@ permissions:
 jobs:
   publish:
     if: github.event.repository.has_pages && github.ref == format('refs/heads/{0}', github.event.repository.default_branch)
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 20
     concurrency: pages
     permissions:

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import importlib
+import io
 import json
 import os
 import pdb  # noqa: T100
@@ -220,7 +221,8 @@ def debug(file: str) -> None:
 
 if __name__ == "__main__":
     if len(sys.argv) > 2:
-        sys.stdout.reconfigure(errors="backslashreplace")  # type: ignore[attr-defined]
+        if isinstance(sys.stdout, io.TextIOWrapper):
+            sys.stdout.reconfigure(errors="backslashreplace")
         debug(sys.argv[2])
     else:
         serve()
