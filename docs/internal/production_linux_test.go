@@ -2,7 +2,6 @@ package docs_test
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -15,7 +14,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"balsa/linearizability_test/level"
 )
@@ -48,14 +46,13 @@ balsa status --endpoints 10.0.0.22:8080 --wait 1m
 // needs root.
 func TestProductionCommands(t *testing.T) {
 	level.Night(t)
-	for _, program := range []string{"ip", "nft"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skip("this test needs", program)
-		}
+	for _, shell := range []string{"bash", "zsh"} {
+		t.Run(shell, func(t *testing.T) { testProductionCommands(t, shell) })
 	}
-	if out, err := exec.Command("unshare", "--mount", "--net", "sh", "-c", "ip link && nft list tables").CombinedOutput(); err != nil {
-		t.Skipf("this test needs the right to create namespaces: %v: %s", err, out)
-	}
+}
+
+func testProductionCommands(t *testing.T, shell string) {
+	needMachines(t, shell)
 	script := productionCommands(t)
 	// The nodes on the new machines must be able to answer, too.
 	script += "until balsa get hello --endpoints 10.0.0.3:8080 && balsa get hello --endpoints 10.0.0.5:8080; do sleep 0.2; done\n"
@@ -65,13 +62,6 @@ func TestProductionCommands(t *testing.T) {
 	script += checkFirewalls + moveNode
 
 	dir := build(t)
-	absolute := func(path string) string {
-		path, err := filepath.Abs(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
 	archive := exec.Command("tar", "--create", "--gzip", "--remove-files", "--file=balsa-test-linux-amd64.tar.gz",
 		"--transform=s|^|balsa-test/|", "balsa", "docs/deploy")
 	archive.Dir = dir
@@ -81,18 +71,7 @@ func TestProductionCommands(t *testing.T) {
 	if out, err := archive.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-	defer cancel()
-	command := exec.CommandContext(ctx, "unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc",
-		absolute("internal/testdata/machines"), self)
-	command.Dir, command.Stdin = dir, strings.NewReader(script)
-	if out, err := command.CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
-	}
+	runOnMachines(t, shell, dir, script)
 }
 
 // productionCommands returns the commands of the page as one script, with the events that they expect.

@@ -307,13 +307,22 @@ func (o *operator) recover() {
 	o.run(o.block("Stop the old cluster"))
 	o.run("kubectl taint node machine-0 machine-1 node.kubernetes.io/out-of-service-")
 	clear(o.down)
-	o.run(o.block("Option 1: recover from a survivor") + o.block("Start the new cluster"))
+	o.run(o.block("Option 1: recover from a survivor"))
+	o.startNewCluster()
 	o.wantOneCluster("later")
 }
 
 func (o *operator) restore() {
-	o.run(o.block("Stop the old cluster") + o.block("Option 2: restore a backup") + o.block("Start the new cluster"))
+	o.run(o.block("Stop the old cluster") + o.block("Option 2: restore a backup"))
+	o.startNewCluster()
 	o.wantOneCluster("world")
+}
+
+// startNewCluster expects that the last command returns only when the pods that join have become voters.
+func (o *operator) startNewCluster() {
+	if out := o.run(o.block("Start the new cluster")); !strings.Contains(out, "All three voters are up to date") {
+		o.t.Fatalf("the new cluster tolerates no failure yet:\n%s", out)
+	}
 }
 
 func (o *operator) deleteManifest() {
