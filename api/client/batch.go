@@ -127,11 +127,11 @@ func (c *Client) attemptTogether(ctx context.Context, at int, r request) (*answe
 // hold queue.mu.
 func (q *queue) deadlineOf(o *operation) deadline {
 	if o.sentIn != nil { // later batches may be served although this one is lost
-		return o.deadline.postponed(o.queueCredit + o.sentIn.conn.creditWithUpload())
+		return o.deadline.postponed(o.queueCredit + o.sentIn.conn.creditWithUpload(o.deadline))
 	}
 	credit := q.served.credit(o.began)
 	if conn := q.inFlight.Load(); conn != nil {
-		credit += conn.creditWithUpload()
+		credit += conn.creditWithUpload(o.deadline)
 	}
 	return o.deadline.postponed(credit)
 }

@@ -76,11 +76,11 @@ func (conn *connection) credit() time.Duration {
 
 // creditWithUpload adds the time in which an upload may advance unseen. It shares the link with the
 // other uploads, so it may take as long as all of them together.
-func (conn *connection) creditWithUpload() time.Duration {
+func (conn *connection) creditWithUpload(d deadline) time.Duration {
 	if !conn.buffered.Load() {
 		return conn.credit()
 	}
-	return conn.credit() + min(uploadTime(int(conn.node.uploading.Load())), stallTimeout)
+	return conn.credit() + min(d.uploadTime(int(conn.node.uploading.Load())), stallTimeout)
 }
 
 // reconnectAfter closes the idle connections if a request that began at the given time has failed

@@ -145,12 +145,14 @@ func (c *Client) send(ctx context.Context, r request) (*answer, error) {
 	for attempt := 1; ; attempt++ {
 		at := (int(preferred.Load()) + r.skip) % len(c.nodes)
 		r.skip = 0
+		planned := c.attemptDeadline(r)
 		answer, err := c.attemptTogether(ctx, at, r)
 		if err == nil {
 			return answer, nil
 		}
 		if attempt <= len(c.nodes) { // otherwise, a transfer that always breaks would be retried forever
-			r.deadline = r.deadline.postponed(err.credit)
+			// An upload may have made the attempt longer than planned. The next node must not get less time for that.
+			r.deadline = r.deadline.postponed(max(err.credit, -planned.left()))
 		}
 		if err.retryable || err.Kind == ErrOutcomeUnknown {
 			r.followed = c.moveOn(at, err, r.followed)
@@ -224,10 +226,11 @@ func (c *Client) exchange(ctx context.Context, at int, r request, conn *connecti
 	base := conn.node.base
 	ctx, leave := context.WithCancelCause(ctx)
 	defer leave(nil)
-	defer r.deadline.afterFunc(conn.creditWithUpload, func() { leave(context.DeadlineExceeded) })()
+	credit := func() time.Duration { return conn.creditWithUpload(r.deadline) }
+	defer r.deadline.afterFunc(credit, func() { leave(context.DeadlineExceeded) })()
 	var httpRequest *http.Request
 	setTimeout := func() { // again with a connection: only then are the wait for it and the round trip known
-		left := r.deadline.postponed(conn.credit() + uploadTime(len(r.body))).left()
+		left := r.deadline.postponed(conn.credit() + r.deadline.uploadTime(len(r.body))).left()
 		left -= reserve(left, conn.node.dialer.roundTrip())
 		httpRequest.Header.Set(wire.HeaderTimeout, strconv.FormatInt(max(1, left.Milliseconds()), 10))
 	}

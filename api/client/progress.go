@@ -44,18 +44,22 @@ func (r progressReader) Read(p []byte) (int, error) {
 }
 
 // deadline is a time that progress can postpone, up to a limit.
-type deadline struct{ at, limit time.Time }
+type deadline struct {
+	at, limit time.Time
+	// movable is set if the caller has chosen no limit.
+	movable bool
+}
 
 // unlimited is the distance to the limit if the caller has set none.
 const unlimited = 100 * 365 * 24 * time.Hour
 
 // fixedDeadline returns a deadline that nothing postpones.
-func fixedDeadline(at time.Time) deadline { return deadline{at, at} }
+func fixedDeadline(at time.Time) deadline { return deadline{at: at, limit: at} }
 
 // movableDeadline returns a deadline that passes after the given time without progress.
 func movableDeadline(after time.Duration) deadline {
 	now := time.Now()
-	return deadline{now.Add(after), now.Add(max(after, unlimited))}
+	return deadline{now.Add(after), now.Add(max(after, unlimited)), true}
 }
 
 func (d deadline) postponed(credit time.Duration) deadline {
@@ -71,9 +75,18 @@ func (d deadline) orLater(other deadline) deadline {
 		d.at = other.at
 	}
 	if other.limit.After(d.limit) {
-		d.limit = other.limit
+		d.limit, d.movable = other.limit, other.movable
 	}
 	return d
+}
+
+// uploadTime returns how long bodies of this size may advance unseen. Under the caller's deadline, that time
+// is not granted: a silent node would use up what the other nodes need.
+func (d deadline) uploadTime(size int) time.Duration {
+	if !d.movable {
+		return 0
+	}
+	return uploadTime(size)
 }
 
 func (d deadline) left() time.Duration { return time.Until(d.at) }

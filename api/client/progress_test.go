@@ -4,9 +4,11 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -191,4 +193,38 @@ func TestBufferedUploadsShareLink(t *testing.T) {
 			t.Errorf("a later upload that gets no response: %v after %v", err, time.Since(began))
 		}
 	})
+}
+
+// The node still leads, so only a timeout makes the client leave it.
+func TestUploadsLeaveSilentNodeInTime(t *testing.T) {
+	const limit = 10 * time.Second
+	for _, kind := range []string{"deadline", "timeout", "default"} {
+		for _, c := range []struct{ puts, size int }{{1, 250 << 10}, {8, 100 << 10}, {1, 900 << 10}, {100, 10 << 10}} {
+			var silent atomic.Bool
+			n := &network{}
+			if kind == "timeout" {
+				n.config.Timeout = limit
+			}
+			serve := sync.OnceValue(func() http.HandlerFunc { return serveStore(n.store) })
+			n.handler = func(w http.ResponseWriter, r *http.Request) {
+				if silent.Load() && r.Host == "127.0.0.1:1" {
+					_, _ = io.Copy(io.Discard, r.Body)
+					neverAnswer(w, r)
+					return
+				}
+				serve()(w, r)
+			}
+			n.run(t, fmt.Sprint(kind, c), func(t *testing.T, cl *client.Client) {
+				burst(t, c.puts, func() error { return errorOf(cl.Put(t.Context(), []byte("k"), nil)) }) // opens the sessions
+				silent.Store(true)
+				ctx := t.Context()
+				if kind == "deadline" {
+					var cancel context.CancelFunc
+					ctx, cancel = context.WithTimeout(ctx, limit)
+					defer cancel()
+				}
+				burst(t, c.puts, func() error { return errorOf(cl.Put(ctx, []byte("k"), make([]byte, c.size))) })
+			})
+		}
+	}
 }

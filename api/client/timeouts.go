@@ -83,5 +83,6 @@ func (c *Client) attemptDeadline(r request) deadline {
 	}
 	const least = 250 * time.Millisecond
 	left := r.deadline.left()
-	return deadline{time.Now().Add(min(left, max(left/2, least))), r.deadline.limit}
+	r.deadline.at = time.Now().Add(min(left, max(left/2, least)))
+	return r.deadline
 }
