@@ -8,6 +8,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"syscall"
+	"testing"
+	"time"
+
+	"balsa/linearizability_test/level"
 )
 
 // moveToOwnDisk gives the node an empty directory on a disk of 256 MiB.
@@ -30,6 +34,17 @@ func (n *node) wantReserve() {
 		}
 		return err
 	})
+}
+
+// fillDisk takes all free space, as another program might, and returns the path of the file.
+func (n *node) fillDisk() string {
+	filler, err := os.Create(filepath.Join(n.dir, "filler"))
+	check(n.f, err)
+	defer filler.Close()
+	for zeros := make([]byte, 1<<20); err == nil; {
+		_, err = filler.Write(zeros)
+	}
+	return filler.Name()
 }
 
 func diskIsFull(f fixture) {
@@ -57,17 +72,41 @@ func diskIsFullAfterCopy(f fixture) {
 // Another program fills the disk. The node keeps running, even after a restart.
 func wantToSurviveFullDisk(n *node) {
 	n.wantReserve()
-	filler, err := os.Create(filepath.Join(n.dir, "filler"))
-	check(n.f, err)
-	defer filler.Close()
-	for zeros := make([]byte, 1<<20); err == nil; {
-		_, err = filler.Write(zeros)
-	}
+	filler := n.fillDisk()
 	n.wantRejection("no room for more data")
 	n.Kill()
 	n.start()
 	n.want("first")
 
-	check(n.f, filler.Truncate(0))
+	check(n.f, os.Truncate(filler, 0))
 	n.write("afterwards")
+}
+
+// A snapshot would not fit on a disk that is as full as the others.
+func TestNodeCatchesUpFromLogsOnFullDisks(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	forBothPrograms(t, func(t *testing.T, p *program, path string) {
+		nodes := fixture{t, p, [3]string{path, path, path}}.newNodes(3)
+		for _, n := range nodes {
+			n.moveToOwnDisk()
+			n.flags = []string{"--log-retention", "800"} // or 50 entries, if no member needs more
+		}
+		down, others := startAll(nodes)[2], nodes[:2]
+		down.stop()
+		for range 200 {
+			others[0].write("missed")
+		}
+		for _, n := range others {
+			n.wantReserve()
+			n.fillDisk()
+		}
+		others[0].wantRejection("no room for more data")
+		time.Sleep(3 * time.Second) // a full node compacts its log once a second
+		down.start()
+		down.want("missed")
+		if down.hasLogged(receivingSnapshot) {
+			t.Error("the node has needed a snapshot")
+		}
+	})
 }

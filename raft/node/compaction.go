@@ -40,8 +40,7 @@ import (
 // at least a minute. If they were deleted earlier, the follower would need another
 // snapshot right after this one.
 //
-// On a full disk, clients are waiting for the log's space. The node then keeps the short
-// tail and, if it leads, only the entries that it is about to send.
+// On a full disk, the tail is long only for a member that can catch up from it: see full_disk.go.
 //
 // An [InMemory] never flushes by itself, and each flush writes its whole state. That is
 // cheap for a small state, so it is due as soon as the log is expansionFactor times as
@@ -99,14 +98,6 @@ const (
 	// minLogBytes is the least log that is worth the syncs of a snapshot.
 	expansionFactor = 8
 	minLogBytes     = 8 << 20
-	// fullDiskInterval is the time between two checks while the disk is full. If the flush fails, the next
-	// one waits for fullDiskPause, because each attempt may take the remaining space for a moment. A snapshot
-	// that is being received may stall for as long.
-	fullDiskInterval = time.Second
-	fullDiskPause    = 30 * time.Second
-	// timeoutsUntilDown is the number of election timeouts after which a full leader stops keeping
-	// entries for a silent follower.
-	timeoutsUntilDown = 10
 )
 
 func newCompactor(n *Node, first, last raft.Index) *compactor {
@@ -144,14 +135,6 @@ func (c *compactor) applied(entries []raft.Entry) {
 		c.appliedBytes >= cfg.TailBytes/checksPerTail {
 		c.appliedEntries, c.appliedBytes = 0, 0
 		c.checks.add(compactionCheck{})
-	}
-}
-
-// checkFullDisk triggers checks while the disk is full. It runs in each tick.
-func (l *loop) checkFullDisk() {
-	if l.room >= raft.OnlyReserve && l.now >= l.nextFullDiskCheck {
-		l.nextFullDiskCheck = l.now + l.ticks(fullDiskInterval)
-		l.node.compactor.checks.add(compactionCheck{diskFull: true})
 	}
 }
 
@@ -238,28 +221,17 @@ func (c *compactor) flushOverdue(flushed raft.Index, needsSpace bool) bool {
 func (l *loop) compact(c compaction) {
 	l.core.AnnounceStored()
 	status, needed := l.core.Status(), l.core.StoredByAll()
+	l.slowest.stored = max(l.slowest.stored, needed)
 	if l.room >= raft.OnlyReserve {
-		needed = l.storedByActiveFollowers(status)
+		needed = l.storedByAllThatCanCatchUp(status)
 		l.node.senders.forgetStored(status.Peers)
 	}
 	i := min(c.flushed, max(c.longTail, min(c.shortTail, needed)))
 	i = min(i, l.node.senders.keepLogAfter(time.Now()))
 	if start := l.core.Compact(i); start.Index >= status.FirstIndex {
+		l.slowest.deleted = start.Index
 		l.node.writer.add(writeJob{compact: start})
 	}
-}
-
-// storedByActiveFollowers returns the index up to which the log is stored by all followers that this node
-// sends entries to. That excludes those that are down, need a snapshot, or have no room at all.
-func (l *loop) storedByActiveFollowers(status raft.Status) raft.Index {
-	stored := status.LastIndex
-	for _, p := range status.Peers {
-		responds := int64(p.TicksSinceReply) <= l.ticks(timeoutsUntilDown*l.node.cfg.Election)
-		if responds && p.NextIndex >= status.FirstIndex && l.followers.last[p.ID].room != raft.NoRoom {
-			stored = min(stored, p.MatchIndex)
-		}
-	}
-	return stored
 }
 
 // compactLog deletes the stored entries up to last. The log writer calls it.

@@ -77,6 +77,16 @@ func (l *loop) successor(eligible func(follower) bool) raft.NodeID {
 	return best
 }
 
+// anyIsFull reports whether a follower has last reported a full disk.
+func (f *followers) anyIsFull() bool {
+	for _, follower := range f.last {
+		if follower.room >= raft.OnlyReserve {
+			return true
+		}
+	}
+	return false
+}
+
 // isBetterSuccessor prefers a follower with nearly the whole log, and then one with more room, as the core
 // does. Next comes the one that has applied more. An older server may have applied all that it has
 // stored, so it loses only to a follower that is known to have applied as much.

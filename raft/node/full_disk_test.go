@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -45,28 +46,66 @@ func (c *testCluster) others(n *Node) (others []*Node) {
 	return others
 }
 
-func TestFullNodesKeepOnlyShortTailForNodeThatIsDown(t *testing.T) {
-	for missed, snapshots := range map[int]int{shortTailEntries / 2: 0, longTailEntries / 2: 1, 2 * longTailEntries: 1} {
-		inBubble(t, func(t *testing.T) {
-			c := newCluster(t, 3).start(longTail)
+func TestFullNodesKeepTailOnlyIfNodeThatIsDownCanUseIt(t *testing.T) {
+	for name, meanwhile := range map[string]func(c *testCluster, up []*Node){
+		"nothing happens": func(*testCluster, []*Node) {},
+		"the leader changes": func(c *testCluster, _ []*Node) {
 			leader := c.leader()
-			c.propose(leader, 50, "before")
-			down := c.followerOf(leader)
-			c.isolate(down.cfg.ID, true)
-			c.propose(leader, missed, "x")
-			fillDisks(c.others(down)...)
-			c.wantShortLogs(c.others(down)...)
-			c.isolate(down.cfg.ID, false)
-			c.agree(1, 2, 3)
-			if m := c.kvs[down.cfg.ID]; m.count(&m.installs) != snapshots {
-				t.Errorf("after %d missed entries, %d snapshots were installed", missed, m.installs)
+			leader.SetRoom(raft.OverQuota)
+			eventually(c.t, "another node leads", func() bool { return c.leader() != leader })
+		},
+		"they restart": func(c *testCluster, up []*Node) {
+			for _, n := range up {
+				check(c.t, n.Stop())
+				c.startNode(n.cfg.ID)
 			}
-		})
+		},
+	} {
+		for missed, snapshots := range map[int]int{shortTailEntries / 2: 0, longTailEntries / 2: 0, 2 * longTailEntries: 1} {
+			t.Run(fmt.Sprint(name, missed), func(t *testing.T) {
+				inBubble(t, func(t *testing.T) {
+					c := newCluster(t, 3).start(longTail)
+					leader := c.leader()
+					c.propose(leader, 2*longTailEntries, "before")
+					down := c.followerOf(leader)
+					c.agree(1, 2, 3)
+					c.isolate(down.cfg.ID, true)
+					c.propose(leader, missed, "x")
+					meanwhile(c, c.others(down))
+					fillDisks(c.others(down)...)
+					// After a restart, the nodes do not know how far behind it is.
+					if snapshots > 0 && name != "they restart" || missed < shortTailEntries && name == "nothing happens" {
+						c.wantShortLogs(c.others(down)...)
+					}
+					c.isolate(down.cfg.ID, false)
+					c.agree(1, 2, 3)
+					if m := c.kvs[down.cfg.ID]; m.count(&m.installs) != snapshots {
+						t.Errorf("%d snapshots were installed, want %d", m.installs, snapshots)
+					}
+					fillDisks(c.others(down)...)
+					c.wantShortLogs(c.others(down)...)
+				})
+			})
+		}
 	}
 }
 
+func TestFullNodesDropTailOnceNodeThatIsDownIsRemoved(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3).start(longTail)
+		leader := c.leader()
+		down := c.followerOf(leader)
+		c.isolate(down.cfg.ID, true)
+		c.propose(leader, longTailEntries/2, "x")
+		fillDisks(c.others(down)...)
+		check(t, c.leader().ChangeMembers(t.Context(), raft.Change{Remove: []raft.NodeID{down.cfg.ID}}))
+		fillDisks(c.others(down)...)
+		c.wantShortLogs(c.others(down)...)
+	})
+}
+
 // The follower responds, but it has no room for entries, or it needs a snapshot and does not take it.
-func TestFullLeaderKeepsNoTailForFollowerThatGetsNoEntries(t *testing.T) {
+func TestFullNodesKeepTailOnlyIfFullFollowerCanUseIt(t *testing.T) {
 	for room, missed := range map[raft.Room]int{raft.NoRoom: longTailEntries / 2, raft.OnlyReserve: 2 * longTailEntries} {
 		inBubble(t, func(t *testing.T) {
 			c := newCluster(t, 3).start(func(id raft.NodeID, cfg *Config) {
@@ -78,6 +117,11 @@ func TestFullLeaderKeepsNoTailForFollowerThatGetsNoEntries(t *testing.T) {
 			time.Sleep(time.Second)
 			c.propose(c.leader(), missed, "x")
 			fillDisks(c.others(behind)...)
+			if missed < longTailEntries {
+				behind.SetRoom(raft.RoomForAll)
+				c.agree(1, 2, 3) // the transport would reject a snapshot
+				fillDisks(c.others(behind)...)
+			}
 			c.wantShortLogs(c.others(behind)...)
 		})
 	}
@@ -199,7 +243,7 @@ func TestFullNodePausesAfterFailedFlushAndDropsTail(t *testing.T) {
 		}).leader()
 		down, m := c.followerOf(leader), c.kvs[leader.cfg.ID]
 		c.isolate(down.cfg.ID, true)
-		c.propose(leader, 100, "flushed")
+		c.propose(leader, 2*longTailEntries, "flushed")
 		check(t, m.Flush())
 		m.set(func() { m.lazy = true })
 		c.propose(leader, 10, "overdue")

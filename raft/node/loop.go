@@ -24,6 +24,7 @@ type loop struct {
 	followers followers
 	// nextFullDiskCheck is a tick: see checkFullDisk.
 	nextFullDiskCheck int64
+	slowest           slowestMember
 
 	comparison comparison
 	diverged   *raft.DivergedError // ends the loop before the output of this turn
@@ -44,6 +45,7 @@ func newLoop(n *Node, core *raft.Core) *loop {
 		guard:   guard,
 		waiters: waiters{max: n.cfg.MaxWaiting},
 		reads:   newReads(n.cfg.MaxWaiting, core.Status().LastApplied),
+		slowest: slowestMember{stored: core.Status().LastIndex},
 	}
 }
 

@@ -143,6 +143,8 @@ func situations() []situation {
 		{"a full voter", threeVoters().reporting(2, fullDisk), 1},
 		{"a voter has reached its quota", threeVoters().reporting(2, overQuota), 1},
 		{"two full voters", threeVoters().reporting(2, fullDisk).reporting(3, fullDisk), 1},
+		{"two full voters, and a dead one", threeVoters().reporting(2, fullDisk).reporting(3, fullDisk).fail(1, minute, Refused), 2},
+		{"two full voters, and a dead learner", withLearner(threeVoters()).reporting(2, fullDisk).reporting(3, fullDisk).fail(4, minute, Refused), 1},
 		{"a voter hangs", threeVoters().fail(1, minute, Silent), 2},
 		{"a voter has lost its disk", wiped, 1},
 		{"a voter has a certificate of another CA", threeVoters().fail(1, minute, Rejected), 2},

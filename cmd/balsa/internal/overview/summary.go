@@ -263,11 +263,15 @@ func (c *cluster) noRoom() conclusion {
 		severity: wire.SeverityOutage, heading: "The cluster is full. It accepts only deletions.",
 		writes: "only deletions",
 	}
-	for _, n := range c.voters() {
-		if !hasRoom(n) {
+	down := c.filter(func(n *node) bool { return n.isMember() && n.condition == unreachable })
+	for _, n := range c.nodes {
+		if n.votes() && !hasRoom(n) || slices.Contains(down, n) {
 			r.reasons = append(r.reasons, c.describe(n))
 			r.advice = append(r.advice, c.repair(n)...)
 		}
+	}
+	if len(down) > 0 {
+		r.reasons = append(r.reasons, fmt.Sprintf("the other nodes may keep log entries for %s, until you start or remove %s", and(down), verb(down, "it", "them")))
 	}
 	r.advice = append([]wire.Advice{{
 		Title:   "Delete keys that are no longer needed",
