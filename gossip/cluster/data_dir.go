@@ -64,8 +64,12 @@ func openState(dir string, log *logstore.Store, m node.Machine) (*node.InMemory,
 		return nil, fmt.Errorf("%w. %smove the file away, and start the node again with the initial state of the cluster: "+
 			"the log still has every command", err, remedy)
 	}
-	return nil, fmt.Errorf("%w. %skeep the directory, call Replica.Remove for this node on another one, "+
-		"and start this node with a new Config.DataDir and Config.Seeds", err, remedy)
+	remedy += "keep the directory, call Replica.Remove for this node on another one, and start this node with a new Config.DataDir and Config.Seeds"
+	if stored.Start.Index == 0 && stored.Last > 0 {
+		remedy += ". If no node has its snapshot, this log can rebuild the state, because it begins with entry 1: call Restore with this " +
+			`directory, and a machine that has the cluster's initial state. See "A lost majority" in docs/use/embedding.md`
+	}
+	return nil, fmt.Errorf("%w. %s", err, remedy)
 }
 
 // clusterMachine puts the ID of the cluster before the state in each snapshot. Terms and indexes are

@@ -11,6 +11,7 @@ import (
 	"balsa/gossip"
 	"balsa/gossip/bootstrap"
 	"balsa/raft"
+	"balsa/raft/node"
 )
 
 // Replicas that found a cluster together may have different initial states, for example because each has
@@ -107,6 +108,19 @@ func (s *Server) joinAsFounder(cluster gossip.UUID) error {
 	s.log.Info("joined the new cluster, whose initial state comes from another node", "cluster", cluster.String())
 	s.dropInitialState()
 	return s.join()
+}
+
+// explainMissingState replaces the text of an error for lack of a leader, if this founder has not received
+// the initial state. A running majority does not help then, because only the chosen founder can lead.
+func (r *Replica) explainMissingState(err error) error {
+	_, configuration := r.node.Configuration()
+	lacksLeader := errors.Is(err, raft.ErrNoLeader) || errors.Is(err, node.ErrNoQuorum)
+	if !lacksLeader || r.server.cfg.BootstrapExpect < 2 || len(configuration.Members) > 0 || r.node.Leader() != raft.None {
+		return err
+	}
+	return describedError{err, "there is no leader, and this node waits for the cluster's initial state, which one founder must send: " +
+		"check that all founders run. If one has lost its data, ask each of the others. Only if all of them wait for the initial state, " +
+		"nothing was committed: then empty all data directories, and start again"}
 }
 
 // dropInitialState is called before a server joins a cluster that it has not bootstrapped.

@@ -10,12 +10,14 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"balsa/gossip"
 	"balsa/gossip/bootstrap"
 	"balsa/raft"
+	"balsa/raft/node"
 )
 
 // founders starts the nodes of one new cluster. They keep their directories, and get new addresses.
@@ -59,7 +61,8 @@ func TestFounderWithoutSnapshotDoesNotUseAnotherInitialState(t *testing.T) {
 		for i := range f.running {
 			f.start(i, fmt.Sprint("secret ", i+1))
 		}
-		f.expect("secret 1")
+		f.running[0].append("!", "secret 1!")
+		f.expect("secret 1!")
 		for i, cfg := range f.configs {
 			check(t, errors.Join(f.running[i].Close(), os.Remove(filepath.Join(cfg.DataDir, "snapshot"))))
 			r, err := Replicate(t.Context(), inMemory(cfg), &text{b: []byte("secret 9")})
@@ -67,7 +70,47 @@ func TestFounderWithoutSnapshotDoesNotUseAnotherInitialState(t *testing.T) {
 				check(t, r.Close())
 			}
 			wantError(t, err, "is missing or too old", "Replica.Remove")
+			if hasFirstEntry := i == 0; strings.Contains(err.Error(), "call Restore") != hasFirstEntry {
+				t.Errorf("node %d: %v", cfg.ID, err)
+			}
 		}
+		restored := testConfig(t, 1)
+		check(t, Restore(t.Context(), restored, &text{b: []byte("secret 1")}, f.configs[0].DataDir))
+		start(t, restored, new(text)).expect("secret 1!")
+	})
+}
+
+func TestFoundersSayThatTheyWaitForInitialState(t *testing.T) {
+	const waits = "waits for the cluster's initial state"
+	wantText := func(r testReplica, want bool) {
+		r.t.Helper()
+		_, proposeErr := r.Propose(testContext(r.t), []byte("a"))
+		readErr := r.Read(testContext(r.t), func() {})
+		for kind, err := range map[error]error{raft.ErrNoLeader: proposeErr, node.ErrNoQuorum: readErr} {
+			if !errors.Is(err, kind) || !errors.Is(err, context.DeadlineExceeded) || strings.Contains(err.Error(), waits) != want {
+				r.t.Errorf("node %d: %v", r.server.cfg.ID, err)
+			}
+		}
+	}
+	inBubble(t, func(t *testing.T) {
+		f := newFounders(t)
+		f.configs[0].Node.Election = time.Hour // node 1 has the state, and does not lead before it is lost
+		for i := range f.running {
+			f.start(i, "state")
+		}
+		<-f.running[1].started
+		<-f.running[2].started
+		check(t, f.running[0].Close())
+		wantText(f.running[1], true)
+		check(t, f.running[2].Close())
+		f.start(2, "state")
+		wantText(f.running[2], true)
+	})
+	inBubble(t, func(t *testing.T) {
+		all := startCluster(t, 3, nil)
+		check(t, errors.Join(all[1].Close(), all[2].Close()))
+		time.Sleep(time.Minute)
+		wantText(all[0], false)
 	})
 }
 

@@ -54,7 +54,7 @@ func (r *Replica) Read(ctx context.Context, f func()) error {
 	if _, err := r.node.ReadIndex(ctx); errors.Is(err, node.ErrNotApplied) {
 		return errors.Unwrap(err) // without ErrNoQuorum: a majority has answered
 	} else if err != nil {
-		return err
+		return r.explainMissingState(err)
 	}
 	return r.state.ViewContext(ctx, f)
 }
@@ -137,6 +137,8 @@ func (r *Replica) checkRunning() error {
 func (r *Replica) explainTimeout(ctx context.Context, err error) error {
 	if !r.hasStarted() {
 		err = fmt.Errorf("%w: %v", err, r.notJoined())
+	} else {
+		err = r.explainMissingState(err)
 	}
 	return fmt.Errorf("%w (%w)", err, ctx.Err())
 }
