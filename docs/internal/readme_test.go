@@ -287,6 +287,22 @@ func TestDailyJobRunsOnce(t *testing.T) {
 	twice.run(t, dir, strings.NewReplacer(), env)
 }
 
+func TestServiceWaitsForClusterAtBoot(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	needTools(t)
+	dir, n := build(t), testcluster.New(t, 1)[0]
+	_, section, _ := strings.Cut(readText(t, "use/locks.md"), "\n## Start at boot\n")
+	_, script, _ := strings.Cut(section, "```sh\n")
+	script, _, _ = strings.Cut(script, "```")
+	command := exec.Command("bash", "-c", strings.Replace(script, "./web", "balsa services", 1))
+	command.Env = append(os.Environ(), "BALSA_ENDPOINTS="+n.API, "BALSA_TIMEOUT=2s", "PATH="+dir+":"+os.Getenv("PATH"))
+	boot := testcluster.Start(t, command)
+	waitForMatches(t, boot, "connection refused", 1)
+	n.Start()
+	waitForMatches(t, boot, `web +10\.0\.0\.5:8080`, 1)
+}
+
 // waitForVoters waits until the autopilot has promoted nodes so that the cluster has the wanted
 // number of voters.
 func waitForVoters(t *testing.T, dir string, env []string, want int) {

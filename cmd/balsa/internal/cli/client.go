@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -260,6 +259,9 @@ func newPut() *cobra.Command {
   balsa lock locks/nightly -- balsa put report done --if-held`,
 		Args: exactly("a key", "a value"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if ifHeld && ttl != 0 {
+				return usageErrorf(cmd, "--ttl cannot be used with --if-held, which writes a key that does not expire")
+			}
 			value := []byte(args[1])
 			if args[1] == "-" {
 				var err error
@@ -267,8 +269,12 @@ func newPut() *cobra.Command {
 					return fmt.Errorf("reading the value from stdin: %w", err)
 				}
 			}
-			if ifHeld {
-				k.clusterID = cmp.Or(k.clusterID, os.Getenv(lockClusterVariable))
+			if ofLock := os.Getenv(lockClusterVariable); ifHeld && ofLock != "" {
+				// Another cluster may have a lock with the same key and token.
+				if k.clusterID != "" && !strings.EqualFold(k.clusterID, ofLock) {
+					return usageErrorf(cmd, "the lock is held in cluster %s, but --cluster-id is %s", ofLock, k.clusterID)
+				}
+				k.clusterID = ofLock
 			}
 			c, err := k.open(cmd)
 			if err != nil {
@@ -299,7 +305,6 @@ func newPut() *cobra.Command {
 	k.addRetryFlag(cmd.Flags())
 	k.addFlags(cmd)
 	addIfHeldFlag(cmd.Flags(), &ifHeld)
-	cmd.MarkFlagsMutuallyExclusive("ttl", "if-held")
 	return cmd
 }
 
@@ -388,6 +393,9 @@ clients see some of them deleted before the others.
   balsa del --prefix app/`,
 		Args: exactly("a key"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if prefix && expected != nil {
+				return usageErrorf(cmd, "--if-revision applies to one key, so it cannot be used with --prefix; to delete several keys under a condition, use balsa txn")
+			}
 			if prefix {
 				return k.deletePrefix(cmd, args[0])
 			}

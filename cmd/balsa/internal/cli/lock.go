@@ -41,13 +41,20 @@ When the command exits, balsa stops its remaining processes, and then releases t
 asked the command to stop, they get 90 seconds first. If it exits on its own, any daemons that it
 has started keep running, without the lock.
 
+If the cluster is unavailable at the start, as it may be while machines boot, balsa gives up after
+--timeout. To wait for the cluster, too, set --wait.
+
 Exit codes: the command's own; 128+N if signal N killed it; 1 if it cannot start; 4 if --wait
-expires, or if the lock was lost although the command succeeded.`
+expires, or if the lock was lost although the command succeeded; 5 if the cluster is unavailable.`
 
 // jobHelp is for all commands that run a job.
 const jobHelp = `The command keeps your terminal and open files, and its environment names the cluster.
 SIGINT, SIGTERM and SIGQUIT go to its process group; reload signals go only to the command itself.
 For macOS and Windows, see "Operating systems" in docs/run/installing.md.`
+
+// atBootHelp is for the commands that keep running, but have no --wait.
+const atBootHelp = `If the cluster is unavailable at the start, balsa exits with 5 after --timeout, and does not run
+the command. To wait while machines boot, see "Start at boot" in docs/use/locks.md.`
 
 // holdsSession is the annotation of the commands that keep a session while they run.
 const holdsSession = "balsa-session"
@@ -63,7 +70,7 @@ type lockCommand struct {
 func (l *lockCommand) addFlags(cmd *cobra.Command) {
 	cmd.GroupID = groupClient
 	addSessionFlag(cmd, &l.ttl, "how long the lock remains if this process dies or loses its connection")
-	cmd.Flags().Func("wait", "give up after this `time`; 0s means at once (default: wait as long as necessary)", func(text string) error {
+	cmd.Flags().Func("wait", "wait this `time` for the cluster and the lock; 0s tries once (default: no limit for the lock, --timeout for the cluster)", func(text string) error {
 		wait, err := duration.Parse(text)
 		if err == nil && wait < 0 {
 			err = errors.New("want 0s or more")

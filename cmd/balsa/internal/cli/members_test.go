@@ -221,11 +221,9 @@ func TestWaitPrintsProgressUntilVoter(t *testing.T) {
 }
 
 func TestWaitTimeoutPrintsReason(t *testing.T) {
+	t.Parallel()
 	n := startFake(t, &fakeNode{status: learner("refused: it was removed"), result: wire.MemberResult{ID: 4, Message: "begun"}})
 	out, errs, code := n.run("promote", "4", "--wait", "10ms")
-	for strings.Contains(errs, "status unknown") { // the first request got no response in time
-		out, errs, code = n.run("promote", "4", "--wait", "10ms")
-	}
 	want := "node 4 is not a voter after 10ms (refused: it was removed); run balsa members --endpoints " + n.URL + " to follow its progress\n"
 	if code != exitConflict || out != "" || !strings.HasSuffix(errs, want) {
 		t.Errorf("exit code %d, %q, %q", code, out, errs)

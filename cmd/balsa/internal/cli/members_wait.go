@@ -39,7 +39,8 @@ func (o *memberCommand) changeAndWait(cmd *cobra.Command, id uint64, wait time.D
 		}
 		accepted = accepted || err == nil
 		now, isVoter := told, false
-		if overview, err := o.overview(ctx, cmd); err == nil {
+		pause(cmd.Context(), maxReportAge-time.Since(began)) // an older report may list a node that was just removed
+		if overview, err := o.overview(cmd.Context(), cmd); err == nil {
 			now, isVoter = describeRole(overview, id)
 		}
 		switch {

@@ -3,8 +3,10 @@ package cli
 import (
 	"context"
 	"io"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"balsa/api/wire"
 )
@@ -59,5 +61,35 @@ func TestInterruptedWaitDoesNotClaimThatItsTimeIsOver(t *testing.T) {
 	root.SetErr(io.Discard)
 	if err := root.ExecuteContext(ctx); err == nil || !strings.Contains(err.Error(), "not a voter") || strings.Contains(err.Error(), "1h") {
 		t.Errorf("the error is %v, want one with the time that has passed", err)
+	}
+}
+
+// For a second, a node repeats what the others have reported before the command began.
+func TestWaitIgnoresOldReports(t *testing.T) {
+	t.Parallel()
+	healthy := wire.ClusterStatus{NodeID: 1, LeaderID: 1, Voters: []uint64{1, 2}, Members: []wire.Member{
+		{ID: 1, Role: wire.RoleLeader, Status: wire.StatusAlive},
+		{ID: 2, Role: wire.RoleFollower, Status: wire.StatusAlive, MatchIndex: new(uint64(900)), LastContactMS: new(int64(12))},
+	}}
+	for command, since := range map[string]func(*wire.ClusterStatus){
+		"status": func(s *wire.ClusterStatus) {
+			s.Members[1].Status, s.Members[1].LastContactMS = wire.StatusDead, new(int64(120_000))
+		},
+		"promote 2": func(s *wire.ClusterStatus) { s.Voters, s.Members = s.Voters[:1], s.Members[:1] },
+	} {
+		t.Run(command, func(t *testing.T) {
+			t.Parallel()
+			status, began := healthy, time.Now()
+			status.Members = slices.Clone(status.Members)
+			n := startFake(t, &fakeNode{status: status, problem: wire.NewProblem(wire.MemberNotFound, "node 2 is not a member"),
+				polled: func(_ int, s *wire.ClusterStatus) {
+					if time.Since(began) > time.Second {
+						since(s)
+					}
+				}})
+			if out, errs, code := n.run(append(strings.Fields(command), "--wait", "10ms")...); code == exitOK {
+				t.Errorf("it succeeds: %q, %q", out, errs)
+			}
+		})
 	}
 }

@@ -54,8 +54,10 @@ is killed, so is the command.
 
 ` + jobHelp + `
 
-If the machine fails, the registration disappears after --ttl and a few seconds. If the cluster is
-unavailable, the command continues to run, and balsa registers it again later.
+If the machine fails, the registration disappears after --ttl and a few seconds. If the cluster
+becomes unavailable, the command continues to run, and balsa registers it again later.
+
+` + atBootHelp + `
 
 ` + serviceKeysHelp,
 		Example: `  balsa register web --address 10.0.0.5:8080 -- ./web --port 8080

@@ -34,7 +34,8 @@ endpoint is enough: that node asks all others.
 The exit code is 5 if no node responds, or if writes fail.
 
 Before you stop a node, for example to upgrade it, add --wait. The command then waits until all
-voters are up to date. If they are not after this time, the exit code is 5, too.`,
+voters are up to date. If they are not after this time, the exit code is 5, too. It waits for
+at least 1.5 seconds, so that it judges no report from before its start.`,
 		Example: `  balsa status
   balsa status --wait 1m`,
 		Args: noArguments,
@@ -61,11 +62,19 @@ voters are up to date. If they are not after this time, the exit code is 5, too.
 	return cmd
 }
 
+// maxReportAge is how old the reports in an overview can be, because a node reuses the other nodes' answers
+// for a second. A command that waits for a state lets that time pass first. Otherwise, it could find a
+// node healthy that was stopped just before the command began.
+const maxReportAge = 1500 * time.Millisecond
+
 // waitUntilUpToDate returns the overview as soon as all voters are up to date, or the last one after
 // that time.
 func (c *connection) waitUntilUpToDate(cmd *cobra.Command, wait time.Duration) (wire.Overview, error) {
+	if wait <= 0 {
+		return c.overview(cmd.Context(), cmd)
+	}
 	deadline := time.Now().Add(wait)
-	for {
+	for next := maxReportAge; pause(cmd.Context(), next); next = waitPause {
 		overview, err := c.overview(cmd.Context(), cmd)
 		problem := err
 		if err == nil {
@@ -74,12 +83,8 @@ func (c *connection) waitUntilUpToDate(cmd *cobra.Command, wait time.Duration) (
 		if !errors.Is(problem, client.ErrUnavailable) || !time.Now().Before(deadline) {
 			return overview, err
 		}
-		select {
-		case <-time.After(waitPause):
-		case <-cmd.Context().Done():
-			return overview, context.Cause(cmd.Context())
-		}
 	}
+	return wire.Overview{}, context.Cause(cmd.Context())
 }
 
 // checkVoters returns an error if writes fail or, if all voters must be up to date, one of them is not.

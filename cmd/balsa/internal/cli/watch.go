@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -21,6 +22,8 @@ import (
 type watchCommand struct {
 	keyCommand
 	after uint64
+	// existing asks for all keys first. lost is set while they have to be read, for the first time or again.
+	existing, lost bool
 	// program is the command to run for each revision, or empty.
 	program []string
 	// jobs runs it.
@@ -39,17 +42,27 @@ With a COMMAND, balsa runs it for each revision, one at a time, and passes the c
 stdin as a line of JSON. If it fails, balsa prints how to repeat that revision, and exits with 1.
 If balsa is killed, so is the command. After Ctrl-C, balsa exits with 0.
 
-` + jobHelp,
+A watch reports nothing that happened before it began. To keep a copy of the keys current, add
+--existing. The watch then begins with all keys, even if there are none, and sends them again if
+changes were lost. That update has "full":true in JSON, and begins with the line REVISION full in
+text. Any key that it lacks has been deleted.
+
+` + jobHelp + "\n\n" + atBootHelp,
 		Example: `  balsa watch app/
-  balsa watch config/ -- sh -c 'cat > changes.json && systemctl reload app'
+  balsa watch config/ --existing -- sh -c \
+    'balsa list config/ --output json >config.new && mv config.new config.jsonl && systemctl reload app'
   balsa watch app/ --after 120`,
 		Args: wordsBeforeCommand(false, "a prefix"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			w.program = args[1:]
+			if w.existing && (w.after != 0 || cmd.Flags().Changed("after")) {
+				return usageErrorf(cmd, "--existing begins with the current keys, so it cannot be used with --after")
+			}
+			w.program, w.lost = args[1:], w.existing
 			return w.run(cmd, []byte(args[0]))
 		},
 	}
 	cmd.Flags().Uint64Var(&w.after, "after", 0, "start after this `revision`; the nodes only have recent changes (default the current revision)")
+	cmd.Flags().BoolVar(&w.existing, "existing", false, "begin with all existing keys, and send them again if changes were lost")
 	w.addFlags(cmd)
 	return cmd
 }
@@ -74,8 +87,14 @@ func (w *watchCommand) run(cmd *cobra.Command, prefix []byte) error {
 	defer c.Close() // first: the supervisor keeps a closed stderr from ending the process
 	for served := false; ctx.Err() == nil; {
 		serving := false
-		for update, err := range c.Watch(ctx, prefix, w.after) {
-			if ctx.Err() != nil {
+		updates := c.Watch(ctx, prefix, w.after) // after an outage, it continues where Follow has ended
+		if w.lost {
+			updates = c.Follow(ctx, prefix)
+		}
+		following := w.lost
+		for update, err := range updates {
+			w.lost = w.existing && (errors.Is(err, client.ErrCompacted) || errors.Is(err, client.ErrOtherCluster))
+			if ctx.Err() != nil || w.lost && !following {
 				break
 			}
 			if err != nil {
@@ -104,13 +123,17 @@ func (w *watchCommand) run(cmd *cobra.Command, prefix []byte) error {
 
 // handle prints an update or passes it to the command.
 func (w *watchCommand) handle(cmd *cobra.Command, update client.Update) error {
-	if len(update.Changes) == 0 {
+	if len(update.Changes) == 0 && !update.Full {
 		return nil
 	}
 	if len(w.program) == 0 && w.output != outputJSON {
 		return printChanges(cmd.OutOrStdout(), update)
 	}
-	event := wire.Changes{Revision: update.Revision}
+	event := struct {
+		Revision uint64        `json:"revision"`
+		Full     bool          `json:"full,omitempty"`
+		Changes  []wire.Change `json:"changes"`
+	}{update.Revision, update.Full, []wire.Change{}}
 	for _, change := range update.Changes {
 		event.Changes = append(event.Changes, wire.Change{KeyValue: wire.NewKeyValue(change.Key, change.Value), Deleted: change.Deleted, Expired: change.Expired})
 	}
@@ -130,21 +153,28 @@ func (w *watchCommand) handle(cmd *cobra.Command, update client.Update) error {
 	}
 	program.Stdin = &line
 	if err := w.jobs.Run(program, nil); err != nil {
+		remedy := fmt.Sprint("use --after ", update.Revision-1)
+		if w.existing {
+			remedy = "start the watch again"
+		}
 		// Not %w: the exit code of the watch is not that of the command.
-		return fmt.Errorf("%s failed for revision %d: %v; to repeat it, use --after %d", w.program[0], update.Revision, err, update.Revision-1)
+		return fmt.Errorf("%s failed for revision %d: %v; to repeat it, %s", w.program[0], update.Revision, err, remedy)
 	}
 	return nil
 }
 
 func printChanges(out io.Writer, update client.Update) error {
 	var lines strings.Builder
+	if update.Full {
+		fmt.Fprintf(&lines, "%d full\n", update.Revision)
+	}
 	for _, change := range update.Changes {
 		if change.Expired {
 			fmt.Fprintf(&lines, "%d expire %s\n", update.Revision, word(change.Key))
 		} else if change.Deleted {
 			fmt.Fprintf(&lines, "%d delete %s\n", update.Revision, word(change.Key))
 		} else {
-			fmt.Fprintf(&lines, "%d put %s %s\n", update.Revision, word(change.Key), word(change.Value))
+			fmt.Fprintf(&lines, "%d put %s %s\n", change.Revision, word(change.Key), word(change.Value))
 		}
 	}
 	_, err := io.WriteString(out, lines.String())

@@ -230,3 +230,19 @@ func TestAdviceForMajorityWithEmptyDirectories(t *testing.T) {
 	waitForHeading(t, allHealthy, nodes...)
 	wantValue(t, clientOf(t, lost[1]), "key", "value")
 }
+
+func TestStatusDoesNotApproveRestartWhileNodeIsDown(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	leader, others := splitByLeader(t, startCluster(t))
+	for _, asked := range []*node{leader, others[1]} {
+		if out, errs, code := asked.balsa(t, "", "status", "--wait", "1m"); code != exitOK {
+			t.Fatalf("with all nodes: exit code %d, %q, %q", code, out, errs)
+		}
+		others[0].kill()
+		if out, errs, code := asked.balsa(t, "", "status", "--wait", "100ms"); code != exitUnavailable {
+			t.Errorf("just after a node has stopped: exit code %d, %q, %q", code, out, errs)
+		}
+		others[0].restart(t)
+	}
+}
