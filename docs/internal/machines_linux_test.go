@@ -80,8 +80,7 @@ func TestNodesOnLoopbackNameTheCause(t *testing.T) {
 	needMachines(t, "bash")
 	runOnMachines(t, "bash", build(t), debianHosts+`
 serve() {
-  ssh root@db$1 balsa serve --id $1 --data-dir /var/lib/node --insecure --bootstrap-expect 3 \
-    --seed-gossip-addrs db1:9000,db2:9000,db3:9000 --api-addr db$1:8080 "${@:2}" >log$1 2>&1 </dev/null &
+  ssh root@db$1 balsa serve --id $1 --data-dir /var/lib/node --insecure --api-addr db$1:8080 "${@:2}" >log$1 2>&1 </dev/null &
   until ssh root@db$1 curl --silent db$1:8080/healthz; do kill -0 $!; sleep 0.1; done
 }
 names() {
@@ -90,10 +89,14 @@ names() {
   grep -F -e "$2" log$1
   if grep -i 'seed\|cluster-name' status; then exit 1; fi
 }
-serve 1 --rpc-addr db1:21001 --gossip-addr db1:9000
+founder=(--bootstrap-expect 3 --seed-gossip-addrs db1:9000,db2:9000,db3:9000)
+serve 1 --rpc-addr db1:21001 --gossip-addr db1:9000 "${founder[@]}"
 names 1 '--rpc-addr db1:21001 (this machine resolves db1 to 127.0.1.1) and for --gossip-addr db1:9000'
-serve 2 --rpc-addr 10.0.0.2:21001
+serve 2 --rpc-addr 10.0.0.2:21001 "${founder[@]}"
 names 2 'uses loopback for --gossip-addr 127.0.0.1:9000.'
+serve 3 --rpc-addr 10.0.0.3:21001
+ssh root@db3 balsa status --endpoints db3:8080 --wait 1m
+names 3 'uses loopback for --gossip-addr 127.0.0.1:9000.'
 
 code() { ssh root@db1 curl --silent --output /dev/null --write-out '%{http_code}' "$@"; }
 [ "$(code db1:8080/api/cluster)" = 200 ]

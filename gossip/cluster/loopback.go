@@ -45,17 +45,23 @@ func (c Config) LoopbackProblem(ctx context.Context, setting func(field string) 
 	if len(mistakes) == 0 {
 		return ""
 	}
-	others := slices.DeleteFunc(slices.Clone(c.Seeds), func(seed string) bool { return seed == c.GossipAddr })
+	others := slices.DeleteFunc(slices.Clone(c.Seeds), c.namesOwnGossipPort)
 	hasRemoteSeed := slices.ContainsFunc(others, func(seed string) bool {
 		_, onLoopback := resolveLoopback(ctx, resolver, hostOf(seed))
 		return !onLoopback
 	})
-	// The first node of a cluster may have no other seed. Then only its own addresses show the intention.
-	if !hasRemoteSeed && (len(others) > 0 || !namesMachine && !usesNetwork) {
+	// The first node of a cluster may have no other seed. Then its use of the machine's name shows the intention.
+	if spansMachines := hasRemoteSeed || usesNetwork || namesMachine && len(others) == 0; !spansMachines {
 		return ""
 	}
 	return "other machines cannot reach this node, because it uses loopback for " + strings.Join(mistakes, " and for ") +
 		". Use this machine's IP address on the network instead"
+}
+
+// namesOwnGossipPort reports whether a seed is meant to be this node, even if GossipAddr was left at a default.
+func (c Config) namesOwnGossipPort(seed string) bool {
+	_, port, _ := net.SplitHostPort(c.GossipAddr)
+	return slices.Contains([]string{c.GossipAddr, c.Gossip.Advertise, net.JoinHostPort(hostOf(c.RPCAddr), port)}, seed)
 }
 
 // resolveLoopback returns an address of a host, and whether it has only loopback addresses.

@@ -24,14 +24,17 @@ func (hostsFile) LookupNetIP(_ context.Context, _, host string) ([]netip.Addr, e
 
 func TestLoopbackProblemNamesItsSettings(t *testing.T) {
 	for name, c := range map[string]struct{ rpc, advertiseRPC, gossip, advertise, seeds, want string }{
-		"own name":            {rpc: "pi1:1", gossip: "pi1:2", seeds: "pi1:2 pi2:2", want: "RPCAddr GossipAddr"},
-		"own name, no seeds":  {rpc: "pi1:1", gossip: "pi1:2", want: "RPCAddr GossipAddr"},
-		"own name as seed":    {rpc: "pi1:1", gossip: "pi1:2", seeds: "pi1:2", want: "RPCAddr GossipAddr"},
-		"own name for RPC":    {rpc: "pi1:1", gossip: "192.0.2.1:2", seeds: "pi2:2", want: "RPCAddr"},
-		"advertised name":     {rpc: ":1", advertiseRPC: "pi1:1", gossip: "0.0.0.0:2", advertise: "pi1:2", seeds: "pi2:2", want: "Gossip.Advertise"},
-		"default gossip":      {rpc: "192.0.2.1:1", gossip: "127.0.0.1:2", seeds: "192.0.2.2:2", want: "GossipAddr"},
-		"the same, no seeds":  {rpc: "192.0.2.1:1", gossip: "127.0.0.1:2", want: "GossipAddr"},
-		"only seed is remote": {rpc: "localhost:1", gossip: "[::1]:2", seeds: "pi2:2", want: "RPCAddr GossipAddr"},
+		"own name":                           {rpc: "pi1:1", gossip: "pi1:2", seeds: "pi1:2 pi2:2", want: "RPCAddr GossipAddr"},
+		"own name, no seeds":                 {rpc: "pi1:1", gossip: "pi1:2", want: "RPCAddr GossipAddr"},
+		"own name as seed":                   {rpc: "pi1:1", gossip: "pi1:2", seeds: "pi1:2", want: "RPCAddr GossipAddr"},
+		"default gossip, own name as seed":   {rpc: "pi1:1", gossip: "127.0.0.1:2", seeds: "pi1:2", want: "RPCAddr GossipAddr"},
+		"default gossip, RPC on the network": {rpc: "192.0.2.1:1", gossip: "127.0.0.1:2", seeds: "pi1:2", want: "GossipAddr"},
+		"advertised name as seed":            {rpc: "192.0.2.1:1", gossip: ":2", advertise: "pi1:2", seeds: "pi1:2", want: "Gossip.Advertise"},
+		"own name for RPC":                   {rpc: "pi1:1", gossip: "192.0.2.1:2", seeds: "pi2:2", want: "RPCAddr"},
+		"advertised name":                    {rpc: ":1", advertiseRPC: "pi1:1", gossip: "0.0.0.0:2", advertise: "pi1:2", seeds: "pi2:2", want: "Gossip.Advertise"},
+		"default gossip":                     {rpc: "192.0.2.1:1", gossip: "127.0.0.1:2", seeds: "192.0.2.2:2", want: "GossipAddr"},
+		"default gossip, no seeds":           {rpc: "192.0.2.1:1", gossip: "127.0.0.1:2", want: "GossipAddr"},
+		"only seed is remote":                {rpc: "localhost:1", gossip: "[::1]:2", seeds: "pi2:2", want: "RPCAddr GossipAddr"},
 
 		"IP addresses":       {rpc: "192.0.2.1:1", gossip: "192.0.2.1:2", seeds: "pi2:2"},
 		"names in DNS":       {rpc: "pi1.lan:1", gossip: "pi1.lan:2", seeds: "pi2:2"},

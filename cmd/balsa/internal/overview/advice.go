@@ -301,6 +301,9 @@ func (c *cluster) addVoters(voters []*node) []wire.Advice {
 	if more <= 0 {
 		return nil // they become voters by themselves
 	}
+	if c.LoopbackProblem != "" {
+		return []wire.Advice{{Title: "Before you add nodes, change the addresses of " + name(c.self.ID), Text: Sentence(c.LoopbackProblem)}}
+	}
 	them := "each"
 	if more == 1 {
 		them = "it"

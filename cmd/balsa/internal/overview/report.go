@@ -111,6 +111,8 @@ type Input struct {
 	Removed string
 	// Election is the election timeout of this node.
 	Election time.Duration
+	// LoopbackProblem describes why other machines cannot reach this node, or is "".
+	LoopbackProblem string
 }
 
 // Answer is the result of asking another node for its report.

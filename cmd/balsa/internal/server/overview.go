@@ -32,7 +32,9 @@ func (s clusterView) View(ctx context.Context) (wire.Overview, error) {
 	if err != nil {
 		return wire.Overview{}, err
 	}
-	return overview.Build(overview.Input{Self: own, Others: others.answers, Removed: others.removed, Election: s.cfg.Election}), nil
+	return overview.Build(overview.Input{
+		Self: own, Others: others.answers, Removed: others.removed, Election: s.cfg.Election, LoopbackProblem: s.loopbackProblem,
+	}), nil
 }
 
 // Report returns the report of this node to another member.
