@@ -152,7 +152,8 @@ func (c *Client) send(ctx context.Context, r request) (*answer, error) {
 		}
 		if attempt <= len(c.nodes) { // otherwise, a transfer that always breaks would be retried forever
 			// An upload may have made the attempt longer than planned. The next node must not get less time for that.
-			r.deadline = r.deadline.postponed(max(err.credit, -planned.left()))
+			overrun := time.Since(planned.at)
+			r.deadline = r.deadline.postponed(max(err.credit, overrun))
 		}
 		if err.retryable || err.Kind == ErrOutcomeUnknown {
 			r.followed = c.moveOn(at, err, r.followed)

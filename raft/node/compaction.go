@@ -40,7 +40,7 @@ import (
 // at least a minute. If they were deleted earlier, the follower would need another
 // snapshot right after this one.
 //
-// On a full disk, the tail is long only for a member that can catch up from it: see full_disk.go.
+// On a full disk, the node keeps no long tail for a member that needs a snapshot: see full_disk.go.
 //
 // An [InMemory] never flushes by itself, and each flush writes its whole state. That is
 // cheap for a small state, so it is due as soon as the log is expansionFactor times as

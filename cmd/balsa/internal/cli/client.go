@@ -394,7 +394,7 @@ clients see some of them deleted before the others.
 		Args: exactly("a key"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if prefix && expected != nil {
-				return usageErrorf(cmd, "--if-revision applies to one key, so it cannot be used with --prefix; to delete several keys under a condition, use balsa txn")
+				return usageErrorf(cmd, "--if-revision applies to one key, so it cannot be used with --prefix; to delete several keys under a condition, use balsa txn --if KEY@REVISION")
 			}
 			if prefix {
 				return k.deletePrefix(cmd, args[0])

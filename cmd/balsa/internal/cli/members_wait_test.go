@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"io"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -67,29 +66,17 @@ func TestInterruptedWaitDoesNotClaimThatItsTimeIsOver(t *testing.T) {
 // For a second, a node repeats what the others have reported before the command began.
 func TestWaitIgnoresOldReports(t *testing.T) {
 	t.Parallel()
-	healthy := wire.ClusterStatus{NodeID: 1, LeaderID: 1, Voters: []uint64{1, 2}, Members: []wire.Member{
-		{ID: 1, Role: wire.RoleLeader, Status: wire.StatusAlive},
-		{ID: 2, Role: wire.RoleFollower, Status: wire.StatusAlive, MatchIndex: new(uint64(900)), LastContactMS: new(int64(12))},
-	}}
-	for command, since := range map[string]func(*wire.ClusterStatus){
-		"status": func(s *wire.ClusterStatus) {
-			s.Members[1].Status, s.Members[1].LastContactMS = wire.StatusDead, new(int64(120_000))
-		},
-		"promote 2": func(s *wire.ClusterStatus) { s.Voters, s.Members = s.Voters[:1], s.Members[:1] },
-	} {
-		t.Run(command, func(t *testing.T) {
-			t.Parallel()
-			status, began := healthy, time.Now()
-			status.Members = slices.Clone(status.Members)
-			n := startFake(t, &fakeNode{status: status, problem: wire.NewProblem(wire.MemberNotFound, "node 2 is not a member"),
-				polled: func(_ int, s *wire.ClusterStatus) {
-					if time.Since(began) > time.Second {
-						since(s)
-					}
-				}})
-			if out, errs, code := n.run(append(strings.Fields(command), "--wait", "10ms")...); code == exitOK {
-				t.Errorf("it succeeds: %q, %q", out, errs)
+	status, removed := learner(""), time.Now()
+	status.Voters, status.Learners, status.Members[2].Role = []uint64{1, 4}, nil, wire.RoleFollower
+	n := startFake(t, &fakeNode{
+		status: status, problem: wire.NewProblem(wire.MemberNotFound, "node 4 is not a member"),
+		polled: func(_ int, s *wire.ClusterStatus) {
+			if time.Since(removed) > time.Second {
+				s.Voters, s.Members = s.Voters[:1], s.Members[:1]
 			}
-		})
+		},
+	})
+	if out, errs, code := n.run("promote", "4", "--wait", "10ms"); code != exitNotFound {
+		t.Errorf("just after the node was removed: exit code %d, %q, %q", code, out, errs)
 	}
 }

@@ -102,6 +102,9 @@ func (t *tortureRun) run() (err error) {
 	case len(t.Config.Nodes) > 0:
 		// Without --endpoints, the addresses are those of {api}.
 		if t.cmd.Flags().Changed(endpointsFlag) {
+			if t.connection.clusterID != "" { // the nodes have not started yet
+				return usageErrorf(t.cmd, "--cluster-id cannot be checked if there are both --node and --endpoints: remove one of them")
+			}
 			t.Config.Addresses = t.connection.endpoints
 		}
 	default:

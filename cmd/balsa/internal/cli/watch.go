@@ -42,9 +42,9 @@ With a COMMAND, balsa runs it for each revision, one at a time, and passes the c
 stdin as a line of JSON. If it fails, balsa prints how to repeat that revision, and exits with 1.
 If balsa is killed, so is the command. After Ctrl-C, balsa exits with 0.
 
-A watch reports nothing that happened before it began. To keep a copy of the keys current, add
+By default, a watch reports only later changes. To keep a copy of the keys current, add
 --existing. The watch then begins with all keys, even if there are none, and sends them again if
-changes were lost. That update has "full":true in JSON, and begins with the line REVISION full in
+changes were lost. That update has "full":true in JSON, and begins with the line "REVISION full" in
 text. Any key that it lacks has been deleted.
 
 ` + jobHelp + "\n\n" + atBootHelp,
