@@ -2,11 +2,15 @@ package platform
 
 import (
 	"path/filepath"
-	"regexp"
+	"slices"
+	"strings"
 )
-
-var strayName = regexp.MustCompile(`(?i)^[.#]|(~|\.bak|\.orig|\.rej|\.tmp|:Zone\.Identifier)$|^(Thumbs\.db|desktop\.ini|Icon\r)$`)
 
 // IsStray reports whether a file is hidden, or is one of those that file managers and editors leave in
 // a folder, such as Thumbs.db or a backup copy. Code that lists a folder should ignore it.
-func IsStray(path string) bool { return strayName.MatchString(filepath.Base(path)) }
+func IsStray(path string) bool {
+	name := strings.ToLower(filepath.Base(path))
+	hasSuffix := func(suffix string) bool { return strings.HasSuffix(name, suffix) }
+	return name[0] == '.' || name[0] == '#' || name == "thumbs.db" || name == "desktop.ini" || name == "icon\r" ||
+		slices.ContainsFunc([]string{"~", ".bak", ".orig", ".rej", ".tmp", ":zone.identifier"}, hasSuffix)
+}
