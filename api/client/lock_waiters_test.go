@@ -28,8 +28,11 @@ func TestWaiterFindsItsPredecessorWithoutListingQueue(t *testing.T) {
 	var listings, rejections atomic.Int32
 	var beforeArrival atomic.Pointer[func()]
 	watched := make(chan string, 100)
-	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	// Only the newest waiter is observed. The others watch again if large writes push them out of the history.
+	var newest atomic.Pointer[string]
+	front := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch query := r.URL.Query(); {
+		case r.Host != *newest.Load():
 		case r.URL.Path == "/api/kv" && !query.Has("limit"):
 			listings.Add(1)
 		case r.URL.Path == "/api/watch" && !query.Has("wait"):
@@ -45,14 +48,16 @@ func TestWaiterFindsItsPredecessorWithoutListingQueue(t *testing.T) {
 			}
 		}
 		node.Config.Handler.ServeHTTP(w, r)
-	}))
-	t.Cleanup(front.Close)
-	c, observed := newClient(t, node.URL), newClient(t, front.URL)
+	})
+	c := newClient(t, node.URL)
 	lock(t, openLockSession(t, c, time.Hour))
 	length := 0
 	arrive := func() (watches string) {
 		length++
-		enqueue(t.Context(), t, c, openLockSession(t, observed, time.Hour), length)
+		server := httptest.NewServer(front)
+		t.Cleanup(server.Close)
+		newest.Store(new(server.Listener.Addr().String()))
+		enqueue(t.Context(), t, c, openLockSession(t, newClient(t, server.URL), time.Hour), length)
 		return <-watched
 	}
 	arrive()
