@@ -8,7 +8,8 @@
 //	signals.go                 signals that must not end a node
 //	serve.go, demo.go          balsa serve and balsa demo
 //	cert.go, token.go          balsa cert and balsa token
-//	client.go, status.go       balsa put, get, del and status
+//	client.go                  the flags that select a cluster, and the advice for its errors
+//	keys.go, status.go         balsa put, get, del and status
 //	credentials.go             the certificates and the token of a client
 //	txn.go                     balsa txn
 //	list.go                    balsa list
