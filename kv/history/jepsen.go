@@ -34,6 +34,8 @@ const MaxJepsen = 1 << 30
 //	texts         :get, :put, :append and :delete, with a :key and a :value
 //	transactions  :txn ([[:r 1 nil] [:w 2 7] [:append 3 8]]), on registers and lists
 //
+// If every call has such steps, the functions may have any name, as in the test for long forks.
+//
 // It rejects registers that return versions, as those of jepsen.etcd do.
 //
 // If there are several objects (jepsen.independent), all values are [key value]. A read of
@@ -181,7 +183,7 @@ func (j *jepsen) call(op Operation, e jepsenEntry) (err error) {
 	if len(j.pending) > 0 {
 		j.overlapping++
 	}
-	if op.Input, err = j.workload.calls[e.f](e.value); err != nil {
+	if op.Input, err = j.workload.call(e.f, e.value); err != nil {
 		return err
 	}
 	op.Input.Key = cmp.Or(e.key, j.workload.object)

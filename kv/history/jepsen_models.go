@@ -48,6 +48,14 @@ var workloads = []workload{
 	},
 }
 
+// call translates the value of a call of a function that the workload supports.
+func (w workload) call(f Text, value any) (Input, error) {
+	if w.model == Transactions {
+		return callTransaction(value) // under any name
+	}
+	return w.calls[f](value)
+}
+
 func supported() string {
 	var tests []string
 	for _, w := range workloads {
@@ -102,6 +110,17 @@ func plainText(v any) Text {
 func stepFunction(v any) string {
 	f := strings.TrimPrefix(string(plainText(v)), ":")
 	return cmp.Or(map[string]string{"r": "read", "w": "write"}[f], f)
+}
+
+var stepFunctions = []string{"read", "write", "append"}
+
+// areSteps reports whether a value is a list of steps such as [:r key nil], each with one of these functions.
+func areSteps(v any, functions ...string) bool {
+	steps, _ := v.([]any)
+	return len(steps) > 0 && !slices.ContainsFunc(steps, func(s any) bool {
+		step, _ := s.([]any)
+		return len(step) < 2 || len(step) > 3 || !slices.Contains(functions, stepFunction(step[0])) || len(step) == 2 && stepFunction(step[0]) != "read"
+	})
 }
 
 // callTransfer translates {:from 1, :to 2, :amount 5}.

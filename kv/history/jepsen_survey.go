@@ -11,7 +11,8 @@ import (
 // survey finds out what kind of test a history is from. It sees all entries before the first is
 // translated.
 type survey struct {
-	possible []workload // those that support all functions so far
+	possible []workload // those that support all entries so far
+	called   []Text     // the functions of these entries
 	clock    clock
 	// functions has the last :f of each process, which a response may leave out.
 	functions map[Text]Text
@@ -31,6 +32,8 @@ type survey struct {
 	getsNil bool
 	// namesAccounts reports that a :transfer has an account that is not a number.
 	namesAccounts bool
+	// storesSteps reports that a :write has had a value that looks like the reads of a transaction.
+	storesSteps bool
 }
 
 // isClient reports whether an entry belongs to a client. In Jepsen, clients have numbers. Other
@@ -55,8 +58,8 @@ func (e jepsenEntry) name() string {
 	return validName(name)
 }
 
-// pair returns the value if it can be [key value]. The [old new] of a :cas and the steps of a :txn
-// are no such pair.
+// pair returns the value if it can be [key value]. The [old new] of a :cas and the steps of a
+// transaction are no such pair.
 func (e jepsenEntry) pair() []any {
 	pair, _ := e.value.([]any)
 	if len(pair) != 2 {
@@ -64,10 +67,18 @@ func (e jepsenEntry) pair() []any {
 	}
 	_, listAsKey := pair[0].([]any)
 	_, listAsValue := pair[1].([]any)
-	if (e.f == ":cas" && !listAsValue) || (e.f == ":txn" && listAsKey) {
+	if (e.f == ":cas" && !listAsValue) || (e.f == ":txn" && listAsKey) || areSteps(pair, stepFunctions...) {
 		return nil
 	}
 	return pair
+}
+
+// hasSteps reports whether the value, with or without a key, consists of steps with these functions.
+func (e jepsenEntry) hasSteps(functions ...string) bool {
+	if pair := e.pair(); pair != nil {
+		return areSteps(pair[1], functions...)
+	}
+	return areSteps(e.value, functions...)
 }
 
 // maxSurveyedKeys limits the memory of a survey. The first keys show how a file is written.
@@ -99,9 +110,8 @@ func (s *survey) add(e jepsenEntry) error {
 			return nil // it has no call, which is reported later
 		}
 	}
-	s.possible = slices.DeleteFunc(s.possible, func(w workload) bool { return w.calls[e.f] == nil })
-	if len(s.possible) == 0 {
-		return unsupported(e)
+	if err := s.narrow(e); err != nil {
+		return err
 	}
 	values := [2]any{e.value, e.value}
 	if pair := e.pair(); pair != nil && e.key == "" {
@@ -134,9 +144,41 @@ func (s *survey) add(e jepsenEntry) error {
 	return nil
 }
 
-func unsupported(e jepsenEntry) error {
-	if e.f == "nil" {
+// narrow keeps the workloads that support the entry.
+func (s *survey) narrow(e jepsenEntry) error {
+	readsSteps := e.hasSteps("read")
+	s.storesSteps = s.storesSteps || (readsSteps && e.f == ":write")
+	s.possible = slices.DeleteFunc(s.possible, func(w workload) bool {
+		if w.model == Transactions { // each test has its own names for transactions
+			return e.kind == ":invoke" && e.f != ":txn" && !e.hasSteps(stepFunctions...)
+		}
+		return w.calls[e.f] == nil || (readsSteps && e.f == ":read" && !s.storesSteps)
+	})
+	if len(s.possible) == 0 {
+		return s.unsupported(e)
+	}
+	if len(s.called) < maxNamedFunctions && !slices.Contains(s.called, e.f) {
+		s.called = append(s.called, e.f)
+	}
+	return nil
+}
+
+// maxNamedFunctions limits the length of an error.
+const maxNamedFunctions = 5
+
+// unsupported explains why no workload supports both the entry and those before it.
+func (s *survey) unsupported(e jepsenEntry) error {
+	switch {
+	case e.f == "nil":
 		return fmt.Errorf("no function :f; %s", supported())
+	case slices.Contains(s.called, e.f) || e.f != ":txn" && e.hasSteps(stepFunctions...):
+		return errors.New("transactions cannot be checked together with other operations; give every call its steps, such as [[:r key nil]]")
+	case slices.ContainsFunc(workloads, func(w workload) bool { return w.calls[e.f] != nil }):
+		var earlier []string
+		for _, f := range s.called {
+			earlier = append(earlier, shortened(f))
+		}
+		return fmt.Errorf("the function :f %s does not fit the %s of earlier lines; %s", e.f, strings.Join(earlier, " and "), supported())
 	}
 	err := fmt.Errorf("unsupported function :f %s; %s", shortened(e.f), supported())
 	if _, isNumber := e.process.(int64); !isNumber {
@@ -160,8 +202,12 @@ func (s *survey) readsByName() bool {
 	return false
 }
 
-// workload returns the first workload that supports all operations.
+// workload returns the first workload that supports all operations. Transactions go before the others,
+// to which their steps would be plain values.
 func (s *survey) workload() workload {
+	if i := slices.IndexFunc(s.possible, func(w workload) bool { return w.model == Transactions }); i >= 0 {
+		return s.possible[i]
+	}
 	read := s.firstRead[1]
 	if !s.hasKeys() {
 		read = s.firstRead[0]

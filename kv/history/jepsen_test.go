@@ -61,7 +61,7 @@ func TestJepsenHistoryIsTranslated(t *testing.T) {
 func TestInvalidJepsenHistoryNamesLine(t *testing.T) {
 	const call = "{:type :invoke, :f :read, :value nil, :process 0}\n"
 	for name, c := range map[string]struct{ text, want string }{
-		"another function":  {call + "{:type :invoke, :f :txn, :value [[:r 1 nil]], :process 1}", "line 2: .*:txn; these can be .*:cas :delete :read :write"},
+		"another function":  {call + "{:type :invoke, :f :txn, :value [[:r 1 nil]], :process 1}", "line 2: .*:txn does not fit the :read of earlier lines; these can be .*:cas :delete :read :write"},
 		"a second call":     {call + call, "line 2: .*process 0 begins an operation"},
 		"an answer to none": {"\n{:type :ok, :f :read, :value 1, :process 0}", "line 2: .*has not begun"},
 		"another key":       {"{:type :invoke, :f :read, :value [1 nil], :process 0}\n{:type :ok, :f :read, :value [2 3], :process 0}", "line 2: .*for key 2"},
