@@ -43,6 +43,7 @@
 //	bandwidth.go       links that carry few bytes per tick
 //	partitions.go      shapes of network partitions
 //	faults.go          when faults occur
+//	former_leader.go   a leader that loses entries, and leads again
 //	members.go         operators: membership changes, transfers, lost disks
 //	clients.go         clients and their retries
 //	history.go         the clients' operations, for a linearizability checker

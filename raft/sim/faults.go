@@ -73,6 +73,7 @@ func (w *world) scheduleFaults() {
 			w.hint(n, other.id)
 		}
 	})
+	w.repeatedly(f.formerLeaderEvery, w.deposeLeader)
 }
 
 // slowDisks makes each sync of some disks take a fixed time for a while, or with zero, not
@@ -136,7 +137,11 @@ func (w *world) pause(n *node, length Time) {
 // elected is called after an election. It may make the new leader fail at a moment when
 // only some disks have its first entries.
 func (w *world) elected(n *node) {
-	if !w.isRandom() || !w.faultRandom.chance(w.faults.LeaderFailure) {
+	if !w.isRandom() {
+		return
+	}
+	w.recallFormerLeader(n)
+	if !w.faultRandom.chance(w.faults.LeaderFailure) {
 		return
 	}
 	w.stats.LeaderFailures++

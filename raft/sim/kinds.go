@@ -14,7 +14,7 @@ import (
 // fits in between.
 type faultKind struct {
 	name, help string
-	// oneIn is n if one run in n has this kind.
+	// oneIn is n if one run in n has this kind. Calm runs differ: see isCalm.
 	oneIn int
 	// onlyIfAsked marks a fault that violates an assumption of Raft. Runs have it only if
 	// it is requested by name.
@@ -146,6 +146,10 @@ var faultKinds = []faultKind{
 	}},
 	{lazyMarkerKind, "tail markers are synced late, as with --log-loss-detection lazy, and power failures undo their last writes", 2, false, func(_ random, f *Faults, _ raft.Config) {
 		f.lazyMarker = true
+	}},
+	{formerLeaderKind, "a leader is cut off with a minority, loses entries, and leads again", 1, false, func(r random, f *Faults, core raft.Config) {
+		e := core.ElectionTicks
+		f.formerLeaderEvery = pick(r, 10*e, 20*e)
 	}},
 }
 

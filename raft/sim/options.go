@@ -106,6 +106,8 @@ type Faults struct {
 	// LeaderFailure is the probability that a new leader crashes, is paused or is
 	// disconnected soon after its election, when it has just begun to change logs.
 	LeaderFailure float64
+	// formerLeaderEvery is how often a leader is deposed and then recalled: see former_leader.go.
+	formerLeaderEvery int
 
 	// DiskTicks, ApplyTicks and LoadTicks are the longest times for a write, for applying
 	// some entries, and for loading old entries. Most operations take a fraction of a
@@ -204,6 +206,9 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	o.announces = likeServer || host.IntN(4) == 0
 	faults := randomFaults(r, o.Seed, core, o.Kinds)
+	if _, isForced := o.Kinds[formerLeaderKind]; isCalm(o.Seed) && !isForced {
+		nodes = max(nodes, 5) // so that a minority can have a follower
+	}
 	if o.Nodes == 0 {
 		o.Nodes = nodes
 	}

@@ -30,10 +30,15 @@ func randomWorkload(r random) Workload {
 	}
 }
 
+// isCalm selects the runs that have few kinds of faults, so that nothing interrupts a long series
+// of events. Only these runs arrange the return of a former leader.
+func isCalm(seed uint64) bool { return seed%8 == 7 }
+
 // randomFaults draws which kinds of faults a run has, and how severe they are. kinds
 // forces some of them on or off. On average, a run has half of the kinds (swarm testing).
 func randomFaults(r random, seed uint64, core raft.Config, kinds map[string]bool) Faults {
 	f := Faults{MaxDelay: Tick / 4, DownTicks: pick(r, core.ElectionTicks/3, core.ElectionTicks, 4*core.ElectionTicks)}
+	calm := newRandom(seed, "calm")
 	for _, kind := range faultKinds {
 		if kind.name == lazyMarkerKind {
 			r = newRandom(seed, kind.name) // so that the runs of released seeds stay the same
@@ -41,6 +46,12 @@ func randomFaults(r random, seed uint64, core raft.Config, kinds map[string]bool
 		// Draw every kind, so that switching one of them off does not change the others.
 		with, on := f, r.IntN(kind.oneIn) == 0
 		kind.draw(r, &with, core)
+		switch {
+		case kind.name == formerLeaderKind:
+			on = isCalm(seed)
+		case isCalm(seed) && calm.IntN(4) > 0:
+			on = false
+		}
 		if forced, known := kinds[kind.name]; known {
 			on = forced
 		}

@@ -28,6 +28,7 @@ type world struct {
 	// reads and snapshots count the read requests to nodes and the snapshots taken.
 	reads, snapshots uint64
 	targetVoters     int // the number of voters that operators aim for
+	deposed          deposed
 	// scripted reports whether the actions come from a scenario. choices records the
 	// overrides of defaults, or supplies them during a replay; nil: neither.
 	scripted bool
