@@ -75,6 +75,7 @@ func (c *checker) store(write func(io.Writer, history.History) error, h history.
 func (c *checker) checkKey(k *key) {
 	h := k.recorder.History()
 	h.Model = c.model
+	k.wrong = append(impossibleConflicts(h.Operations), k.wrong...)
 	c.store(history.Append, h)
 	c.mu.Lock()
 	c.report.count(k, h)
@@ -113,6 +114,19 @@ func (c *checker) checkKey(k *key) {
 		h.Operations = nil // too few for a timeline
 	}
 	c.report.add(h.Operations, verdict, violations, inconclusive)
+}
+
+// impossibleConflicts returns the violations of writes that had no condition, but ended in a conflict. No history
+// can contain such a response, so their outcome becomes unknown.
+func impossibleConflicts(operations []history.Operation) (violations []string) {
+	for i := range operations {
+		op := &operations[i]
+		if op.Output.Outcome == history.Conflict && (op.Input.Kind == history.Put || op.Input.Kind == history.Delete) {
+			violations = append(violations, fmt.Sprintf("%v has no condition, but node %d reported a conflict", op.Input, op.Node))
+			op.Output, op.Return = history.Output{Outcome: history.Unknown}, 0
+		}
+	}
+	return violations
 }
 
 func (c *checker) partialReport() Report {

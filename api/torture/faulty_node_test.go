@@ -85,6 +85,16 @@ func deny(node http.Handler, r *http.Request) (*httptest.ResponseRecorder, bool)
 	}), true
 }
 
+// refuse reports a conflict for a write without a condition.
+func refuse(_ http.Handler, r *http.Request) (*httptest.ResponseRecorder, bool) {
+	if r.Method != http.MethodPut || r.Header.Get("If-Match")+r.Header.Get("If-None-Match") != "" {
+		return nil, false
+	}
+	return answerJSON(http.StatusPreconditionFailed, wire.Problem{
+		Type: wire.PreconditionFailed, Status: http.StatusPreconditionFailed, Revision: new(uint64(1)),
+	}), true
+}
+
 // grantTwice lets a client take a lock that another one holds.
 func grantTwice(node http.Handler, r *http.Request) (*httptest.ResponseRecorder, bool) {
 	if r.URL.Path != "/api/txn" {

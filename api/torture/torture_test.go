@@ -108,6 +108,7 @@ func TestFaultyNodeIsDetected(t *testing.T) {
 		"an increment is done twice": {"counters", deny, "but the sum is"},
 		"an element is lost":         {"lists", forget, "was acknowledged, but is missing"},
 		"an element is there twice":  {"lists", deny, "is in the list"}, // once, if the run ends before the client repeats the request
+		"a put ends in a conflict":   {"registers", refuse, "has no condition, but node"},
 		"a read is stale":            {"registers", past(), "not linearizable"},
 		"a follower is behind":       {"followers", past(), "not linearizable"},
 		"a stale read is invented":   {"stale", invent, "this value was never written"},
