@@ -13,7 +13,8 @@ import (
 // The simulator checks Raft's invariants after every step. It therefore finds bugs in package raft that only a
 // long series of coincidences would show to a client.
 func TestRaftKeepsItsInvariants(t *testing.T) {
-	const runs = 40 // docs/design/fault-matrix.md shows what these seeds find
+	t.Parallel()
+	const runs = 120 // docs/design/fault-matrix.md shows what the first 40 find
 	first := seed()
 	for i := range uint64(runs) {
 		if _, err := sim.Run(sim.Options{Seed: first + i}); err != nil {

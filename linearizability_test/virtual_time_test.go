@@ -1,6 +1,7 @@
 package linearizability_test
 
 import (
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
@@ -37,6 +38,28 @@ func TestGuaranteesHoldInVirtualTime(t *testing.T) {
 		})
 	}
 }
+
+// The scenarios find what they were written for. These runs search for other situations: their seeds choose the
+// size of the cluster, the faults, and the events at which the faults strike. The order of goroutines differs
+// from run to run, so only package simulated demands that certain things happen.
+func TestRandomFaultsInVirtualTime(t *testing.T) {
+	var seen simulation.Coverage
+	t.Cleanup(func() { t.Log(seen.Summary()) })
+	first := seed()
+	for i := range uint64(randomRuns) {
+		t.Run(fmt.Sprint("seed ", first+i), func(run *testing.T) {
+			if run.Parallel(); t.Failed() {
+				run.Skip("another seed has failed")
+			}
+			o := simulation.RandomFaults(run, first+i, simulation.Bugs{})
+			if seen.Add(o.Seen); len(o.Violations) > 0 {
+				failureOf(o).report(run)
+			}
+		})
+	}
+}
+
+const randomRuns = 48
 
 // maxViolations limits the log of a failed scenario. Later violations are usually consequences of the first.
 const maxViolations = 3

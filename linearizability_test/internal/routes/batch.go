@@ -48,7 +48,7 @@ func sendBatch(ctx context.Context, calls []call) []batchResult {
 	}
 	response, err := Call[wire.BatchResponse](ctx, calls[0].node, Request{Method: http.MethodPost, Path: "/api/batch", Body: batch})
 	if err == nil && len(response.Results) != len(calls) {
-		err = fmt.Errorf("%w: %d results for %d operations", ErrMalformed, len(response.Results), len(calls))
+		err = fmt.Errorf("%w: %d results for %d operations", ErrImpossible, len(response.Results), len(calls))
 	}
 	if err != nil {
 		return slices.Repeat([]batchResult{{err: err}}, len(calls))

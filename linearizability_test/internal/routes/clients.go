@@ -82,7 +82,7 @@ func (op *Operation) callAt(n Node) call { return call{op.in, n, op.idempotencyK
 func (op *Operation) received(c call, out history.Output, err error) (answered bool) {
 	cs := op.clients
 	op.pending.AnsweredBy(fmt.Sprintf("n%d (%s)", c.node.ID, op.route.Name))
-	if out, err = c.interpret(out, err); err != nil {
+	if out, err = op.interpret(c, out, err); err != nil {
 		cs.onError(c.node, err)
 		if op.out.Outcome != history.Unknown { // otherwise, an earlier attempt may still take effect
 			op.out = out
@@ -99,13 +99,33 @@ func (op *Operation) received(c call, out history.Output, err error) (answered b
 	return true
 }
 
-// interpret converts an error for the history. A missing key and a failed comparison are results.
-func (c call) interpret(out history.Output, err error) (history.Output, error) {
+// interpret converts a response for the history. Its error names the operation.
+func (op *Operation) interpret(c call, out history.Output, err error) (history.Output, error) {
+	if out, err = c.result(out, err); err == nil {
+		return out, nil
+	}
+	request := op.route.Name
+	if op.idempotencyKey != "" {
+		request += ", request " + op.idempotencyKey
+	}
+	return out, fmt.Errorf("%v (%s): %w", op.in, request, err)
+}
+
+// result converts an error for the history. A missing key and a failed comparison are results, if the operation
+// can have them.
+func (c call) result(out history.Output, err error) (history.Output, error) {
 	problem, _ := errors.AsType[*wire.Problem](err)
 	differs := IsProblem(err, wire.PreconditionFailed) && problem.Revision != nil
+	unknown := history.Output{Outcome: history.Unknown}
 	switch {
+	case err == nil && c.writes() && out.Revision == 0:
+		return unknown, fmt.Errorf("%w: a write has succeeded without a revision", ErrImpossible)
 	case err == nil:
 		return out, nil
+	case IsProblem(err, wire.KeyNotFound) && c.writes() && !c.deletes():
+		return unknown, fmt.Errorf("%w: a write of a value does not need the key: %v", ErrImpossible, err)
+	case differs && c.writes() && !c.compares():
+		return unknown, fmt.Errorf("%w: a write without a condition has ended in a conflict: %v", ErrImpossible, err)
 	case IsProblem(err, wire.KeyNotFound):
 		return notFound, nil
 	case differs && c.writes():
@@ -131,8 +151,8 @@ func (op *Operation) End() history.Output {
 // answers differently.
 func (op *Operation) Repeat(ctx context.Context, n Node) error {
 	c := op.callAt(n)
-	out, err := c.interpret(op.route.send(ctx, c))
-	if err != nil {
+	out, err := op.route.send(ctx, c)
+	if out, err = op.interpret(c, out, err); err != nil {
 		op.clients.onError(n, err)
 	} else if out != op.out {
 		return fmt.Errorf("request %s, a %s of %q, was answered with %s at revision %d, but n%d answers its retry with %s at revision %d",

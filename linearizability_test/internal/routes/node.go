@@ -16,6 +16,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"time"
 
 	"balsa/api/wire"
 	"balsa/kv/history"
@@ -26,6 +27,9 @@ type Node struct {
 	ID         uint64
 	URL, Token string
 	Transport  http.RoundTripper
+	// Timeout, unless it is 0, tells the node how long to wait for the cluster. Unlike the deadline of a context,
+	// it keeps the connection open.
+	Timeout time.Duration
 }
 
 // Request is an HTTP request.
@@ -43,8 +47,9 @@ type Response struct {
 	Body   []byte
 }
 
-// ErrMalformed means that a response does not have the documented form.
-var ErrMalformed = errors.New("malformed response")
+// ErrImpossible means that a response is wrong in any state of the store: it does not have the documented form, or
+// does not fit the request.
+var ErrImpossible = errors.New("impossible response")
 
 // Send sends a request once. The error is a [*wire.Problem] if the node has responded with one.
 func (n Node) Send(ctx context.Context, r Request) (Response, error) {
@@ -82,6 +87,9 @@ func (n Node) newRequest(ctx context.Context, r Request) (request *http.Request,
 			request.Header.Set(name, value)
 		}
 	}
+	if n.Timeout > 0 {
+		request.Header.Set(wire.HeaderTimeout, fmt.Sprint(n.Timeout.Milliseconds()))
+	}
 	if n.Token != "" {
 		request.Header.Set("Authorization", "Bearer "+n.Token)
 	}
@@ -99,7 +107,7 @@ func Call[T any](ctx context.Context, n Node, r Request) (result T, err error) {
 
 func decode(body []byte, into any) error {
 	if err := json.Unmarshal(body, into); err != nil {
-		return fmt.Errorf("%w %.100q: %v", ErrMalformed, body, err)
+		return fmt.Errorf("%w %.100q: %v", ErrImpossible, body, err)
 	}
 	return nil
 }

@@ -70,7 +70,7 @@ func (c call) get(ctx context.Context, r Request) (history.Output, error) {
 	revision, err := strconv.ParseUint(strings.Trim(response.Header.Get("ETag"), `"`), 10, 64)
 	switch {
 	case err != nil:
-		return noInformation, fmt.Errorf("%w: ETag: %v", ErrMalformed, err)
+		return noInformation, fmt.Errorf("%w: ETag: %v", ErrImpossible, err)
 	case r.Method == http.MethodHead, response.Status == http.StatusNotModified:
 		return c.known.read(c.Key, revision), nil
 	}
@@ -96,7 +96,7 @@ func (c call) list(ctx context.Context, query string) (history.Output, error) {
 	case len(page.Items) == 0 || page.Items[0].Key != string(c.Key):
 		return notFound, err
 	case page.Items[0].Revision > page.Revision:
-		return noInformation, fmt.Errorf("%w: a list at revision %d has a key of revision %d", ErrMalformed, page.Revision, page.Items[0].Revision)
+		return noInformation, fmt.Errorf("%w: a list at revision %d has a key of revision %d", ErrImpossible, page.Revision, page.Items[0].Revision)
 	case page.Items[0].Value == nil:
 		return c.known.read(c.Key, page.Items[0].Revision), err
 	}

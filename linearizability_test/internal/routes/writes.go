@@ -71,7 +71,7 @@ func writeInElse(ctx context.Context, c call) (history.Output, error) {
 func (c call) txn(ctx context.Context, txn wire.Txn) (history.Output, error) {
 	result, err := Call[wire.TxnResult](ctx, c.node, Request{Method: http.MethodPost, Path: "/api/txn", Body: txn, IdempotencyKey: c.idempotencyKey})
 	if err == nil && result.Succeeded != (txn.Else == nil) {
-		err = fmt.Errorf("%w: the transaction reports the wrong branch", ErrMalformed)
+		err = fmt.Errorf("%w: the transaction reports the wrong branch, with \"succeeded\": %t", ErrImpossible, result.Succeeded)
 	}
 	return c.written(result.Revision), err
 }

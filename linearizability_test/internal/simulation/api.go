@@ -84,8 +84,10 @@ var problemsOfFaults = []string{
 func (w *world) checkError(n routes.Node, err error) {
 	problem, isProblem := errors.AsType[*wire.Problem](err)
 	switch {
-	case !isProblem && !errors.Is(err, routes.ErrMalformed):
-	case isProblem && slices.Contains(problemsOfFaults, problem.Type):
+	case errors.Is(err, routes.ErrImpossible):
+		w.violation("n%d: %v", n.ID, err)
+	case !isProblem:
+	case slices.Contains(problemsOfFaults, problem.Type):
 	case routes.IsProblem(err, wire.Internal) && n.Transport.(*process).diskFailure.Load() != nil:
 	default:
 		w.violation("n%d returned an error that no fault explains: %v", n.ID, err)

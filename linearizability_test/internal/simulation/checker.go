@@ -24,6 +24,8 @@ type checker struct {
 	// entries are the entries that any server has applied, by index. They check State
 	// Machine Safety (Figure 3).
 	entries map[raft.Index]raft.Entry
+	// onDisks checks that they are committed.
+	onDisks copies
 	// leaders maps each term to its leader. It checks Election Safety (Figure 3).
 	leaders map[raft.Term]raft.NodeID
 	// votes contains the latest vote that each server has sent.
@@ -41,6 +43,7 @@ func newChecker(w *world) *checker {
 	return &checker{
 		w: w, entries: map[raft.Index]raft.Entry{}, leaders: map[raft.Term]raft.NodeID{},
 		acknowledged: map[string]acknowledged{}, votes: map[raft.NodeID]raft.HardState{},
+		onDisks: copies{holders: map[raft.EntryID][]raft.NodeID{}, configurations: map[raft.EntryID]raft.Configuration{}},
 	}
 }
 
@@ -58,6 +61,10 @@ func (c *checker) applied(p *process, entries []raft.Entry) {
 		switch {
 		case !ok:
 			c.entries[e.Index] = e
+			if holders, suffice := c.onDisks.committed(e); !suffice {
+				c.w.violation("n%d applies %s %s before a majority has stored it, so an acknowledged write can be lost; it is on the disks of %v",
+					p.id, e.Kind, e.ID(), holders)
+			}
 		case known.Term != e.Term || !bytes.Equal(known.Encoded(), e.Encoded()):
 			c.w.violation("n%d applies %s %s, but another server has applied %s %s", p.id, e.Kind, e.ID(), known.Kind, known.ID())
 		}

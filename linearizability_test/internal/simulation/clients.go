@@ -93,6 +93,7 @@ func (c *client) writeOnce(ctx context.Context, p *process) {
 	if err == nil && !p.stopped.Load() {
 		c.w.checker.acknowledge(key, value, result.Revision)
 		c.w.seen.answered.Add(1)
+		c.w.happens(p, answersWrite)
 	}
 }
 
@@ -137,6 +138,9 @@ func (c *client) one(ctx context.Context, p *process) {
 		return
 	}
 	c.w.seen.answered.Add(1)
+	if in.Kind != history.Get {
+		c.w.happens(p, answersWrite)
+	}
 	if request != "" {
 		c.answered = op
 	}

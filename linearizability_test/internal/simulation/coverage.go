@@ -12,6 +12,7 @@ type Coverage struct {
 	crashes, crashesAtWrite, crashesInSave, blackouts, stops    atomic.Int64
 	diskFailures, failuresInReceived                            atomic.Int64
 	partitions, stalls, transfers, changes, leaderChanges       atomic.Int64
+	aimedFaults, recalls                                        atomic.Int64 // faults at an event, and former leaders that were made to lead again
 	snapshots, resumedSnapshots, brokenSnapshots, statesChecked atomic.Int64
 	answered, operations, entries, acknowledged, runs, leaks    atomic.Int64
 	repeated, copies                                            atomic.Int64 // requests sent again, and copies of requests in the log
@@ -52,6 +53,8 @@ func (s *Coverage) Missing() []string {
 	var lacking []string
 	for what, n := range map[string]int64{
 		"crashes that hit a write":     min(s.crashesAtWrite.Load(), s.crashesInSave.Load()),
+		"faults at an event":           s.aimedFaults.Load(),
+		"former leaders elected":       s.recalls.Load(),
 		"snapshots installed":          s.snapshots.Load(),
 		"changes of leader":            s.leaderChanges.Load(),
 		"membership changes":           s.changes.Load(),

@@ -1,8 +1,6 @@
 package simulation
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -12,99 +10,74 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"balsa/raft"
-	"balsa/raft/logstore"
 )
 
-// fault is a fault or an action of an operator.
-type fault struct {
-	name string
-	do   func(*world)
-}
+// fault is a fault or an action of an operator. It must not wait, because it may run on a goroutine of its victim.
+type fault func(w *world, victim *process)
 
 // allFaults are the faults that can occur in a run.
 var allFaults = []fault{
-	{"power fails", (*world).powerFails},
-	{"power fails at a write", (*world).powerFailsAtWrite},
-	{"power fails at a write of a snapshot", (*world).powerFailsAtSnapshot},
-	{"power fails everywhere", (*world).powerFailsEverywhere},
-	{"killed", (*world).killed},
-	{"stopped", (*world).stopped},
-	{"disk fails", (*world).diskFails},
-	{"disk is full", (*world).diskIsFull},
-	{"disk is slow", (*world).diskIsSlow},
-	{"partition", (*world).partition},
-	{"isolated", (*world).isolated},
-	{"one way only", (*world).oneWay},
-	{"connections break", (*world).connectionsBreak},
-	{"transfer", (*world).transfer},
-	{"members change", (*world).membersChange},
-	{"members change", (*world).membersChange}, // twice, because promoting a new node takes several changes
+	(*world).powerFails,
+	(*world).powerFailsAtWrite,
+	(*world).powerFailsAtSnapshot,
+	(*world).powerFailsEverywhere,
+	(*world).killed,
+	(*world).stopped,
+	(*world).paused,
+	(*world).machineStalls,
+	(*world).diskFails,
+	(*world).diskIsFull,
+	(*world).diskIsSlow,
+	(*world).partition,
+	(*world).isolated,
+	(*world).inMinority,
+	(*world).oneWay,
+	(*world).connectionsBreak,
+	func(w *world, _ *process) { w.transfer() },
+	func(w *world, _ *process) { w.membersChange() },
+	func(w *world, _ *process) { w.membersChange() }, // twice, because promoting a new node takes several changes
 }
 
 // randomFaults returns a random selection of faults. If all of them occurred all the
 // time, the cluster would never reach some states.
 func randomFaults(rng *rand.Rand) []fault {
-	var faults []fault
+	faults := []fault{(*world).powerFails, (*world).inMinority}
 	share := pick(rng, 30, 70)
 	for _, f := range allFaults {
 		if rng.IntN(100) < share {
 			faults = append(faults, f)
 		}
 	}
-	return append(faults, allFaults[0])
-}
-
-// doFaults injects one fault after another for the duration of the plan.
-func (w *world) doFaults() {
-	for end := time.Now().Add(w.plan.duration); time.Now().Before(end) && !w.failed.Load(); {
-		time.Sleep(w.upTo(w.plan.pause))
-		w.plan.faults[w.below(len(w.plan.faults))].do(w)
-	}
+	return faults
 }
 
 // unsynced chooses the percentage of unsynced data that survives.
-func (w *world) unsynced() int { return []int{0, 50, 100}[w.below(3)] }
+func (w *world) unsynced() int { return []int{0, 0, 50, 100}[w.below(4)] }
 
-// random returns a running process, most often the leader, or nil.
-func (w *world) random() *process {
-	if leader := w.leader(); leader != nil && w.below(2) == 0 {
-		return leader
-	}
-	running := w.running()
-	if len(running) == 0 {
-		return nil
-	}
-	return running[w.below(len(running))]
+func (w *world) powerFails(p *process) {
+	percent := w.unsynced()
+	w.note(p, fmt.Sprintf("lost power; %d %% of the unsynced data survives", percent))
+	p.crash(percent)
 }
 
-func (w *world) powerFails() {
-	if p := w.random(); p != nil {
-		percent := w.unsynced()
-		w.logf("n%d loses power; %d %% of the unsynced data survives", p.id, percent)
-		p.crash(percent)
-	}
+func (w *world) powerFailsAtWrite(p *process) {
+	p.crashAtOperation([]string{"", "data/log", "data/state"}[w.below(3)], w.below(40), w.unsynced())
 }
 
-func (w *world) powerFailsAtWrite() {
-	if p := w.random(); p != nil {
-		p.crashAtOperation([]string{"", "data/log", "data/state"}[w.below(3)], w.below(40), w.unsynced())
-	}
-}
-
-func (w *world) powerFailsAtSnapshot() {
+func (w *world) powerFailsAtSnapshot(*process) {
 	for _, p := range w.running() {
 		p.crashAtOperation("received", w.below(15), w.unsynced())
 	}
 }
 
-func (w *world) powerFailsEverywhere() {
+func (w *world) powerFailsEverywhere(*process) {
 	percent := w.unsynced()
 	if w.bugs.DisksIgnoreSync {
 		percent = 0
 	}
-	w.logf("all servers lose power; %d %% of the unsynced data survives", percent)
 	running := w.running()
 	for _, p := range running {
+		w.note(p, fmt.Sprintf("lost power, like all others; %d %% of the unsynced data survives", percent))
 		p.die(func() *vfs.MemFS { return p.disk.clone(percent) })
 	}
 	if len(running) == len(w.all()) {
@@ -113,32 +86,37 @@ func (w *world) powerFailsEverywhere() {
 }
 
 // killed ends a process but not its machine: everything that it has written survives.
-func (w *world) killed() {
-	if p := w.random(); p != nil {
-		w.logf("n%d is killed", p.id)
-		p.crash(100)
+func (w *world) killed(p *process) {
+	w.note(p, "killed")
+	p.crash(100)
+}
+
+func (w *world) stopped(p *process) {
+	w.seen.stops.Add(1)
+	select {
+	case w.server(p.id).stop <- w.upTo(w.plan.downtime):
+	default: // it is about to stop anyway
 	}
 }
 
-func (w *world) stopped() {
-	if p := w.random(); p != nil {
-		w.seen.stops.Add(1)
-		select {
-		case w.server(p.id).stop <- w.upTo(w.plan.downtime):
-		default: // it is about to stop anyway
-		}
-	}
+// paused stops the Raft loop of a process, often for longer than an election takes.
+func (w *world) paused(p *process) {
+	end := w.note(p, "paused")
+	p.paused.Store(true)
+	time.AfterFunc(w.upTo(900*time.Millisecond), func() {
+		p.paused.Store(false)
+		end()
+	})
 }
 
-func (w *world) diskFails() { w.failDisk(syscall.EIO) }
+func (w *world) diskFails(p *process) { w.failDisk(p, syscall.EIO) }
 
-func (w *world) diskIsFull() { w.failDisk(syscall.ENOSPC) }
+func (w *world) diskIsFull(p *process) { w.failDisk(p, syscall.ENOSPC) }
 
 // failDisk makes a disk fail. The disk of a log fails at most once in a run, because
 // the memory of that process is never freed: see world.leaked.
-func (w *world) failDisk(cause error) {
-	switch p := w.random(); {
-	case p == nil:
+func (w *world) failDisk(p *process, cause error) {
+	switch {
 	case w.below(2) == 0:
 		p.failAtOperation("data/state", w.below(10), w.unsynced(), cause)
 	case w.below(3) > 0:
@@ -152,163 +130,79 @@ func (w *world) failDisk(cause error) {
 
 // diskIsSlow slows down a disk for a while. A write then takes up to one second, as
 // long as two elections.
-func (w *world) diskIsSlow() {
-	p := w.random()
-	if p == nil {
-		return
-	}
+func (w *world) diskIsSlow(p *process) {
 	most := []time.Duration{20, 100, 1000}[w.below(3)] * time.Millisecond
 	w.logf("n%d: a write to disk takes up to %v", p.id, most)
 	p.slow.Store(int64(most))
-	time.AfterFunc(w.upTo(4*time.Second), func() { p.slow.Store(0) })
+	time.AfterFunc(w.upTo(4*time.Second), func() { p.slow.Store(int64(w.plan.diskDelay)) })
 }
 
-// cut cuts links for a while.
+// cut cuts links for a random time, or until the next cut replaces them.
 func (w *world) cut(what string, cuts []link) {
 	w.logf("cut: %s", what)
-	w.seen.partitions.Add(1)
+	end, n := w.recorder.Annotate("network", "cut: "+what), w.seen.partitions.Add(1)
 	w.net.setCuts(cuts)
 	time.AfterFunc(w.upTo(3*time.Second), func() {
-		w.logf("cut ends: %s", what)
-		w.net.setCuts(nil)
+		if end(); w.seen.partitions.Load() == n {
+			w.logf("cut ends: %s", what)
+			w.net.setCuts(nil)
+		}
 	})
 }
 
-func (w *world) partition() {
-	var sides [2][]raft.NodeID
-	for _, s := range w.all() {
-		side := w.below(2)
-		sides[side] = append(sides[side], s.id)
-	}
+// cutOff separates some servers from the others.
+func (w *world) cutOff(group ...raft.NodeID) {
 	var cuts []link
-	for _, a := range sides[0] {
-		for _, b := range sides[1] {
-			cuts = append(cuts, link{a, b}, link{b, a})
+	for _, s := range w.all() {
+		for _, id := range group {
+			if !slices.Contains(group, s.id) {
+				cuts = append(cuts, link{id, s.id}, link{s.id, id})
+			}
 		}
 	}
-	w.cut(fmt.Sprintf("%v from %v", sides[0], sides[1]), cuts)
+	w.cut(fmt.Sprintf("%v from the others", group), cuts)
 }
 
-func (w *world) isolated() {
-	p := w.random()
-	if p == nil {
-		return
-	}
-	var cuts []link
+func (w *world) partition(*process) {
+	var side []raft.NodeID
 	for _, s := range w.all() {
-		cuts = append(cuts, link{p.id, s.id}, link{s.id, p.id})
-	}
-	w.cut(fmt.Sprintf("n%d from all", p.id), cuts)
-}
-
-func (w *world) oneWay() {
-	p := w.random()
-	if p == nil {
-		return
-	}
-	var cuts []link
-	in := w.below(2) == 0
-	for _, s := range w.all() {
-		if in {
-			cuts = append(cuts, link{s.id, p.id})
-		} else {
-			cuts = append(cuts, link{p.id, s.id})
+		if w.below(2) == 0 {
+			side = append(side, s.id)
 		}
 	}
-	w.cut(fmt.Sprintf("n%d, one way only, to it: %v", p.id, in), cuts)
+	w.cutOff(side...)
 }
 
-// connectionsBreak tells servers that they have lost their connections to others,
-// whether or not that is true.
-func (w *world) connectionsBreak() {
+func (w *world) isolated(p *process) { w.cutOff(p.id) }
+
+func (w *world) inMinority(p *process) { w.cutOff(w.minorityWith(p)...) }
+
+// minorityWith returns the server of a process, and as many other voters as still make no majority with it.
+func (w *world) minorityWith(p *process) []raft.NodeID {
+	_, configuration := p.node.Configuration()
+	others := slices.DeleteFunc(configuration.Voters(), func(id raft.NodeID) bool { return id == p.id })
+	w.source().Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	return append([]raft.NodeID{p.id}, others[:max(0, len(others)/2-1)]...)
+}
+
+func (w *world) oneWay(p *process) {
+	out, in := w.linksFrom(p)
+	if w.below(2) == 0 {
+		w.cut(fmt.Sprintf("n%d sends nothing", p.id), out)
+	} else {
+		w.cut(fmt.Sprintf("n%d receives nothing", p.id), in)
+	}
+}
+
+// connectionsBreak breaks the connections of a process. Some servers also believe that they have lost others.
+func (w *world) connectionsBreak(victim *process) {
+	w.note(victim, "connections broken")
+	w.net.reset(victim.id)
 	for _, p := range w.running() {
 		for _, s := range w.all() {
 			if w.below(3) == 0 {
 				p.node.ConnectionLost(s.id)
 			}
 		}
-	}
-}
-
-func (w *world) transfer() {
-	leader := w.leader()
-	if leader == nil {
-		return
-	}
-	all := w.all()
-	to := all[w.below(len(all))].id
-	if w.below(2) == 0 {
-		to = raft.None
-	}
-	w.background.Go(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
-		defer cancel()
-		err := leader.node.TransferLeadership(ctx, to)
-		if leader.stopped.Load() {
-			return
-		}
-		w.logf("n%d was asked to transfer leadership to %v: %v", leader.id, to, err)
-		if err == nil {
-			w.seen.transfers.Add(1)
-		}
-	})
-}
-
-// membersChange asks the leader for a membership change, unless one is in progress.
-func (w *world) membersChange() {
-	leader := w.leader()
-	if leader == nil || !w.changing.CompareAndSwap(false, true) {
-		return
-	}
-	basis, current := leader.node.Configuration()
-	change, added := w.chooseChange(current)
-	if added != nil {
-		w.launch(added)
-	}
-	change.BaseIndex = basis
-	w.background.Go(func() {
-		defer w.changing.Store(false)
-		ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
-		defer cancel()
-		err := leader.node.ChangeMembers(ctx, change)
-		if leader.stopped.Load() {
-			return
-		}
-		w.logf("n%d was asked for the change set %v, remove %v: %v", leader.id, change.Set, change.Remove, err)
-		switch {
-		case err == nil:
-			w.seen.changes.Add(1)
-			for _, id := range change.Remove {
-				w.server(id).retire()
-			}
-		case added != nil && errors.Is(err, raft.ErrNoLeader):
-			added.retire()
-		}
-	})
-}
-
-// chooseChange chooses a valid change. If it adds a server, it prepares and returns it.
-func (w *world) chooseChange(current raft.Configuration) (raft.Change, *server) {
-	voters, learners := current.Voters(), current.Learners()
-	switch n := w.below(4); {
-	case len(learners) > 0 && n < 2: // promote
-		m, _ := current.Member(learners[w.below(len(learners))])
-		m.Voter = true
-		return raft.Change{Set: []raft.Member{m}}, nil
-	case len(current.Members) < w.plan.voters+w.plan.spares && n < 3: // add
-		s := w.newServer()
-		instance := s.prepare(func(log *logstore.Store) error { return log.Join(testCluster) })
-		return raft.Change{Set: []raft.Member{{ID: s.id, Instance: instance, Address: fmt.Sprintf("n%d", s.id)}}}, s
-	case len(voters) > 3 && n == 3: // demote
-		m, _ := current.Member(voters[w.below(len(voters))])
-		m.Voter = false
-		return raft.Change{Set: []raft.Member{m}}, nil
-	case len(voters) > 2:
-		members := slices.Concat(voters, learners)
-		return raft.Change{Remove: []raft.NodeID{members[w.below(len(members))]}}, nil
-	default: // only change an address: a removal would leave a single voter
-		m := current.Members[0]
-		m.Address += "'"
-		return raft.Change{Set: []raft.Member{m}}, nil
 	}
 }

@@ -32,13 +32,17 @@ func (h *handler) Handle(_ context.Context, r slog.Record) error {
 		return nil
 	}
 	line := r.Message + h.attrs
+	isElected := strings.HasPrefix(r.Message, "raft: is leader")
 	r.Attrs(func(a slog.Attr) bool {
-		if term, ok := a.Value.Any().(raft.Term); ok && strings.HasPrefix(r.Message, "raft: is leader") {
+		if term, ok := a.Value.Any().(raft.Term); ok && isElected {
 			h.p.w.checker.leads(h.p.id, term)
 		}
 		line += " " + a.String()
 		return true
 	})
 	h.p.w.logf("n%d: %s", h.p.id, line)
+	if isElected {
+		h.p.w.elected(h.p)
+	}
 	return nil
 }

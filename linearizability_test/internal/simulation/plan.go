@@ -10,9 +10,11 @@ import (
 // plan contains the parameters of a run that the seed determines.
 type plan struct {
 	voters, spares int
-	clients, keys  int
-	thinkTime      time.Duration // maximum pause of a client between two requests
-	largeValue     int           // maximum size of a large value, in bytes
+	// fewestVoters is how many voters remain after all removals.
+	fewestVoters  int
+	clients, keys int
+	thinkTime     time.Duration // maximum pause of a client between two requests
+	largeValue    int           // maximum size of a large value, in bytes
 	// duration is the time during which faults occur, pause the maximum time between
 	// two faults, and downtime the maximum time for which a server is down.
 	duration, pause, downtime time.Duration
@@ -40,10 +42,12 @@ func pick[T any](rng *rand.Rand, values ...T) T { return values[rng.IntN(len(val
 
 func randomPlan(rng *rand.Rand) plan {
 	p := plan{
-		voters: pick(rng, 3, 3, 5), spares: 2,
+		voters: pick(rng, 1, 2, 3, 3, 3, 5, 5, 5), spares: 2, fewestVoters: pick(rng, 1, 2, 3),
 		aftermath: time.Second, expiringKeys: 4, crashesInRecovery: true,
-		clients: 3 + rng.IntN(5), keys: 2 + rng.IntN(4),
-		thinkTime: pick[time.Duration](rng, 40, 100, 200) * time.Millisecond, largeValue: pick(rng, 6_000, 6_000, 30_000, 30_000, 60_000, 300_000),
+		usesRPC: rng.IntN(2) == 0, audits: rng.IntN(4) == 0,
+		diskDelay: pick[time.Duration](rng, 0, 500, 500, 5000) * time.Microsecond,
+		clients:   3 + rng.IntN(5), keys: 2 + rng.IntN(4),
+		thinkTime: pick[time.Duration](rng, 200, 400, 1000) * time.Millisecond, largeValue: pick(rng, 600, 600, 600, 600, 6_000, 6_000, 6_000, 120_000),
 		duration: 15 * time.Second, pause: pick[time.Duration](rng, 500, 1000, 2000) * time.Millisecond,
 		downtime: pick[time.Duration](rng, 50, 500, 3000) * time.Millisecond,
 		network:  randomNetwork(rng), faults: randomFaults(rng),
@@ -60,14 +64,11 @@ func randomPlan(rng *rand.Rand) plan {
 			MaxPromotionLag:   pick(rng, 10, 100, 0),
 		},
 	}
-	if rng.IntN(4) == 0 {
+	if rng.IntN(16) == 0 {
 		// A long run covers the end of periods that last a minute, such as that for
 		// which a log is kept after its reader has received a snapshot.
-		p.duration, p.pause, p.thinkTime = 6*p.duration, 3*p.pause, 4*p.thinkTime
+		p.duration, p.pause, p.thinkTime = 6*p.duration, 8*p.pause, 4*p.thinkTime
 		p.clients = 3
-	}
-	if rng.IntN(2) == 0 { // last, so that it changes nothing else in the plan of a seed
-		p.faults = append(p.faults, fault{"state machine stalls", (*world).machineStalls})
 	}
 	return p
 }

@@ -48,7 +48,10 @@ func (w *world) run(faults func(*world)) {
 // raiseVersion waits until the cluster has a leader, and lets it raise the state version:
 // transactions and expiring keys need that.
 func (w *world) raiseVersion() {
-	for ; !w.failed.Load(); time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(testTimeout); !w.failed.Load(); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(end) {
+			w.violation("the new cluster accepts no write within %v of virtual time", testTimeout)
+		}
 		leader := w.leader()
 		if leader == nil {
 			continue
@@ -68,6 +71,7 @@ func (w *world) heal() {
 	w.healing.Store(true)
 	close(w.healed)
 	w.net.heal()
+	w.load.quiet.Store(false)
 	for _, p := range w.running() {
 		p.disk.repair()
 		p.slow.Store(0)

@@ -44,7 +44,7 @@ func (s Scenario) Run(t *testing.T, seed uint64) Outcome {
 
 func (s Scenario) plan(rng *rand.Rand) plan {
 	p := plan{
-		voters: 3, clients: 12, keys: 3, thinkTime: 200 * time.Millisecond, largeValue: 600,
+		voters: 3, fewestVoters: 2, clients: 12, keys: 3, thinkTime: 200 * time.Millisecond, largeValue: 600,
 		duration:  10 * time.Minute, // only a limit for the clients' patience
 		network:   quality{delay: 200 * time.Microsecond, jitter: 600 * time.Microsecond},
 		diskDelay: 500 * time.Microsecond, aftermath: 500 * time.Millisecond, memTable: 256 << 10, usesRPC: true,

@@ -73,6 +73,7 @@ func (s *server) live(p *process, pause time.Duration) time.Duration {
 		p.disk.repair() // it was not running yet when heal repaired the other disks
 	}
 	w.background.Go(p.watch)
+	w.happens(p, starts)
 	running, cancel := context.WithCancel(context.Background())
 	var clocks sync.WaitGroup
 	for range 1 + w.bugs.MoreClocks {

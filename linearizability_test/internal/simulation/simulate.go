@@ -30,7 +30,7 @@ type Outcome struct {
 
 // RandomFaults runs a cluster whose settings and faults the seed determines.
 func RandomFaults(t *testing.T, seed uint64, b Bugs) Outcome {
-	return simulate(t, seed, randomPlan, b, (*world).doFaults)
+	return simulate(t, seed, randomPlan, b, (*world).search)
 }
 
 // simulate runs a cluster in its own bubble, and checks the histories of the clients.
@@ -41,17 +41,18 @@ func simulate(t *testing.T, seed uint64, newPlan func(*rand.Rand) plan, b Bugs, 
 	}
 	defer output.Close()
 	t.Logf("seed %d; if this process crashes, find the log in %s", seed, output.Name())
-	var w *world
-	inBubble(t, &w, func() {
-		w = newWorld(seed, newPlan, b, output)
-		// Servers have timers, so synctest cannot detect a deadlocked run. Limit its
-		// virtual time instead.
-		hour := time.AfterFunc(time.Hour, func() { panic(fmt.Sprintf("seed %d does not end; see %s", seed, output.Name())) })
-		defer hour.Stop()
-		w.run(faults)
-	})
-	defer w.forget()
-	o := Outcome{Violations: w.violations, History: w.recorder.History(), Log: w.lines, Seen: &w.seen, Answers: w.api.Answers()}
+	w, hasEnded := runInBubble(t, func() *world {
+		w := newWorld(seed, newPlan, b, output)
+		// The log of a test is lost if a server panics, or if the timeout of go test ends the process.
+		w.onFirstViolation = func(text string) { fmt.Printf("first violation in %s: %s\n", t.Name(), text) }
+		return w
+	}, faults)
+	if hasEnded {
+		defer w.forget()
+	}
+	w.mu.Lock()
+	o := Outcome{Violations: slices.Clone(w.violations), History: w.recorder.History(), Log: slices.Clone(w.lines), Seen: &w.seen, Answers: w.api.Answers()}
+	w.mu.Unlock()
 	transactions := w.transactions.History()
 	transactions.Model, transactions.Events = history.Transactions, o.History.Events
 	o.Verdict = history.Check(t.Context(), o.History, checkTimeout)
@@ -71,17 +72,35 @@ func simulate(t *testing.T, seed uint64, newPlan func(*rand.Rand) plan, b Bugs, 
 // checkTimeout is real time. A check usually takes milliseconds.
 const checkTimeout = 3 * time.Minute
 
-// inBubble runs f in virtual time. Goroutines that are left behind are an error, except
-// those of a log whose disk has failed: they end only with the process.
-func inBubble(t *testing.T, w **world, f func()) {
-	defer func() {
-		failure := recover()
-		if failure == nil {
-			return
-		}
-		if *w == nil || len((*w).leaked) == 0 || !strings.Contains(fmt.Sprint(failure), "main bubble goroutine has exited") {
-			panic(failure)
-		}
+// runInBubble performs a run in virtual time. It abandons a run that does not end, so that the caller can still
+// report the violations.
+func runInBubble(t *testing.T, newWorld func() *world, faults func(*world)) (w *world, hasEnded bool) {
+	ended, stuck := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(ended)
+		defer func() {
+			// Goroutines that are left behind are an error, except those of a log whose disk has failed.
+			failure := recover()
+			if failure != nil && (len(w.leaked) == 0 || !strings.Contains(fmt.Sprint(failure), "main bubble goroutine has exited")) {
+				panic(failure)
+			}
+		}()
+		synctest.Test(t, func(*testing.T) {
+			w = newWorld()
+			// Servers have timers, so synctest cannot detect a deadlock. Limit the virtual time instead.
+			limit := time.AfterFunc(w.plan.duration+5*testTimeout, func() {
+				w.violation("the run does not end: a request or a server ignores its deadline")
+				close(stuck)
+				<-ended // a channel from outside stops the time in the bubble for good
+			})
+			defer limit.Stop()
+			w.run(faults)
+		})
 	}()
-	synctest.Test(t, func(*testing.T) { f() })
+	select {
+	case <-ended:
+		return w, true
+	case <-stuck:
+		return w, false
+	}
 }

@@ -5,10 +5,10 @@ import (
 )
 
 // machineStalls stops one state machine, or all of them, for up to five seconds. Disks and heartbeats continue.
-func (w *world) machineStalls() {
+func (w *world) machineStalls(victim *process) {
 	stalled, length := w.running(), w.upTo(5*time.Second)
-	if p := w.random(); p != nil && w.below(4) > 0 {
-		stalled = []*process{p}
+	if w.below(4) > 0 {
+		stalled = []*process{victim}
 	}
 	for _, p := range stalled {
 		p.stall(length)

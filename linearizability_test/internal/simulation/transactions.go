@@ -80,7 +80,7 @@ func (c *client) listShared(ctx context.Context, p *process) []sharedKey {
 			_, value := item.Bytes()
 			i := slices.IndexFunc(listed, func(k sharedKey) bool { return k.name == item.Key })
 			if i < 0 {
-				return history.Output{}, fmt.Errorf("%w: no client has written the key %q", routes.ErrMalformed, item.Key)
+				return history.Output{}, fmt.Errorf("%w: no client has written the key %q", routes.ErrImpossible, item.Key)
 			}
 			listed[i].value, listed[i].revision = string(value), item.Revision
 		}

@@ -38,9 +38,15 @@ type world struct {
 	lines      []string
 	output     *os.File
 	violations []string
+	// onFirstViolation may be nil.
+	onFirstViolation func(text string)
 	// leaked are the processes whose log has failed. Their goroutines end only with the
 	// process, which is the test.
 	leaked []*process
+
+	// aim is the next fault of a random run, and recalled the former leader that was asked to lead again.
+	aim      atomic.Pointer[aim]
+	recalled atomic.Pointer[process]
 
 	audited sync.Map // contains each batchKind that was audited
 
@@ -107,7 +113,9 @@ func (w *world) violation(format string, args ...any) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.violations = append(w.violations, text)
-	w.failed.Store(true)
+	if !w.failed.Swap(true) && w.onFirstViolation != nil {
+		w.onFirstViolation(text)
+	}
 }
 
 // newServer returns a server with an empty disk. It does not start it.
@@ -152,6 +160,7 @@ func (w *world) bootstrap() {
 		s.prepare(func(log *logstore.Store) error {
 			return log.Bootstrap(testCluster, raft.BootstrapHardState(), []raft.Entry{entry})
 		})
+		w.checker.onDisks.stored(s.id, []raft.Entry{entry})
 		w.launch(s)
 	}
 }

@@ -32,6 +32,9 @@ type logOf struct {
 func (l logOf) Save(writes []raft.Write) error {
 	l.p.saving.Add(1)
 	defer l.p.saving.Add(-1)
+	if len(writes[0].Entries) > 0 {
+		l.p.w.happens(l.p, storesEntries)
+	}
 	l.p.wait()
 	// Before the disk is copied, a sync that runs in the background must not get time to finish.
 	batch := newSavedBatch(writes)
@@ -40,6 +43,10 @@ func (l logOf) Save(writes []raft.Write) error {
 	l.p.saved.Store(nil)
 	err := l.Store.Save(writes)
 	l.p.saved.Store(batch)
+	for _, write := range writes {
+		l.p.w.checker.onDisks.stored(l.p.id, write.Entries)
+		l.p.w.stored(l.p, write)
+	}
 	if !isCopied {
 		l.p.wait()
 	}
@@ -75,12 +82,13 @@ type transportOf struct {
 }
 
 func (t transportOf) Send(messages []raft.Message) {
-	for t.p.paused.Load() && !t.p.stopping.Load() {
+	for t.p.paused.Load() && !t.p.stopping.Load() && !t.p.w.healing.Load() {
 		time.Sleep(time.Millisecond)
 	}
 	t.Transport.Send(messages)
 	for _, m := range messages {
 		t.p.w.checker.sent(t.p, m)
+		t.p.w.sent(t.p, m)
 		if hook := t.p.onSend.Load(); hook != nil {
 			(*hook)(m)
 		}
@@ -112,6 +120,7 @@ func (m machineOf) Install(sink node.SnapshotSink) error {
 	m.p.w.server(m.p.id).snapshots.Add(1)
 	m.p.w.recorder.Annotate(m.p.id.String(), "installed a snapshot")
 	m.p.checkState()
+	m.p.w.happens(m.p, installsSnapshot)
 	if m.p.w.plan.crashesInRecovery && !m.p.w.healing.Load() && m.p.w.below(4) == 0 {
 		// Crash after the state was replaced and before the log was.
 		m.p.crashAtOperation("data/log", m.p.w.below(2), m.p.w.unsynced())
