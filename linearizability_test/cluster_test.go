@@ -80,11 +80,12 @@ func (c *cluster) waitReady() {
 		if !p.started {
 			continue
 		}
-		for {
+		for patience := 2 * time.Second; ; patience += 2 * time.Second {
 			if err := p.died(); err != nil {
 				c.t.Fatal(err)
 			}
-			attempt, stop := context.WithTimeout(ctx, 2*time.Second)
+			// On a starved machine, short attempts would all fail, each during its TLS handshake.
+			attempt, stop := context.WithTimeout(ctx, patience)
 			_, err := p.client.Put(attempt, []byte("ready?"), nil)
 			if err == nil {
 				_, err = p.client.Get(attempt, []byte("ready?"))

@@ -167,21 +167,27 @@ func flipBit(name string, at int64, bit int) error {
 // lets it join again as a new one.
 func (s *testRun) rejoin(p *process) {
 	s.t.Helper()
-	entries, err := os.ReadDir(p.Dir)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	for _, e := range entries {
-		if err := os.RemoveAll(filepath.Join(p.Dir, e.Name())); err != nil {
-			s.t.Fatal(err)
-		}
-	}
+	p.wipe()
 	p.start()
 	s.waitForStatus(p, "data directory")
 	s.remove(p)
 	s.waitForMembers("the new voter", func(m wire.Membership) bool {
 		return m.Change == nil && slices.Contains(m.Voters, uint64(p.ID))
 	})
+}
+
+// wipe empties the data directory of a stopped node.
+func (p *process) wipe() {
+	p.t.Helper()
+	entries, err := os.ReadDir(p.Dir)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	for _, e := range entries {
+		if err := os.RemoveAll(filepath.Join(p.Dir, e.Name())); err != nil {
+			p.t.Fatal(err)
+		}
+	}
 }
 
 // waitForStatus waits until the status message of a node contains the given words.

@@ -94,19 +94,26 @@ var allLosePower = nemesis{
 
 func powerFailure(_ context.Context, s *testRun) {
 	recovered := s.fault("power failure", s.nodes...)
+	cutPower(s.nodes)
 	for _, p := range s.nodes {
-		p.tellDisk(diskLosesPower)
-	}
-	for _, p := range s.nodes {
-		p.Signal(os.Kill)
-	}
-	for _, p := range s.nodes {
-		p.tellDisk(diskGetsPower) // a node that waits for a sync ends only now
-		p.kill()
 		p.start()
 	}
 	s.waitReady()
 	recovered()
+}
+
+// cutPower ends nodes at the same moment, and discards what they have not synced.
+func cutPower(nodes []*process) {
+	for _, p := range nodes {
+		p.tellDisk(diskLosesPower)
+	}
+	for _, p := range nodes {
+		p.Signal(os.Kill)
+	}
+	for _, p := range nodes {
+		p.tellDisk(diskGetsPower) // a node that waits for a sync ends only now
+		p.kill()
+	}
 }
 
 // diskFails makes every read and write of the leader fail. The leader must exit.

@@ -34,19 +34,19 @@ func (f failure) report(t *testing.T) {
 	t.Helper()
 	text, c := f.explain()
 	t.Errorf("\n%s", text)
-	if dir, err := f.save(c); err != nil {
-		t.Errorf("cannot save the history: %v", err)
-	} else {
+	dir, err := os.MkdirTemp("", "balsa-failed-")
+	if err == nil {
 		t.Logf("the history, its timeline and the logs of the nodes are in %s", dir)
+		err = f.save(dir, c)
+	}
+	if err != nil {
+		t.Errorf("cannot save all files of the run: %v", err)
 	}
 }
 
-func (f failure) save(c history.Contradiction) (dir string, err error) {
-	if dir, err = os.MkdirTemp("", "balsa-failed-"); err != nil {
-		return "", err
-	}
+func (f failure) save(dir string, c history.Contradiction) error {
 	var recorded bytes.Buffer
-	err = errors.Join(
+	err := errors.Join(
 		history.Write(&recorded, f.history),
 		os.WriteFile(filepath.Join(dir, "history.jsonl"), recorded.Bytes(), 0o600),
 		timeline.WriteFile(filepath.Join(dir, "history.html"), f.verdict.String(), f.history, c),
@@ -54,5 +54,5 @@ func (f failure) save(c history.Contradiction) (dir string, err error) {
 	for name, log := range f.logs {
 		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), []byte(log), 0o600))
 	}
-	return dir, err
+	return err
 }

@@ -13,7 +13,7 @@ var processNemeses = []combination{
 	{workload: "lists", nemesis: leaderKilled}, // its clients send batches
 	{workload: "counters", nemesis: nodeKilled},
 	{workload: "followers", nemesis: majorityKilled},
-	{workload: "mixed", quick: true, nemesis: allKilled},
+	{workload: "mixed", nemesis: allKilled},
 	{workload: "lists", nemesis: restartStorm},
 	{workload: "stale", nemesis: crashLoop},
 	{workload: "registers", nemesis: rollingRestart},

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"balsa/api/torture"
-	"balsa/kv/history"
 )
 
 // nemesis injects one kind of fault into a cluster that serves clients.
@@ -38,6 +37,8 @@ type nemesis struct {
 	// timeout limits the operations of the clients; 0 means 1 s. The default is short, because
 	// a client that waits for a dead node does nothing else.
 	timeout time.Duration
+	// maxRate limits their operations per second at every level, unless it is 0.
+	maxRate int
 }
 
 // withoutMajority returns the nemesis with the field stopsMajority set.
@@ -67,7 +68,8 @@ type testRun struct {
 	rng *rand.Rand
 
 	run             *torture.Run
-	routeHistory    *history.Recorder // see routes_test.go
+	report          torture.Report // of run, when it has stopped
+	routes          *routeClients  // nil unless the combination is quick
 	faults, leaders atomic.Int64
 	electionsBefore int     // elections won before the first fault
 	writesPerSecond float64 // successful ones while the nemesis ran

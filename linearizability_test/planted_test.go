@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"balsa/linearizability_test/level"
 	"balsa/raft/mutants"
 )
 
@@ -107,7 +108,9 @@ func mutantNamed(name string) mutants.Mutant {
 }
 
 // Most of the bugs are built only at night, long after a change has outdated them.
+// This test reads source code instead of judging behaviour, so a tester's run of this package skips it.
 func TestPlantedBugsMatchTheCode(t *testing.T) {
+	level.CI(t)
 	var bugs []mutants.Mutant
 	for _, p := range planted {
 		bugs = append(bugs, p.bug)
@@ -145,7 +148,7 @@ func TestPlantedBugsAreFound(t *testing.T) {
 					t.Fatalf("the suite passes %d runs, want %q", maxRuns, p.expected)
 				}
 				var s *testRun
-				s, _, failed = p.run(t, seed()+run)
+				s, failed = p.run(t, seed()+run)
 				for _, node := range s.nodes {
 					node.kill()
 				}

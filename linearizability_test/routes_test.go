@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"testing"
 	"time"
 
 	"balsa/api/load"
@@ -16,66 +18,98 @@ import (
 	"balsa/linearizability_test/internal/routes"
 )
 
-// startRouteClients adds clients that use every route for keys, because those of package torture use only the
-// routes of the Go client. stop waits until each route has answered.
-func (s *testRun) startRouteClients(seed uint64) (stop func()) {
-	s.routeHistory = s.run.Recorder().Sibling()
-	clients := routes.NewClients(s.routeHistory, func(n routes.Node, err error) {
-		if errors.Is(err, routes.ErrMalformed) {
-			s.t.Errorf("n%d: %v", n.ID, err)
+// routeClients use every route for keys, because the clients of package torture use only the routes of the Go client.
+type routeClients struct {
+	*routes.Clients
+	recorder, events *history.Recorder
+	transport        *http.Transport
+	cancel           context.CancelFunc
+	running          sync.WaitGroup
+	// impossible is the first response that no state of the store explains.
+	impossible atomic.Pointer[error]
+}
+
+// startRouteClients starts two clients for each node, of which one only reads.
+func (s *testRun) startRouteClients(seed uint64) *routeClients {
+	r := &routeClients{
+		recorder: s.run.Recorder().Sibling(), events: s.run.Recorder(),
+		transport: &http.Transport{TLSClientConfig: secrets.client, MaxIdleConnsPerHost: len(routes.All)},
+	}
+	r.Clients = routes.NewClients(r.recorder, func(n routes.Node, err error) {
+		if errors.Is(err, routes.ErrImpossible) {
+			r.impossible.CompareAndSwap(nil, new(fmt.Errorf("n%d: %w", n.ID, err)))
 		}
 	})
-	transport, scheme := &http.Transport{TLSClientConfig: secrets.client}, "https://"
+	var ctx context.Context
+	ctx, r.cancel = context.WithCancel(s.t.Context())
+	for i, p := range slices.Repeat(s.nodes, 2) {
+		n := r.endpoint(p)
+		r.running.Go(func() { r.use(ctx, n, rand.New(rand.NewPCG(seed, uint64(i))), i < len(s.nodes)) })
+	}
+	return r
+}
+
+func (r *routeClients) endpoint(p *process) routes.Node {
+	scheme := "https://"
 	if secrets.client == nil {
 		scheme = "http://"
 	}
-	ctx, cancel := context.WithCancel(s.t.Context())
-	var running sync.WaitGroup
-	for i, p := range slices.Repeat(s.nodes, 2) {
-		n := routes.Node{ID: uint64(p.ID), URL: scheme + p.address(), Token: secrets.token, Transport: transport}
-		running.Go(func() { useRoutes(ctx, clients, n, rand.New(rand.NewPCG(seed, uint64(i))), i < len(s.nodes)) })
-	}
-	return func() {
-		waiting, giveUp := context.WithTimeout(ctx, extraTime)
-		defer giveUp()
-		for len(clients.Answers()) < len(routes.All) && waiting.Err() == nil && !s.t.Failed() {
-			load.Pause(waiting, 20*time.Millisecond)
-		}
-		cancel()
-		running.Wait()
-		transport.CloseIdleConnections()
-		if answers := clients.Answers(); len(answers) < len(routes.All) && !s.t.Failed() {
-			s.t.Errorf("this run proves nothing about some routes:\n%s", describeAnswers(answers))
-		}
-	}
+	return routes.Node{ID: uint64(p.ID), URL: scheme + p.API, Token: secrets.token, Transport: r.transport}
 }
 
-// useRoutes is one client. One that only reads gives up early, so that a node that is cut off gets many requests.
-func useRoutes(ctx context.Context, clients *routes.Clients, n routes.Node, rng *rand.Rand, onlyReads bool) {
+// readTimeout makes a node give up early, so that one that is cut off gets many reads.
+const readTimeout = 50 * time.Millisecond
+
+// use is one client.
+func (r *routeClients) use(ctx context.Context, n routes.Node, rng *rand.Rand, onlyReads bool) {
 	for ; ctx.Err() == nil; load.Pause(ctx, 10*time.Millisecond) {
-		in, timeout := clients.RandomOperation(rng, clients.RandomKey(rng, 2)), 5*time.Second
+		in := r.RandomOperation(rng, r.RandomKey(rng, 2))
 		if onlyReads {
-			in, timeout = history.Input{Kind: history.Get, Key: in.Key}, 50*time.Millisecond
+			in, n.Timeout = history.Input{Kind: history.Get, Key: in.Key}, readTimeout
 		} else if rng.IntN(10) == 0 {
-			in = clients.StaleRead(in.Key)
+			in = r.StaleRead(in.Key)
 		}
-		attempt, cancel := context.WithTimeout(ctx, timeout)
-		clients.Do(attempt, n, routes.RandomRoute(rng, in.Kind), in)
-		cancel()
+		r.do(ctx, n, routes.RandomRoute(rng, in.Kind), in)
 	}
 }
 
-// checkRoutes checks the history of these clients, if the run had them.
-func (s *testRun) checkRoutes() *failure {
-	if s.routeHistory == nil {
-		return nil
+func (r *routeClients) do(ctx context.Context, n routes.Node, route routes.Route, in history.Input) history.Output {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	return r.Do(ctx, n, route, in)
+}
+
+// waitForAllRoutes waits until each route has answered. The clients may be nil.
+func (r *routeClients) waitForAllRoutes(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), extraTime)
+	defer cancel()
+	for r != nil && len(r.Answers()) < len(routes.All) && r.impossible.Load() == nil {
+		if load.Pause(ctx, 20*time.Millisecond); ctx.Err() != nil {
+			t.Fatalf("some routes never answer:\n%s", describeAnswers(r.Answers()))
+		}
 	}
-	h := s.routeHistory.History()
-	h.Events = s.run.Recorder().History().Events
-	if verdict := history.Check(s.t.Context(), h, 3*time.Minute); verdict.Result != history.Linearizable {
-		return &failure{verdict.String(), h, verdict, s.logs()}
+}
+
+func (r *routeClients) stop() {
+	r.cancel()
+	r.running.Wait()
+	r.transport.CloseIdleConnections()
+}
+
+// check returns an error if a response is wrong. The clients may be nil.
+func (r *routeClients) check(ctx context.Context) (h history.History, verdict history.Verdict, err error) {
+	if r == nil {
+		return h, verdict, nil
 	}
-	return nil
+	h = r.recorder.History()
+	h.Events = r.events.History().Events
+	if verdict = history.Check(ctx, h, 3*time.Minute); verdict.Result != history.Linearizable {
+		err = errors.New(verdict.String())
+	}
+	if impossible := r.impossible.Load(); impossible != nil {
+		err = errors.Join(*impossible, err)
+	}
+	return h, verdict, err
 }
 
 func describeAnswers(answers map[string]int) string {

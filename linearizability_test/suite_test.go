@@ -29,7 +29,7 @@ type combination struct {
 }
 
 // suite contains all combinations.
-var suite = slices.Concat(processNemeses, memberNemeses, proxyNemeses, packetNemeses, diskNemeses, slowDiskNemeses, damageNemeses, clockNemeses, foreignNemeses, hostileNemeses)
+var suite = slices.Concat(processNemeses, lifeNemeses, memberNemeses, proxyNemeses, packetNemeses, diskNemeses, slowDiskNemeses, damageNemeses, clockNemeses, foreignNemeses, hostileNemeses)
 
 // nightSuite also runs these workloads under every nemesis, because their guarantees depend on time
 // and on several keys.
@@ -153,19 +153,22 @@ const extraTime = time.Minute
 
 // try fails the test if the cluster violates a guarantee, or if the run proves nothing.
 func (c combination) try(t *testing.T, seed uint64) runTotals {
-	s, report, failed := c.run(t, seed)
+	s, failed := c.run(t, seed)
 	if failed != nil {
+		// The timeout of go test may end the process during a later run, and the log of this one is lost then.
+		first, _, _ := strings.Cut(failed.summary, "\n")
+		fmt.Printf("first violation in %s: %s\n", t.Name(), first)
 		failed.report(t)
 	}
 	if done := s.achieved(); !c.required.metBy(done) {
 		t.Errorf("this run proves nothing: it had %v, but needs %v", done, c.required)
 	}
-	return runTotals{runs: 1, requests: report.Operations, checked: report.Checked, done: s.achieved()}
+	return runTotals{runs: 1, requests: s.report.Operations, checked: s.report.Checked, done: s.achieved()}
 }
 
 // run starts a new cluster, and runs clients and the nemesis on it. It returns a failure if
 // the cluster violates a guarantee.
-func (c combination) run(t *testing.T, seed uint64) (*testRun, torture.Report, *failure) {
+func (c combination) run(t *testing.T, seed uint64) (*testRun, *failure) {
 	if c.needs != nil {
 		if missing := c.needs(); missing != "" {
 			t.Skip("this needs " + missing)
@@ -180,42 +183,60 @@ func (c combination) run(t *testing.T, seed uint64) (*testRun, torture.Report, *
 	s.bootstrap(bootstrapNodes)
 	s.electionsBefore = s.electionsWon()
 
-	report, lost := s.execute(c, seed)
-	gap := report.LongestGap.Round(time.Millisecond)
+	// If the cluster stops working, the nemesis ends the test. A wrong response before that is the better clue.
+	hasEnded := false
+	defer func() {
+		if !hasEnded && t.Failed() {
+			s.findFailure(errors.New("the run has ended early")).report(t)
+		}
+	}()
+	lost := s.execute(c, seed)
+	hasEnded = true
+	gap := s.report.LongestGap.Round(time.Millisecond)
 	t.Logf("%v; %d requests, %d operations on single keys checked; %.0f writes/s, longest time without a write %v",
-		s.achieved(), report.Operations, report.Checked, s.writesPerSecond, gap)
+		s.achieved(), s.report.Operations, s.report.Checked, s.writesPerSecond, gap)
 	var blocked error
 	if judgesTime := level.Pick(false, true, true); judgesTime && gap > maxWriteGap && !c.stopsMajority && !c.writesLargeValues {
 		blocked = fmt.Errorf("no write succeeded for %v although a majority was healthy, want at most %v", gap, maxWriteGap)
 	}
-	problems := errors.Join(lost, blocked)
-	if report.Err() != nil {
-		problems = errors.Join(errors.New(report.String()), problems)
+	return s, s.findFailure(errors.Join(lost, blocked))
+}
+
+// findFailure adds the findings of the clients to other problems. It returns nil if there are none.
+func (s *testRun) findFailure(problems error) *failure {
+	f := &failure{history: s.report.History, verdict: s.report.Verdict, logs: s.logs()}
+	if s.report.Err() != nil && s.run != nil {
+		problems = errors.Join(errors.New(s.report.String()), problems)
 	}
-	if problems != nil {
-		return s, report, &failure{problems.Error(), report.History, report.Verdict, s.logs()}
+	if h, verdict, err := s.routes.check(s.t.Context()); err != nil && len(s.report.Violations) == 0 {
+		f.history, f.verdict, problems = h, verdict, errors.Join(err, problems)
 	}
-	return s, report, s.checkRoutes()
+	if problems == nil {
+		return nil
+	}
+	f.summary = problems.Error()
+	return f
 }
 
 // execute runs the clients and the nemesis, and waits until the cluster has recovered. It
-// returns the result of the clients, and an error if an acknowledged write is missing.
-func (s *testRun) execute(c combination, seed uint64) (report torture.Report, lost error) {
+// returns an error if an acknowledged write is missing.
+func (s *testRun) execute(c combination, seed uint64) (lost error) {
 	s.t.Helper()
 	written := s.startWriteLog()
 	defer written.close()
 	var err error
 	s.run, err = torture.Start(s.t.Context(), torture.Config{
 		Addresses: s.addresses(), TLS: secrets.client, Token: secrets.token, Workload: c.workload, Seed: seed,
-		Clients: 24, Keys: 8, Timeout: cmp.Or(c.timeout, time.Second), MaxPerSecond: maxRate(),
+		Clients: 24, Keys: 8, Timeout: cmp.Or(c.timeout, time.Second), MaxPerSecond: cmp.Or(c.maxRate, maxRate()),
 	})
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	defer func() { report = s.run.Stop(s.t.Context()) }() // even if the nemesis ends the test
+	defer func() { s.report = s.run.Stop(s.t.Context()) }() // even if the nemesis ends the test
 
 	if c.quick {
-		defer s.startRouteClients(seed)()
+		s.routes = s.startRouteClients(seed)
+		defer s.routes.stop()
 	}
 
 	s.waitForWrites(50)
@@ -232,8 +253,9 @@ func (s *testRun) execute(c combination, seed uint64) (report torture.Report, lo
 	s.writesPerSecond = float64(s.run.Load().Writes-before) / time.Since(began).Seconds()
 	s.waitReady()
 	s.waitForWrites(50)
+	s.routes.waitForAllRoutes(s.t)
 	written.close()
-	return report, written.check(s.t.Context(), s.cluster)
+	return written.check(s.t.Context(), s.cluster)
 }
 
 // waitUntilAchieved returns when the nemesis may stop.

@@ -57,16 +57,18 @@ func (l *writeLog) check(ctx context.Context, c *cluster) error {
 		if !p.started {
 			continue
 		}
-		// The first read is linearizable, so the node catches up. The stale reads after it
-		// return the node's own state.
-		read := p.client.Get
-		for key, revision := range l.acknowledged {
-			item, err := read(ctx, []byte(key))
-			if err != nil || item.Revision != revision || string(item.Value) != key {
-				return fmt.Errorf("%s was acknowledged at revision %d; n%d has %q at revision %d, error %v",
-					key, revision, p.ID, item.Value, item.Revision, err)
+		// A node answers a list from its own state, once it has caught up.
+		items := map[string]client.Item{}
+		for item, err := range p.client.All(ctx, []byte("write-log/"), client.ListOptions{}) {
+			if err != nil {
+				return fmt.Errorf("n%d does not list the acknowledged writes: %w", p.ID, err)
 			}
-			read = p.client.GetStale
+			items[string(item.Key)] = item
+		}
+		for key, revision := range l.acknowledged {
+			if item := items[key]; item.Revision != revision || string(item.Value) != key {
+				return fmt.Errorf("%s was acknowledged at revision %d; n%d has %q at revision %d", key, revision, p.ID, item.Value, item.Revision)
+			}
 		}
 	}
 	return nil

@@ -1,0 +1,75 @@
+package linearizability_test
+
+import (
+	"io"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"time"
+)
+
+// withBadClientLinks puts a proxy between each node and the Go clients. Now and then, it breaks a connection
+// before the response arrives, or delivers a request only after its client has given up. The clients must then
+// find out whether a write has happened, without repeating its effect.
+func withBadClientLinks(c *cluster) {
+	for _, p := range c.nodes {
+		host, _, _ := net.SplitHostPort(p.API) // the node's certificate names it
+		l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
+		if err != nil {
+			c.t.Fatal(err)
+		}
+		p.proxyAddress = l.Addr().String()
+		var carriers sync.WaitGroup
+		carriers.Go(func() {
+			for client, err := l.Accept(); err == nil; client, err = l.Accept() {
+				carriers.Go(func() { carryBadly(client, p.API) })
+			}
+		})
+		c.cleanups = append(c.cleanups, func() {
+			l.Close()
+			carriers.Wait()
+		})
+	}
+}
+
+// carryBadly forwards a connection until it breaks it, or either end closes it.
+func carryBadly(client net.Conn, address string) {
+	defer client.Close()
+	node, err := net.Dial("tcp", address)
+	if err != nil {
+		return
+	}
+	var responses sync.WaitGroup
+	defer responses.Wait()
+	defer node.Close()
+	responses.Go(func() {
+		copyUntilFault(client, node)
+		client.Close()
+	})
+	if request := copyUntilFault(node, client); request != nil {
+		client.Close()
+		time.Sleep(rand.N(200 * time.Millisecond))
+		_, _ = node.Write(request)        // the node may have stopped
+		time.Sleep(20 * time.Millisecond) // a node abandons a request when its connection closes
+	}
+}
+
+// faultEvery is the mean number of reads from a connection until it breaks.
+const faultEvery = 100
+
+// copyUntilFault returns the data that it holds back, or nil if the connection has ended.
+func copyUntilFault(to io.Writer, from io.Reader) []byte {
+	buffer := make([]byte, 32<<10)
+	for {
+		n, err := from.Read(buffer)
+		if err != nil {
+			return nil
+		}
+		if rand.IntN(faultEvery) == 0 {
+			return buffer[:n]
+		}
+		if _, err := to.Write(buffer[:n]); err != nil {
+			return nil
+		}
+	}
+}

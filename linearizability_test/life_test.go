@@ -1,0 +1,239 @@
+package linearizability_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"balsa/api/load"
+)
+
+// lifeNemeses put real processes through the life of a cluster: it is founded, stopped, restarted and enlarged, and
+// its nodes are replaced. Only these runs reach what gossip, gossip/cluster and cmd/balsa do at such moments.
+var lifeNemeses = []combination{
+	{workload: "mixed", quick: true, nemesis: lifeOf("life of three founders", 3, 3, func(l *life) {
+		steps := []func(){
+			func() { l.outage(stopped, keptRunning) },
+			func() { l.outage(stopped, stopped) },
+			func() { l.outage(cutOff, powerLost) },
+			func() { l.outage(killed, diskLost) },
+			func() { l.grow(); l.replaceVoter() },
+		}
+		for _, i := range l.rng.Perm(len(steps)) {
+			steps[i]()
+		}
+	})},
+	{workload: "registers", quick: true, nemesis: lifeOf("life of one founder", 1, 2, func(l *life) {
+		l.restartAlone(stopped)
+		l.restartAlone(powerLost)
+		l.grow()
+		l.promote(l.learners()...)
+		l.outage(cutOff, powerLost)
+	})},
+}
+
+// life is a run in which the members change.
+type life struct {
+	*testRun
+	voters []*process
+	sample *sample
+}
+
+// lifeOf returns a nemesis that lives one life, however long that takes. New nodes have the settings of the founders.
+func lifeOf(name string, founders, newcomers int, live func(*life)) nemesis {
+	return nemesis{
+		name: name, nodes: founders, spares: newcomers, stopsMajority: true, maxRate: 800,
+		// A short log makes nodes catch up from snapshots. The test promotes learners, not the autopilot.
+		flags: []string{"--log-retention", "16", "--stabilization-time", "1h", "--shutdown-timeout", "300ms"},
+		prepare: func(c *cluster) {
+			behindProxies(c)
+			withBadClientLinks(c)
+			if missing := lacksFUSE(); missing != "" {
+				c.t.Logf("the nodes are killed instead of losing power, which needs %s", missing)
+				return
+			}
+			for _, p := range c.nodes[:3] { // FUSE is slow
+				p.onItsOwnDisk()
+			}
+		},
+		inject: func(_ context.Context, s *testRun) {
+			var seeds []string
+			for _, p := range s.nodes[:founders] {
+				seeds = append(seeds, p.Gossip)
+			}
+			for _, p := range s.nodes {
+				if p.Seeds = seeds; !p.started && founders > 1 {
+					p.Flags = append(p.Flags, "--bootstrap-expect", fmt.Sprint(founders))
+				}
+			}
+			if founders == 1 {
+				s.nodes[0].Seeds = nil
+			}
+			live(&life{s, slices.Clone(s.nodes[:founders]), s.newSample()})
+		},
+	}
+}
+
+// ending is a way in which nodes go away.
+type ending string
+
+const (
+	keptRunning ending = "kept running"
+	cutOff      ending = "cut off"
+	stopped     ending = "stopped in good order"
+	killed      ending = "killed"
+	powerLost   ending = "lost power"
+	diskLost    ending = "killed, and the first one has lost its disk"
+)
+
+func (l *life) end(how ending, nodes ...*process) {
+	if how == keptRunning {
+		return
+	}
+	l.fault(string(how), nodes...)()
+	if how == powerLost {
+		cutPower(slices.DeleteFunc(slices.Clone(nodes), func(p *process) bool { return p.disk == nil }))
+	}
+	for _, p := range nodes {
+		switch how {
+		case cutOff:
+			l.split([]*process{p}, l.others(p))
+		case stopped:
+			p.terminate()
+		default:
+			p.kill()
+		}
+	}
+	if how == diskLost {
+		nodes[0].wipe()
+	}
+}
+
+// resume starts a node unless it runs, and asks it for the sample as soon as it listens.
+func (l *life) resume(p *process) {
+	if !p.started {
+		l.run.Recorder().Annotate(fmt.Sprint("n", p.ID), "started")
+		p.start()
+	}
+	l.sample.ask(p)
+}
+
+// outage lets one voter miss some writes, and then ends the other two. They return in the worst order: first the
+// one that is behind, which must answer nothing alone, and then one that has the only copy of these writes.
+func (l *life) outage(first, rest ending) {
+	l.rng.Shuffle(len(l.voters), func(i, j int) { l.voters[i], l.voters[j] = l.voters[j], l.voters[i] })
+	behind, holder, last := l.voters[0], l.voters[1], l.voters[2]
+	l.sample.change()
+	l.sample.ask(behind)
+	l.end(first, behind)
+	l.waitForWrites(50)
+	l.sample.change()
+	l.end(rest, holder, last)
+
+	l.split([]*process{behind}, l.others(behind))
+	l.resume(behind)
+	l.links.heal()
+	l.resume(holder)
+	if rest == diskLost {
+		// The two would elect a leader without the writes, if the node with the empty disk voted.
+		for end := time.Now().Add(time.Second); time.Now().Before(end); {
+			l.sample.ask(behind)
+		}
+		l.resume(last)
+		l.remove(holder)
+		l.promote(holder)
+	} else {
+		l.waitUntilAnswers(behind)
+		l.resume(last)
+	}
+	l.waitReady()
+	l.sample.ask(l.voters...)
+}
+
+// restartAlone restarts the only node.
+func (l *life) restartAlone(how ending) {
+	l.waitForWrites(50)
+	l.sample.change()
+	l.end(how, l.voters[0])
+	l.resume(l.voters[0])
+	l.waitReady()
+	l.sample.ask(l.voters...)
+}
+
+// waitUntilAnswers asks a node for the sample until it has answered.
+func (l *life) waitUntilAnswers(p *process) {
+	l.t.Helper()
+	l.waitFor(fmt.Sprintf("n%d to answer reads", p.ID), func() bool { return l.sample.ask(p) })
+}
+
+func (l *life) waitFor(goal string, isReached func() bool) {
+	l.t.Helper()
+	for end := time.Now().Add(readyTimeout); !isReached(); load.Pause(l.t.Context(), 20*time.Millisecond) {
+		for _, p := range l.nodes {
+			if err := p.died(); err != nil {
+				l.t.Fatal(err)
+			}
+		}
+		if time.Now().After(end) {
+			l.t.Fatalf("waited in vain for %s, for %v", goal, readyTimeout)
+		}
+	}
+}
+
+// grow starts all new nodes at the same time. They must join the cluster, although they could found another.
+func (l *life) grow() {
+	newcomers := l.others(l.voters...)
+	l.fault("new", newcomers...)()
+	for _, p := range newcomers {
+		p.start()
+	}
+	for _, p := range newcomers {
+		l.waitUntilAnswers(p)
+		if ours, its := l.voters[0].client.ClusterID(), l.clusterOf(p); its != ours {
+			l.t.Fatalf("n%d belongs to cluster %s, although its seeds belong to %s", p.ID, its, ours)
+		}
+	}
+}
+
+func (l *life) clusterOf(p *process) (id string) {
+	l.waitFor(fmt.Sprintf("the status of n%d", p.ID), func() bool {
+		status, _ := p.status(l.t.Context())
+		id = status.ClusterID
+		return id != ""
+	})
+	return id
+}
+
+// learners returns the running nodes that are no voters.
+func (l *life) learners() []*process {
+	return slices.DeleteFunc(l.others(l.voters...), func(p *process) bool { return !p.started })
+}
+
+// promote makes nodes voters, as soon as the autopilot has added them and they have caught up.
+func (l *life) promote(nodes ...*process) {
+	for _, p := range nodes {
+		l.waitFor(fmt.Sprintf("n%d to become a voter", p.ID), func() bool {
+			_, _ = l.waitForLeader().client.Promote(l.t.Context(), uint64(p.ID)) // the members show the result
+			m, err := l.members(l.t.Context())
+			return err == nil && m.Change == nil && slices.Contains(m.Voters, uint64(p.ID))
+		})
+		if !slices.Contains(l.voters, p) {
+			l.voters = append(l.voters, p)
+		}
+	}
+}
+
+// replaceVoter replaces the leader while it is stopped. It returns with a state in which it is still a voter.
+func (l *life) replaceVoter() {
+	old := l.waitForLeader()
+	l.end(stopped, old)
+	l.promote(l.learners()[0])
+	l.remove(old)
+	l.voters = slices.DeleteFunc(l.voters, func(p *process) bool { return p == old })
+	l.sample.change()
+	l.resume(old)
+	old.kill() // unless it has learned of its removal, and has exited
+	l.sample.ask(l.learners()...)
+	l.end(killed, l.learners()[1:]...) // one suffices, and each costs time
+}
