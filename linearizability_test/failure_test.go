@@ -3,8 +3,10 @@ package linearizability_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -42,6 +44,14 @@ func (f failure) report(t *testing.T) {
 	if err != nil {
 		t.Errorf("cannot save all files of the run: %v", err)
 	}
+}
+
+// reportAtOnce also prints the first line. The log of a test is lost if the timeout of go test ends a later one.
+func (f failure) reportAtOnce(t *testing.T) {
+	t.Helper()
+	first, _, _ := strings.Cut(f.summary, "\n")
+	fmt.Printf("first violation in %s: %s\n", t.Name(), first)
+	f.report(t)
 }
 
 func (f failure) save(dir string, c history.Contradiction) error {

@@ -18,6 +18,7 @@ var lifeNemeses = []combination{
 			func() { l.outage(stopped, stopped) },
 			func() { l.outage(cutOff, powerLost) },
 			func() { l.outage(killed, diskLost) },
+			l.recallLeader,
 			func() { l.grow(); l.replaceVoter() },
 		}
 		for _, i := range l.rng.Perm(len(steps)) {
@@ -136,7 +137,11 @@ func (l *life) outage(first, rest ending) {
 	l.links.heal()
 	l.resume(holder)
 	if rest == diskLost {
-		// The two would elect a leader without the writes, if the node with the empty disk voted.
+		// If the node with the empty disk voted, the two would elect a leader without the writes. It has
+		// had the settings of a founder, and now gets those of a node that joins.
+		holder.kill()
+		holder.Flags = append(holder.Flags, "--bootstrap-expect", "0")
+		l.resume(holder)
 		for end := time.Now().Add(time.Second); time.Now().Before(end); {
 			l.sample.ask(behind)
 		}
@@ -148,7 +153,24 @@ func (l *life) outage(first, rest ending) {
 		l.resume(last)
 	}
 	l.waitReady()
-	l.sample.ask(l.voters...)
+}
+
+// recallLeader lets another voter lead during a change. The first leader then returns, without a restart.
+func (l *life) recallLeader() {
+	first := l.waitForLeader()
+	l.sample.ask(first)
+	l.makeLeader(l.voters[slices.IndexFunc(l.voters, func(p *process) bool { return p != first })])
+	l.sample.change()
+	l.makeLeader(first)
+	l.sample.ask(first)
+}
+
+func (l *life) makeLeader(p *process) {
+	l.fault("asked to lead", p)()
+	l.waitFor(fmt.Sprintf("n%d to lead", p.ID), func() bool {
+		leader, _ := p.client.TransferLeadership(l.t.Context(), uint64(p.ID))
+		return leader == uint64(p.ID)
+	})
 }
 
 // restartAlone restarts the only node.

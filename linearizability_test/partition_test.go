@@ -166,7 +166,7 @@ func (n nemesis) with(nodes int) nemesis {
 var proxyNemeses = []combination{
 	{workload: "lists", quick: true, nemesis: throughProxies(leaderIsolated)},
 	{workload: "registers", nemesis: throughProxies(leaderIsolated.with(5))},
-	{workload: "registers", quick: true, nemesis: throughProxies(leaderReceivesNothing)},
+	{workload: "registers", nemesis: throughProxies(leaderReceivesNothing)},
 	{workload: "counters", nemesis: throughProxies(leaderSendsNothing)},
 	{workload: "followers", nemesis: throughProxies(onlyRPCCut)},
 	{workload: "stale", nemesis: throughProxies(followerReceivesNothing)},

@@ -23,10 +23,11 @@ type routeClients struct {
 	*routes.Clients
 	recorder, events *history.Recorder
 	transport        *http.Transport
+	ctx              context.Context // ends when the clients stop
 	cancel           context.CancelFunc
 	running          sync.WaitGroup
-	// impossible is the first response that no state of the store explains.
-	impossible atomic.Pointer[error]
+	// wrong is the first violation that the history does not show.
+	wrong atomic.Pointer[error]
 }
 
 // startRouteClients starts two clients for each node, of which one only reads.
@@ -37,14 +38,13 @@ func (s *testRun) startRouteClients(seed uint64) *routeClients {
 	}
 	r.Clients = routes.NewClients(r.recorder, func(n routes.Node, err error) {
 		if errors.Is(err, routes.ErrImpossible) {
-			r.impossible.CompareAndSwap(nil, new(fmt.Errorf("n%d: %w", n.ID, err)))
+			r.wrong.CompareAndSwap(nil, new(fmt.Errorf("n%d: %w", n.ID, err)))
 		}
 	})
-	var ctx context.Context
-	ctx, r.cancel = context.WithCancel(s.t.Context())
+	r.ctx, r.cancel = context.WithCancel(s.t.Context())
 	for i, p := range slices.Repeat(s.nodes, 2) {
 		n := r.endpoint(p)
-		r.running.Go(func() { r.use(ctx, n, rand.New(rand.NewPCG(seed, uint64(i))), i < len(s.nodes)) })
+		r.running.Go(func() { r.use(r.ctx, n, rand.New(rand.NewPCG(seed, uint64(i))), i < len(s.nodes)) })
 	}
 	return r
 }
@@ -83,7 +83,7 @@ func (r *routeClients) do(ctx context.Context, n routes.Node, route routes.Route
 func (r *routeClients) waitForAllRoutes(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), extraTime)
 	defer cancel()
-	for r != nil && len(r.Answers()) < len(routes.All) && r.impossible.Load() == nil {
+	for r != nil && len(r.Answers()) < len(routes.All) && r.wrong.Load() == nil {
 		if load.Pause(ctx, 20*time.Millisecond); ctx.Err() != nil {
 			t.Fatalf("some routes never answer:\n%s", describeAnswers(r.Answers()))
 		}
@@ -101,15 +101,15 @@ func (r *routeClients) check(ctx context.Context) (h history.History, verdict hi
 	if r == nil {
 		return h, verdict, nil
 	}
-	h = r.recorder.History()
+	h = routes.WithoutImpliedReads(r.recorder.History())
 	h.Events = r.events.History().Events
 	if verdict = history.Check(ctx, h, 3*time.Minute); verdict.Result != history.Linearizable {
 		err = errors.New(verdict.String())
 	}
-	if impossible := r.impossible.Load(); impossible != nil {
-		err = errors.Join(*impossible, err)
+	if wrong := r.wrong.Load(); wrong != nil {
+		err = errors.Join(*wrong, err)
 	}
-	return h, verdict, err
+	return h, verdict, errors.Join(err, r.CheckLists())
 }
 
 func describeAnswers(answers map[string]int) string {

@@ -1,11 +1,14 @@
 package linearizability_test
 
 import (
+	"context"
 	"fmt"
+	"iter"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"balsa/api/client"
 	"balsa/api/load"
 	"balsa/kv/history"
 	"balsa/linearizability_test/internal/routes"
@@ -16,10 +19,14 @@ import (
 type sample struct {
 	*testRun
 	changes int
+	// endWatches ends the watches that were started after each change.
+	endWatches []context.CancelFunc
 }
 
+const samplePrefix = "sample/"
+
 // The first key is overwritten, and the other two take turns at being deleted.
-var sampleKeys = []history.Text{"sample/changed", "sample/even", "sample/odd"}
+var sampleKeys = []history.Text{samplePrefix + "changed", samplePrefix + "even", samplePrefix + "odd"}
 
 func (s *testRun) newSample() *sample { return &sample{testRun: s} }
 
@@ -40,6 +47,28 @@ func (s *sample) change() {
 			if time.Now().After(end) {
 				s.t.Fatalf("%v does not succeed within %v", in, readyTimeout)
 			}
+		}
+	}
+	s.watch()
+}
+
+// watch lets the Go client watch the keys on each node, until three more changes are done. Unlike the watches of busy keys,
+// these have seen no change yet when their node fails.
+func (s *sample) watch() {
+	ctx, cancel := context.WithCancel(s.routes.ctx)
+	if s.endWatches = append(s.endWatches, cancel); s.changes > 3 {
+		s.endWatches[s.changes-4]()
+	}
+	for _, p := range s.nodes {
+		if !p.started {
+			continue
+		}
+		for _, updates := range []iter.Seq2[client.Update, error]{p.client.Watch(ctx, []byte(samplePrefix), 0), p.client.Follow(ctx, []byte(samplePrefix))} {
+			s.routes.running.Go(func() {
+				if err := s.routes.CheckUpdates(samplePrefix, updates); err != nil {
+					s.routes.wrong.CompareAndSwap(nil, new(fmt.Errorf("n%d (a watch of the Go client): %w", p.ID, err)))
+				}
+			})
 		}
 	}
 }

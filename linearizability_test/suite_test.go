@@ -155,10 +155,7 @@ const extraTime = time.Minute
 func (c combination) try(t *testing.T, seed uint64) runTotals {
 	s, failed := c.run(t, seed)
 	if failed != nil {
-		// The timeout of go test may end the process during a later run, and the log of this one is lost then.
-		first, _, _ := strings.Cut(failed.summary, "\n")
-		fmt.Printf("first violation in %s: %s\n", t.Name(), first)
-		failed.report(t)
+		failed.reportAtOnce(t)
 	}
 	if done := s.achieved(); !c.required.metBy(done) {
 		t.Errorf("this run proves nothing: it had %v, but needs %v", done, c.required)
@@ -187,7 +184,7 @@ func (c combination) run(t *testing.T, seed uint64) (*testRun, *failure) {
 	hasEnded := false
 	defer func() {
 		if !hasEnded && t.Failed() {
-			s.findFailure(errors.New("the run has ended early")).report(t)
+			s.findFailure(errors.New("the run has ended early")).reportAtOnce(t)
 		}
 	}()
 	lost := s.execute(c, seed)

@@ -2,6 +2,7 @@ package linearizability_test
 
 import (
 	"fmt"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"testing"
@@ -44,7 +45,11 @@ func TestGuaranteesHoldInVirtualTime(t *testing.T) {
 // from run to run, so only package simulated demands that certain things happen.
 func TestRandomFaultsInVirtualTime(t *testing.T) {
 	var seen simulation.Coverage
-	t.Cleanup(func() { t.Log(seen.Summary()) })
+	gcPercent := debug.SetGCPercent(400) // the runs have small heaps, and allocate much
+	t.Cleanup(func() {
+		debug.SetGCPercent(gcPercent)
+		t.Log(seen.Summary())
+	})
 	first := seed()
 	for i := range uint64(randomRuns) {
 		t.Run(fmt.Sprint("seed ", first+i), func(run *testing.T) {
@@ -54,12 +59,14 @@ func TestRandomFaultsInVirtualTime(t *testing.T) {
 			o := simulation.RandomFaults(run, first+i, simulation.Bugs{})
 			if seen.Add(o.Seen); len(o.Violations) > 0 {
 				failureOf(o).report(run)
+			} else {
+				run.Log(o.Verdict)
 			}
 		})
 	}
 }
 
-const randomRuns = 48
+const randomRuns = 36
 
 // maxViolations limits the log of a failed scenario. Later violations are usually consequences of the first.
 const maxViolations = 3

@@ -29,7 +29,8 @@ type Clients struct {
 func NewClients(recorder *history.Recorder, onError func(Node, error)) *Clients {
 	return &Clients{
 		recorder: recorder, onError: onError,
-		known: versions{ofKey: map[history.Text][]version{}, sent: map[history.Text]map[version]bool{}}, answers: map[string]int{},
+		known:   versions{ofKey: map[history.Text][]version{}, sent: map[history.Text]map[version]bool{}, listed: map[listed]listing{}},
+		answers: map[string]int{},
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -77,10 +78,6 @@ func (c call) get(ctx context.Context, r Request) (history.Output, error) {
 	return found(string(response.Body), revision), nil
 }
 
-func list(ctx context.Context, c call) (history.Output, error) {
-	return c.list(ctx, "prefix="+string(c.Key))
-}
-
 func listKeys(ctx context.Context, c call) (history.Output, error) {
 	return c.list(ctx, "values=false&prefix="+string(c.Key))
 }
@@ -89,18 +86,27 @@ func listNextPage(ctx context.Context, c call) (history.Output, error) {
 	return c.list(ctx, fmt.Sprintf("limit=1&prefix=%s&after=%s", c.Key, c.Key[:len(c.Key)-1]))
 }
 
-// list needs a query whose result begins with the key, if it exists.
+// listNeighbors also lists the other keys that are in use, so that some of them change meanwhile.
+func listNeighbors(ctx context.Context, c call) (history.Output, error) {
+	return c.list(ctx, "prefix="+string(c.Key[:max(1, len(c.Key)-2)]))
+}
+
+// list needs a query whose result has the key, if it exists.
 func (c call) list(ctx context.Context, query string) (history.Output, error) {
 	page, err := Call[wire.Page](ctx, c.node, Request{Path: "/api/kv?" + query})
-	switch {
-	case len(page.Items) == 0 || page.Items[0].Key != string(c.Key):
+	c.known.addPage(c.node, page)
+	i := slices.IndexFunc(page.Items, func(item wire.Item) bool { return item.Key == string(c.Key) })
+	if i < 0 {
 		return notFound, err
-	case page.Items[0].Revision > page.Revision:
-		return noInformation, fmt.Errorf("%w: a list at revision %d has a key of revision %d", ErrImpossible, page.Revision, page.Items[0].Revision)
-	case page.Items[0].Value == nil:
-		return c.known.read(c.Key, page.Items[0].Revision), err
 	}
-	return found(*page.Items[0].Value, page.Items[0].Revision), err
+	switch item := page.Items[i]; {
+	case item.Revision > page.Revision:
+		return noInformation, fmt.Errorf("%w: a list at revision %d has a key of revision %d", ErrImpossible, page.Revision, item.Revision)
+	case item.Value == nil:
+		return c.known.read(c.Key, item.Revision), err
+	default:
+		return found(*item.Value, item.Revision), err
+	}
 }
 
 // compare learns the key's revision from a comparison, whether that holds or not.

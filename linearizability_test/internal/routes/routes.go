@@ -40,7 +40,7 @@ var All = []Route{
 	{Name: "GET /api/kv/{key} with If-None-Match", kinds: reads, send: readIfChanged},
 	{Name: "GET /api/kv/{key} with If-Match", kinds: reads, send: readIfUnchanged},
 	{Name: "HEAD /api/kv/{key}", kinds: reads, send: readRevision},
-	{Name: "GET /api/kv", kinds: reads, send: list},
+	{Name: "GET /api/kv", kinds: reads, send: listNeighbors},
 	{Name: "GET /api/kv?values=false", kinds: reads, send: listKeys},
 	{Name: "GET /api/kv?after=", kinds: reads, send: listNextPage},
 	{Name: "POST /api/txn without writes", kinds: reads, send: compare},

@@ -29,7 +29,8 @@ type versions struct {
 	ofKey   map[history.Text][]version // by index
 	highest uint64
 	// sent also contains the writes without an acknowledgement. They have no index.
-	sent map[history.Text]map[version]bool
+	sent   map[history.Text]map[version]bool
+	listed map[listed]listing
 }
 
 func (vs *versions) addSent(key history.Text, v version) {

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
+	"balsa/api/client"
 	"balsa/api/wire"
 	"balsa/kv/history"
 )
@@ -30,6 +32,31 @@ func (cs *Clients) Watch(ctx context.Context, n Node, after uint64, prefixes ...
 		return after, fmt.Errorf("n%d (GET %s): %w", n.ID, path, err)
 	}
 	return w.until, nil
+}
+
+// CheckUpdates follows a watch of the Go client until it ends. It returns an error if the updates contradict the
+// acknowledged writes.
+func (cs *Clients) CheckUpdates(prefix string, updates iter.Seq2[client.Update, error]) error {
+	var w *watch
+	for update, err := range updates {
+		if err != nil {
+			break
+		}
+		if w == nil || update.Full {
+			w = &watch{prefixes: []string{prefix}, after: update.Revision, until: update.Revision, reported: map[history.Text][]version{}}
+			continue
+		}
+		for _, change := range update.Changes {
+			if err := w.add(update.Revision, change.Key, change.Value, change.Deleted); err != nil {
+				return err
+			}
+		}
+		w.until = max(w.until, update.Revision)
+		if err := w.compare(&cs.known); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // watch contains the changes that one response has reported for a range of revisions.
@@ -56,13 +83,20 @@ func (w *watch) read(stream []byte) error {
 		}
 		for _, change := range event.Changes {
 			key, value := change.Bytes()
-			if event.Revision <= w.until || !w.selects(history.Text(key)) {
-				return fmt.Errorf("the watch reports a change of %q at revision %d, which is repeated or was not requested", key, event.Revision)
+			if err := w.add(event.Revision, key, value, change.Deleted); err != nil {
+				return err
 			}
-			w.reported[history.Text(key)] = append(w.reported[history.Text(key)], version{event.Revision, !change.Deleted, shorten(string(value))})
 		}
 		w.until = max(w.until, event.Revision)
 	}
+	return nil
+}
+
+func (w *watch) add(revision uint64, key, value []byte, deleted bool) error {
+	if revision <= w.until || !w.selects(history.Text(key)) {
+		return fmt.Errorf("the watch reports a change of %q at revision %d, which is repeated or was not requested", key, revision)
+	}
+	w.reported[history.Text(key)] = append(w.reported[history.Text(key)], version{revision, !deleted, shorten(string(value))})
 	return nil
 }
 

@@ -13,6 +13,7 @@ type Coverage struct {
 	diskFailures, failuresInReceived                            atomic.Int64
 	partitions, stalls, transfers, changes, leaderChanges       atomic.Int64
 	aimedFaults, recalls                                        atomic.Int64 // faults at an event, and former leaders that were made to lead again
+	heldMessages                                                atomic.Int64
 	snapshots, resumedSnapshots, brokenSnapshots, statesChecked atomic.Int64
 	answered, operations, entries, acknowledged, runs, leaks    atomic.Int64
 	repeated, copies                                            atomic.Int64 // requests sent again, and copies of requests in the log
@@ -55,6 +56,7 @@ func (s *Coverage) Missing() []string {
 		"crashes that hit a write":     min(s.crashesAtWrite.Load(), s.crashesInSave.Load()),
 		"faults at an event":           s.aimedFaults.Load(),
 		"former leaders elected":       s.recalls.Load(),
+		"messages held back":           s.heldMessages.Load(),
 		"snapshots installed":          s.snapshots.Load(),
 		"changes of leader":            s.leaderChanges.Load(),
 		"membership changes":           s.changes.Load(),

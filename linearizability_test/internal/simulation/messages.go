@@ -45,7 +45,7 @@ func (n *network) send(from *process, messages []raft.Message) {
 // carry delivers a message after its latency. The caller must hold mu.
 func (n *network) carry(l link, encoded []byte) {
 	now := time.Now()
-	at := now.Add(n.delay + n.upTo(n.jitter))
+	at := n.departure(l).Add(n.delay + n.upTo(n.jitter))
 	switch {
 	case n.rng.Float64() < n.late:
 		at = at.Add(n.upTo(n.lateness))

@@ -20,6 +20,8 @@ type network struct {
 	// arrival is the time at which the last message on a link arrives. If the link is
 	// ordered, the next one arrives later.
 	arrival map[link]time.Time
+	// heldUntil is the time before which nothing that is sent on a link arrives.
+	heldUntil map[link]time.Time
 	quality
 
 	connections map[*connection]bool
@@ -61,7 +63,7 @@ var (
 func newNetwork(w *world, q quality) *network {
 	return &network{
 		w: w, rng: w.source(), quality: q,
-		attached: map[raft.NodeID]*process{}, cut: map[link]bool{}, arrival: map[link]time.Time{},
+		attached: map[raft.NodeID]*process{}, cut: map[link]bool{}, arrival: map[link]time.Time{}, heldUntil: map[link]time.Time{},
 		connections: map[*connection]bool{}, lag: map[raft.NodeID]time.Duration{}, cutsChanged: make(chan struct{}),
 	}
 }
@@ -108,6 +110,21 @@ func (n *network) setCuts(cuts []link) {
 			p.node.ConnectionLost(l.from)
 		}
 	}
+}
+
+// hold delays everything that is sent on a link from now on, until some time has passed.
+func (n *network) hold(l link, length time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.heldUntil[l] = time.Now().Add(length)
+}
+
+// departure returns when data that is sent now leaves for the other end. The caller must hold mu.
+func (n *network) departure(l link) time.Time {
+	if now := time.Now(); now.After(n.heldUntil[l]) {
+		return now
+	}
+	return n.heldUntil[l]
 }
 
 // heal removes all cuts and errors.

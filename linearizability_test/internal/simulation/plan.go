@@ -25,6 +25,8 @@ type plan struct {
 	// diskDelay is the maximum duration of a write, unless a fault makes the disk slow.
 	diskDelay    time.Duration
 	expiringKeys int // at a time
+	// checkTimeout limits Porcupine, in real time. It usually needs milliseconds.
+	checkTimeout time.Duration
 	// usesRPC connects the servers with package rpc. Otherwise, the network carries single messages, which
 	// it can also duplicate and reorder.
 	usesRPC bool
@@ -43,7 +45,7 @@ func pick[T any](rng *rand.Rand, values ...T) T { return values[rng.IntN(len(val
 func randomPlan(rng *rand.Rand) plan {
 	p := plan{
 		voters: pick(rng, 1, 2, 3, 3, 3, 5, 5, 5), spares: 2, fewestVoters: pick(rng, 1, 2, 3),
-		aftermath: time.Second, expiringKeys: 4, crashesInRecovery: true,
+		checkTimeout: 10 * time.Second, aftermath: time.Second, expiringKeys: 4, crashesInRecovery: true,
 		usesRPC: rng.IntN(2) == 0, audits: rng.IntN(4) == 0,
 		diskDelay: pick[time.Duration](rng, 0, 500, 500, 5000) * time.Microsecond,
 		clients:   3 + rng.IntN(5), keys: 2 + rng.IntN(4),

@@ -40,6 +40,9 @@ func (w *world) run(faults func(*world)) {
 	if !w.failed.Load() {
 		w.finish()
 	}
+	if err := w.api.CheckLists(); err != nil {
+		w.violation("%v", err)
+	}
 	close(w.over)
 	w.background.Wait()
 	w.count()

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"balsa/kv/history"
 	"balsa/raft"
 )
 
@@ -31,7 +32,7 @@ var Scenarios = slices.Concat(deposedScenarios, powerScenarios, snapshotScenario
 
 // Run runs the rounds of the scenario on one cluster.
 func (s Scenario) Run(t *testing.T, seed uint64) Outcome {
-	return simulate(t, seed, s.plan, Bugs{}, func(w *world) {
+	o := simulate(t, seed, s.plan, Bugs{}, func(w *world) {
 		for done, tried := 0, 0; done < s.Rounds && !w.failed.Load(); tried++ {
 			if tried == 20*s.Rounds {
 				w.violation("this run proves nothing: in only %d of %d rounds, %s", done, tried, s.Shows)
@@ -40,6 +41,10 @@ func (s Scenario) Run(t *testing.T, seed uint64) Outcome {
 			}
 		}
 	})
+	if len(o.Violations) == 0 && o.Verdict.Result == history.Undecided {
+		o.Violations = []string{"this run proves nothing: " + o.Verdict.String()}
+	}
+	return o
 }
 
 func (s Scenario) plan(rng *rand.Rand) plan {
@@ -48,7 +53,8 @@ func (s Scenario) plan(rng *rand.Rand) plan {
 		duration:  10 * time.Minute, // only a limit for the clients' patience
 		network:   quality{delay: 200 * time.Microsecond, jitter: 600 * time.Microsecond},
 		diskDelay: 500 * time.Microsecond, aftermath: 500 * time.Millisecond, memTable: 256 << 10, usesRPC: true,
-		limits: raft.Config{CacheBytes: pick(rng, 1000, 0)},
+		checkTimeout: 3 * time.Minute,
+		limits:       raft.Config{CacheBytes: pick(rng, 1000, 0)},
 	}
 	if s.adjust != nil {
 		s.adjust(&p)

@@ -59,10 +59,13 @@ func (w *world) search() {
 	for end := time.Now().Add(w.plan.duration); time.Now().Before(end) && !w.failed.Load(); {
 		w.load.quiet.Store(w.below(4) == 0) // some shortcuts apply only in an idle cluster
 		f := w.plan.faults[w.below(len(w.plan.faults))]
-		if w.below(4) > 0 {
+		switch n, p := w.below(6), w.victim(); {
+		case n < 4:
 			c := causes[w.below(len(causes))]
 			w.strikeAt(c.event, f, c.cause)
-		} else if p := w.victim(); p != nil {
+		case n < 5:
+			w.holdMessage()
+		case p != nil:
 			w.strike(p, f)
 		}
 		// Sometimes the next fault strikes a cluster that has not recovered.

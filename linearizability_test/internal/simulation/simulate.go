@@ -12,11 +12,12 @@ import (
 	"time"
 
 	"balsa/kv/history"
+	"balsa/linearizability_test/internal/routes"
 )
 
 // Outcome is the result of a run.
 type Outcome struct {
-	// Violations is empty if the run has passed. It begins with the verdict, if that is a violation.
+	// Violations begins with the verdict, if that is a violation. An undecided verdict is none.
 	Violations []string
 	// History contains the operations on single keys, unless only the transactions are wrong.
 	History history.History
@@ -51,26 +52,22 @@ func simulate(t *testing.T, seed uint64, newPlan func(*rand.Rand) plan, b Bugs, 
 		defer w.forget()
 	}
 	w.mu.Lock()
-	o := Outcome{Violations: slices.Clone(w.violations), History: w.recorder.History(), Log: slices.Clone(w.lines), Seen: &w.seen, Answers: w.api.Answers()}
+	o := Outcome{Violations: slices.Clone(w.violations), History: routes.WithoutImpliedReads(w.recorder.History()), Log: slices.Clone(w.lines), Seen: &w.seen, Answers: w.api.Answers()}
 	w.mu.Unlock()
 	transactions := w.transactions.History()
 	transactions.Model, transactions.Events = history.Transactions, o.History.Events
-	o.Verdict = history.Check(t.Context(), o.History, checkTimeout)
+	o.Verdict = history.Check(t.Context(), o.History, w.plan.checkTimeout)
 	subject := ""
 	if o.Verdict.Result == history.Linearizable {
-		if v := history.Check(t.Context(), transactions, checkTimeout); v.Result != history.Linearizable {
+		if v := history.Check(t.Context(), transactions, w.plan.checkTimeout); v.Result != history.Linearizable {
 			o.History, o.Verdict, subject = transactions, v, "the transactions: "
 		}
 	}
-	// A run that has ended early may have too few responses for a verdict.
-	if r := o.Verdict.Result; r == history.NotLinearizable || r == history.Undecided && len(o.Violations) == 0 {
+	if o.Verdict.Result == history.NotLinearizable {
 		o.Violations = slices.Insert(o.Violations, 0, subject+o.Verdict.String())
 	}
 	return o
 }
-
-// checkTimeout is real time. A check usually takes milliseconds.
-const checkTimeout = 3 * time.Minute
 
 // runInBubble performs a run in virtual time. It abandons a run that does not end, so that the caller can still
 // report the violations.

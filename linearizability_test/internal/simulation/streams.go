@@ -58,11 +58,11 @@ func (n *network) stream(c *connection, from *process, to raft.NodeID, source, d
 		for {
 			size, err := source.Read(buffer)
 			if err != nil {
-				segments <- n.newSegment(to, nil)
+				segments <- n.newSegment(link{from.id, to}, nil)
 				return
 			}
 			if size > 0 && !from.stopped.Load() {
-				segments <- n.newSegment(to, bytes.Clone(buffer[:size]))
+				segments <- n.newSegment(link{from.id, to}, bytes.Clone(buffer[:size]))
 			}
 		}
 	})
@@ -77,13 +77,13 @@ func (n *network) stream(c *connection, from *process, to raft.NodeID, source, d
 	})
 }
 
-func (n *network) newSegment(to raft.NodeID, data []byte) segment {
+func (n *network) newSegment(l link, data []byte) segment {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if data != nil && n.rng.Float64() < n.flips {
 		data[n.rng.IntN(len(data))] ^= 1 << n.rng.IntN(8)
 	}
-	return segment{data, nextStep(time.Now().Add(n.delay + n.upTo(n.jitter) + n.lag[to]))}
+	return segment{data, nextStep(n.departure(l).Add(n.delay + n.upTo(n.jitter) + n.lag[l.to]))}
 }
 
 // awaitArrival waits until a segment has crossed the link. It returns false if the connection breaks.

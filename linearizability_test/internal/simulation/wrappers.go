@@ -85,6 +85,11 @@ func (t transportOf) Send(messages []raft.Message) {
 	for t.p.paused.Load() && !t.p.stopping.Load() && !t.p.w.healing.Load() {
 		time.Sleep(time.Millisecond)
 	}
+	for _, m := range messages {
+		if hook := t.p.w.beforeSend.Load(); hook != nil {
+			(*hook)(m)
+		}
+	}
 	t.Transport.Send(messages)
 	for _, m := range messages {
 		t.p.w.checker.sent(t.p, m)
