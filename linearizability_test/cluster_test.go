@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"balsa/api/client"
 	"balsa/api/load"
 	"balsa/linearizability_test/testcluster"
 )
@@ -157,6 +158,16 @@ func (c *cluster) addresses() []string {
 	var all []string
 	for _, p := range c.nodes {
 		all = append(all, p.address())
+	}
+	return all
+}
+
+// newClient returns a client of all nodes.
+func (c *cluster) newClient() *client.Client {
+	c.t.Helper()
+	all, err := client.New(client.Config{Addresses: c.addresses(), TLS: secrets.client, Token: secrets.token})
+	if err != nil {
+		c.t.Fatal(err)
 	}
 	return all
 }

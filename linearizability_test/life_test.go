@@ -14,10 +14,10 @@ import (
 var lifeNemeses = []combination{
 	{workload: "mixed", quick: true, nemesis: lifeOf("life of three founders", 3, 3, func(l *life) {
 		steps := []func(){
-			func() { l.outage(stopped, keptRunning) },
-			func() { l.outage(stopped, stopped) },
-			func() { l.outage(cutOff, powerLost) },
-			func() { l.outage(killed, diskLost) },
+			func() { l.outage(l.waitForLeader(), stopped, keptRunning) },
+			func() { l.outage(l.anyVoter(), stopped, stopped) },
+			func() { l.outage(l.anyVoter(), cutOff, powerLost) },
+			func() { l.outage(l.anyVoter(), killed, diskLost) },
 			l.recallLeader,
 			func() { l.grow(); l.replaceVoter() },
 		}
@@ -30,7 +30,7 @@ var lifeNemeses = []combination{
 		l.restartAlone(powerLost)
 		l.grow()
 		l.promote(l.learners()...)
-		l.outage(cutOff, powerLost)
+		l.outage(l.nodes[0], stopped, powerLost) // the founder returns with its settings for a cluster of one
 	})},
 }
 
@@ -74,6 +74,12 @@ func lifeOf(name string, founders, newcomers int, live func(*life)) nemesis {
 			live(&life{s, slices.Clone(s.nodes[:founders]), s.newSample()})
 		},
 	}
+}
+
+func (l *life) anyVoter() *process { return l.voters[l.rng.IntN(len(l.voters))] }
+
+func (l *life) votersBesides(p *process) []*process {
+	return slices.DeleteFunc(slices.Clone(l.voters), func(voter *process) bool { return voter == p })
 }
 
 // ending is a way in which nodes go away.
@@ -122,9 +128,9 @@ func (l *life) resume(p *process) {
 
 // outage lets one voter miss some writes, and then ends the other two. They return in the worst order: first the
 // one that is behind, which must answer nothing alone, and then one that has the only copy of these writes.
-func (l *life) outage(first, rest ending) {
-	l.rng.Shuffle(len(l.voters), func(i, j int) { l.voters[i], l.voters[j] = l.voters[j], l.voters[i] })
-	behind, holder, last := l.voters[0], l.voters[1], l.voters[2]
+func (l *life) outage(behind *process, first, rest ending) {
+	others, i := l.votersBesides(behind), l.rng.IntN(2)
+	holder, last := others[i], others[1-i]
 	l.sample.change()
 	l.sample.ask(behind)
 	l.end(first, behind)
@@ -159,7 +165,7 @@ func (l *life) outage(first, rest ending) {
 func (l *life) recallLeader() {
 	first := l.waitForLeader()
 	l.sample.ask(first)
-	l.makeLeader(l.voters[slices.IndexFunc(l.voters, func(p *process) bool { return p != first })])
+	l.makeLeader(l.votersBesides(first)[0])
 	l.sample.change()
 	l.makeLeader(first)
 	l.sample.ask(first)
@@ -203,13 +209,18 @@ func (l *life) waitFor(goal string, isReached func() bool) {
 	}
 }
 
-// grow starts all new nodes at the same time. They must join the cluster, although they could found another.
+// grow starts all new nodes at the same time. At first, only gossip connects them with the members, so they have
+// time to found another cluster. They must wait instead, and join this one.
 func (l *life) grow() {
 	newcomers := l.others(l.voters...)
 	l.fault("new", newcomers...)()
+	l.split(l.voters, newcomers)
 	for _, p := range newcomers {
 		p.start()
 	}
+	l.sample.ask(newcomers...)
+	load.Pause(l.t.Context(), 300*time.Millisecond)
+	l.links.heal()
 	for _, p := range newcomers {
 		l.waitUntilAnswers(p)
 		if ours, its := l.voters[0].client.ClusterID(), l.clusterOf(p); its != ours {
@@ -252,7 +263,7 @@ func (l *life) replaceVoter() {
 	l.end(stopped, old)
 	l.promote(l.learners()[0])
 	l.remove(old)
-	l.voters = slices.DeleteFunc(l.voters, func(p *process) bool { return p == old })
+	l.voters = l.votersBesides(old)
 	l.sample.change()
 	l.resume(old)
 	old.kill() // unless it has learned of its removal, and has exited

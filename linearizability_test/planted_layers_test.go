@@ -1,22 +1,28 @@
 package linearizability_test
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"testing"
 
 	"balsa/linearizability_test/level"
 	"balsa/raft/mutants"
 )
 
+// plantedBug is a bug that a part of the command for CI must find.
+type plantedBug struct {
+	test     string // a pattern for -run
+	expected string // a pattern for its log
+	bug      mutants.Mutant
+}
+
 // plantedInLayers lists tempting optimizations in each layer, with a scenario in virtual time that must show a
 // client's wrong answer.
-var plantedInLayers = []struct {
-	scenario string
-	bug      mutants.Mutant
-}{
-	{"leader_misses_its_transfer", mutants.Mutant{
+var plantedInLayers = []plantedBug{
+	{"HoldInVirtualTime/^leader_misses_its_transfer$", contradiction, mutants.Mutant{
 		Name: "read-trusts-recent-replies", File: "raft/read.go",
 		Old: `	c.reads.waiting = append(c.reads.waiting, read{id, c.id})`,
 		New: `	if term, _ := c.log.term(c.commitIndex); term == c.currentTerm && c.now-c.lastContact() <= 1 {
@@ -25,7 +31,7 @@ var plantedInLayers = []struct {
 	}
 	c.reads.waiting = append(c.reads.waiting, read{id, c.id})`,
 	}},
-	{"slow_node", mutants.Mutant{
+	{"HoldInVirtualTime/^slow_node$", contradiction, mutants.Mutant{
 		Name: "read-joins-earlier-request", File: "raft/node/reads.go",
 		Old: `	r.nextID++`,
 		New: `	if waiters, ok := r.requested[r.nextID]; ok {
@@ -34,14 +40,14 @@ var plantedInLayers = []struct {
 	}
 	r.nextID++`,
 	}},
-	{"power_fails_everywhere", mutants.Mutant{
+	{"HoldInVirtualTime/^power_fails_everywhere$", contradiction, mutants.Mutant{
 		Name: "follower-replies-before-sync", File: "raft/node/pipeline.go",
 		Old: `	if len(writes) > 0 {`,
 		New: `	n.cfg.Transport.Send(saved.toPeers)
 	saved.toPeers = nil
 	if len(writes) > 0 {`,
 	}},
-	{"power_fails_everywhere", mutants.Mutant{
+	{"HoldInVirtualTime/^power_fails_everywhere$", contradiction, mutants.Mutant{
 		Name: "one-sync-in-20-ms", File: "raft/logstore/save.go",
 		Old: `s.commit(pebble.Sync)`,
 		New: `s.commit(&pebble.WriteOptions{Sync: s.syncIsDue()})`,
@@ -59,17 +65,17 @@ func (s *Store) syncIsDue() bool {
 
 // Save applies all`},
 	}},
-	{"snapshot", mutants.Mutant{
+	{"HoldInVirtualTime/^snapshot$", contradiction, mutants.Mutant{
 		Name: "snapshot-keeps-deleted-keys", File: "kv/install.go",
 		Old: `_, err := s.db.IngestAndExcise(context.Background(), tables, nil, nil, allKeys)`,
 		New: `err := s.db.Ingest(context.Background(), tables)`,
 	}},
-	{"connections_break", mutants.Mutant{
+	{"HoldInVirtualTime/^connections_break$", contradiction, mutants.Mutant{
 		Name: "lost-command-counts-as-unsent", File: "rpc/forward.go",
 		Old: `	return nil, true, lostAfterSending(c.reason())`,
 		New: `	return nil, false, lostAfterSending(c.reason())`,
 	}},
-	{"leader_cut_off_with_a_follower", mutants.Mutant{
+	{"HoldInVirtualTime/^leader_cut_off_with_a_follower$", contradiction, mutants.Mutant{
 		Name: "leader-reads-own-state", File: "api/text.go",
 		Old: `	item, found, err := r.store.LinearizableGet(ctx, []byte(r.key))`,
 		New: `	if h.config.Leader != nil && h.config.Leader() == h.config.NodeID {
@@ -79,27 +85,32 @@ func (s *Store) syncIsDue() bool {
 	}},
 }
 
-// The scenarios run inside the test binary, so each bug needs a binary of its own.
-func TestScenariosFindPlantedBugs(t *testing.T) {
+// The nodes in virtual time run inside the test binary, so each bug needs a binary of its own.
+func TestCommandFindsPlantedBugs(t *testing.T) {
 	level.Night(t)
-	for _, p := range plantedInLayers {
+	for _, p := range slices.Concat(plantedInLayers, plantedForSearch) {
 		t.Run(p.bug.Name, func(t *testing.T) {
 			runner := &mutants.Runner{Root: moduleRoot(t), Dir: t.TempDir(), Timeout: mutants.CheckTimeout}
-			program, err := runner.Build(&p.bug, "linearizability_test")
+			overlay, err := runner.Overlay(p.bug)
 			if err != nil {
 				t.Fatal(err)
 			}
-			const maxRuns = 30
+			program, err := runner.BuildWith(overlay, p.bug.Name, "linearizability_test")
+			if err != nil {
+				t.Fatal(err)
+			}
+			const maxRuns = 10
 			var log []byte
 			for run := 1; run <= maxRuns; run++ {
-				command := exec.CommandContext(t.Context(), program.Path(), "-test.timeout=5m", "-fresh", "-test.run=InVirtualTime/^"+p.scenario+"$")
-				command.Env = append(os.Environ(), "TMPDIR="+runner.Dir) // for the files of a failed run
-				if log, err = command.CombinedOutput(); err != nil && regexp.MustCompile(contradiction).Match(log) {
-					t.Logf("found in run %d:\n%s", run, log)
+				command := exec.CommandContext(t.Context(), program.Path(), "-test.timeout=5m", "-test.run="+p.test, fmt.Sprint("-fresh=", run > 1))
+				// The binary builds the real nodes, and keeps the files of a failed run.
+				command.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -overlay="+overlay, "TMPDIR="+runner.Dir)
+				if log, err = command.CombinedOutput(); err != nil && regexp.MustCompile(p.expected).Match(log) {
+					t.Logf("found in run %d:\n%.2000s", run, log)
 					return
 				}
 			}
-			t.Errorf("none of %d runs shows a contradiction; the last one:\n%s", maxRuns, log)
+			t.Errorf("none of %d runs shows %q; the last one:\n%s", maxRuns, p.expected, log)
 		})
 	}
 }

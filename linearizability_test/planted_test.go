@@ -107,15 +107,15 @@ func mutantNamed(name string) mutants.Mutant {
 	return all[slices.IndexFunc(all, func(m mutants.Mutant) bool { return m.Name == name })]
 }
 
-// Most of the bugs are built only at night, long after a change has outdated them.
-// This test reads source code instead of judging behaviour, so a tester's run of this package skips it.
+// Most of the bugs are built only at night, long after a change has outdated them. The first level skips this
+// test, because it must judge only the behaviour of a fork.
 func TestPlantedBugsMatchTheCode(t *testing.T) {
 	level.CI(t)
 	var bugs []mutants.Mutant
 	for _, p := range planted {
 		bugs = append(bugs, p.bug)
 	}
-	for _, p := range plantedInLayers {
+	for _, p := range slices.Concat(plantedInLayers, plantedForSearch) {
 		bugs = append(bugs, p.bug)
 	}
 	for _, bug := range bugs {

@@ -30,7 +30,7 @@ type routeClients struct {
 	wrong atomic.Pointer[error]
 }
 
-// startRouteClients starts two clients for each node, of which one only reads.
+// startRouteClients starts two clients for each node, of which one only reads, and one that lists keys on all.
 func (s *testRun) startRouteClients(seed uint64) *routeClients {
 	r := &routeClients{
 		recorder: s.run.Recorder().Sibling(), events: s.run.Recorder(),
@@ -46,6 +46,13 @@ func (s *testRun) startRouteClients(seed uint64) *routeClients {
 		n := r.endpoint(p)
 		r.running.Go(func() { r.use(r.ctx, n, rand.New(rand.NewPCG(seed, uint64(i))), i < len(s.nodes)) })
 	}
+	lister := s.newClient()
+	r.running.Go(func() {
+		defer lister.Close()
+		for rng := rand.New(rand.NewPCG(seed, 0)); r.ctx.Err() == nil; load.Pause(r.ctx, 20*time.Millisecond) {
+			r.ListExactly(r.ctx, lister, r.RandomKey(rng, 1))
+		}
+	})
 	return r
 }
 

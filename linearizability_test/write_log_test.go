@@ -22,10 +22,7 @@ type writeLog struct {
 
 func (c *cluster) startWriteLog() *writeLog {
 	c.t.Helper()
-	all, err := client.New(client.Config{Addresses: c.addresses(), TLS: secrets.client, Token: secrets.token})
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	all := c.newClient()
 	l := &writeLog{client: all, acknowledged: map[string]uint64{}}
 	ctx, stop := context.WithCancel(c.t.Context())
 	l.stop = stop
@@ -59,7 +56,7 @@ func (l *writeLog) check(ctx context.Context, c *cluster) error {
 		}
 		// A node answers a list from its own state, once it has caught up.
 		items := map[string]client.Item{}
-		for item, err := range p.client.All(ctx, []byte("write-log/"), client.ListOptions{}) {
+		for item, err := range p.client.All(ctx, []byte("write-log/"), client.ListOptions{Limit: 200}) {
 			if err != nil {
 				return fmt.Errorf("n%d does not list the acknowledged writes: %w", p.ID, err)
 			}

@@ -1,8 +1,10 @@
 package routes
 
 import (
+	"context"
 	"fmt"
 
+	"balsa/api/client"
 	"balsa/api/wire"
 	"balsa/kv/history"
 )
@@ -18,16 +20,37 @@ type listed struct {
 
 // listing is the latest list that has shown it.
 type listing struct {
-	node, revision uint64
+	source   string
+	revision uint64
+}
+
+func (vs *versions) addListed(l listed, in listing) {
+	vs.mu.Lock()
+	defer vs.mu.Unlock()
+	if in.revision > vs.listed[l].revision {
+		vs.listed[l] = in
+	}
 }
 
 func (vs *versions) addPage(n Node, page wire.Page) {
-	vs.mu.Lock()
-	defer vs.mu.Unlock()
 	for _, item := range page.Items {
-		if l := (listed{history.Text(item.Key), item.Revision}); page.Revision > vs.listed[l].revision {
-			vs.listed[l] = listing{n.ID, page.Revision}
+		vs.addListed(listed{history.Text(item.Key), item.Revision}, listing{fmt.Sprintf("n%d (GET /api/kv)", n.ID), page.Revision})
+	}
+}
+
+// ListExactly lets the Go client list a key and its neighbors, with one key on each page. The result must be
+// the state at one revision, which is at least that of its newest key.
+func (cs *Clients) ListExactly(ctx context.Context, c *client.Client, key history.Text) {
+	var items []client.Item
+	in := listing{source: "the Go client (All with Exact)"}
+	for item, err := range c.All(ctx, []byte(key[:len(key)-1]), client.ListOptions{Exact: true, Limit: 1}) {
+		if err != nil {
+			return
 		}
+		items, in.revision = append(items, item), max(in.revision, item.Revision)
+	}
+	for _, item := range items {
+		cs.known.addListed(listed{history.Text(item.Key), item.Revision}, in)
 	}
 }
 
@@ -39,8 +62,8 @@ func (cs *Clients) CheckLists() error {
 	defer vs.mu.Unlock()
 	for l, in := range vs.listed {
 		if next, _ := vs.search(l.key, l.revision+1); next < len(vs.ofKey[l.key]) && vs.ofKey[l.key][next].index <= in.revision {
-			return fmt.Errorf("n%d (GET /api/kv): a list at revision %d has %q of revision %d, although the key was changed at revision %d",
-				in.node, in.revision, l.key, l.revision, vs.ofKey[l.key][next].index)
+			return fmt.Errorf("%s: a list at revision %d has %q of revision %d, although the key was changed at revision %d",
+				in.source, in.revision, l.key, l.revision, vs.ofKey[l.key][next].index)
 		}
 	}
 	return nil

@@ -94,6 +94,9 @@ func (in inbound) OfferSnapshot(ctx context.Context, offer node.SnapshotOffer) (
 
 func (in inbound) SnapshotChunk(ctx context.Context, id node.SnapshotID, chunk node.Chunk) error {
 	err := in.p.node.SnapshotChunk(ctx, id, chunk)
+	if sender := in.p.w.leader(); sender != nil && !chunk.Last {
+		in.p.w.happens(sender, sendsSnapshot)
+	}
 	if w := in.p.w; w.net.breaksNow() {
 		w.seen.brokenSnapshots.Add(1)
 		w.net.reset(in.p.id)

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"context"
 	"time"
 
 	"balsa/raft"
@@ -23,6 +24,7 @@ const (
 	answersWrite        event = "has answered a write"
 	replacesEntries     event = "has replaced entries"
 	storesConfiguration event = "has stored a configuration"
+	sendsSnapshot       event = "has sent a part of a snapshot"
 	installsSnapshot    event = "has installed a snapshot"
 	starts              event = "has started"
 )
@@ -43,6 +45,7 @@ var causes = []struct {
 	{answersWrite, (*world).disturbLeader},
 	{replacesEntries, (*world).recallLeader},
 	{storesConfiguration, (*world).membersChange},
+	{sendsSnapshot, (*world).leaveFarBehind},
 	{installsSnapshot, (*world).leaveBehind},
 	{starts, (*world).restart},
 }
@@ -62,6 +65,9 @@ func (w *world) search() {
 		switch n, p := w.below(6), w.victim(); {
 		case n < 4:
 			c := causes[w.below(len(causes))]
+			if (c.event == elected || c.event == electedAgain) && w.below(2) == 0 {
+				f = (*world).inMinority // a new leader knows least about its followers, and must commit nothing
+			}
 			w.strikeAt(c.event, f, c.cause)
 		case n < 5:
 			w.holdMessage()
@@ -140,21 +146,24 @@ func (w *world) disturbLeader() {
 // recallLeader lets a leader lose entries, and then makes it lead again. It must have forgotten what it knew about
 // its followers and their logs.
 func (w *world) recallLeader() {
-	former := w.leader()
+	former := w.leaderSoon(raft.None)
 	if former == nil {
 		return
 	}
 	w.load.quiet.Store(w.below(4) > 0) // then the log that replaces its entries is shorter
 	minority := w.minorityWith(former)
 	w.cutOff(minority...)
-	for range 1 + w.below(6) {
-		w.sendSome(former)
+	for range w.below(40) {
+		w.clients.Go(func() {
+			// If their clients still waited, the server would repeat these writes in the next term.
+			ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
+			defer cancel()
+			_, _ = former.store.Put(ctx, []byte("abandoned"), nil)
+		})
 	}
+	w.sendSome(former)
 	suspect(former, w.running())
-	var successor *process
-	for end := time.Now().Add(time.Second); successor == nil && time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
-		successor = w.leaderBesides(former.id)()
-	}
+	successor := w.leaderSoon(former.id)
 	if successor == nil {
 		return
 	}
@@ -162,6 +171,16 @@ func (w *world) recallLeader() {
 	time.Sleep(100 * time.Millisecond)
 	w.recalled.Store(former)
 	w.askForTransfer(successor, former.id)
+}
+
+// leaderSoon waits briefly for a leader besides one server. It returns nil if there is none.
+func (w *world) leaderSoon(besides raft.NodeID) *process {
+	for end := time.Now().Add(time.Second); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+		if leader := w.leaderBesides(besides)(); leader != nil {
+			return leader
+		}
+	}
+	return nil
 }
 
 // leaveBehind keeps a server away while the others write more than their logs keep.
@@ -173,6 +192,19 @@ func (w *world) leaveBehind() {
 		time.Sleep(500 * time.Millisecond)
 		w.cutOff()
 	}
+}
+
+// leaveFarBehind also makes the state so large that a snapshot has several parts. That is slow, so only some runs
+// do it.
+func (w *world) leaveFarBehind() {
+	if leader := w.leader(); leader != nil && w.plan.largeValue > 1000 && w.enlarged.CompareAndSwap(false, true) {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		for _, key := range []string{"large/1", "large/2", "large/3"} {
+			_, _ = leader.store.Put(ctx, []byte(key), make([]byte, 140_000)) // without them, the event does not happen
+		}
+	}
+	w.leaveBehind()
 }
 
 func (w *world) restart() {

@@ -47,6 +47,7 @@ type world struct {
 	// aim is the next fault of a random run, and recalled the former leader that was asked to lead again.
 	aim      atomic.Pointer[aim]
 	recalled atomic.Pointer[process]
+	enlarged atomic.Bool // see leaveFarBehind
 	// beforeSend, if it is set, is called for each Raft message of any server.
 	beforeSend atomic.Pointer[func(raft.Message)]
 

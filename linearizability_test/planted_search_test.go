@@ -1,0 +1,123 @@
+package linearizability_test
+
+import "balsa/raft/mutants"
+
+const (
+	randomFaults  = "RandomFaultsInVirtualTime"
+	threeFounders = "During/life_of_three_founders"
+	oneFounder    = "During/life_of_one_founder"
+	tooFewCopies  = "before a majority has stored it"
+)
+
+// plantedForSearch lists bugs that need random faults or real processes. Most follow the report of a bug in another store.
+var plantedForSearch = []plantedBug{
+	{randomFaults, tooFewCopies + "|" + contradiction, mutants.Mutant{
+		Name: "only-member-answers-before-sync", File: "raft/node/pipeline.go",
+		Old: `	if len(writes) > 0 {`,
+		New: `	if _, c := n.Configuration(); len(writes) > 0 && len(c.Members) == 1 {
+		n.inbox.written(writes[len(writes)-1].ID, nil)
+	}
+	if len(writes) > 0 {`,
+	}},
+	{randomFaults, tooFewCopies, keepsMatchIndex},
+	{"RaftKeepsItsInvariants", "Match Index|broken invariant: match", keepsMatchIndex},
+	{randomFaults, contradiction, mutants.Mutant{
+		Name: "read-reuses-free-id", Source: "etcd-io/etcd#20418", File: "raft/node/reads.go",
+		Old: `	r.nextID++
+	r.requested[r.nextID] = r.queued
+	r.queued = nil
+	core.ReadIndex(r.nextID)`,
+		New: `	id := r.nextID
+	for r.requested[id] != nil {
+		id++
+	}
+	r.requested[id] = r.queued
+	r.queued = nil
+	core.ReadIndex(id)`,
+	}},
+	{randomFaults, "but a replay of the log leads to", mutants.Mutant{
+		Name: "snapshot-continued-with-another", File: "kv/receive.go",
+		Old: `	left := r.resumable`,
+		New: `	if k := r.sink; k != nil && !k.complete && string(k.position.After) < string(appliedKey) {
+		k.snapshot, k.size = offer.Snapshot, offer.Size
+		return k, nil
+	}
+	left := r.resumable`,
+	}},
+	{randomFaults, "a list at revision", mutants.Mutant{
+		Name: "list-names-later-revision", File: "kv/list.go",
+		Old: `	return page, nil`,
+		New: `	latest, _ := s.Applied()
+	page.Revision = max(page.Revision, uint64(latest.Index))
+	return page, nil`,
+	}},
+	{"SyncsReachTheDisk", "synced bytes", mutants.Mutant{
+		Name: "file-system-skips-syncs", File: "gossip/internal/disk/files.go",
+		Old: `func (f file) SyncData() error { return f.synced(f.File.SyncData()) }`,
+		New: `func (f file) SyncData() error {
+	if f.disk.untilCheck.Load()%4 != 0 {
+		return nil
+	}
+	return f.synced(f.File.SyncData())
+}`,
+	}},
+	{threeFounders, "not linearizable|belongs to cluster", mutants.Mutant{
+		Name: "new-nodes-found-second-cluster", File: "gossip/bootstrap/assess.go",
+		Old: `			a.bootstrapped = append(a.bootstrapped, s)`,
+		New: ``,
+	}},
+	{oneFounder, "not linearizable", mutants.Mutant{
+		Name: "founder-restarts-alone", Source: "seaweedfs/seaweedfs#10880", File: "gossip/cluster/bootstrap.go",
+		Old: `	if !alone {
+		return nil
+	}`,
+		New: `	if old, _ := s.configuration(); !alone && len(s.cfg.Seeds) == 0 && len(old.Voters()) > 1 {
+		self, _ := old.Member(s.cfg.ID)
+		hard, log, _ := s.logStore.State()
+		hard = raft.HardState{CurrentTerm: hard.CurrentTerm + 1}
+		e := raft.NewEntry(raft.EntryID{Term: hard.CurrentTerm, Index: log.Last + 1}, raft.EntryConfiguration, raft.Configuration{Members: []raft.Member{self}}.Encode())
+		_ = s.logStore.Save([]raft.Write{{HardState: hard, Marker: e.ID(), Entries: []raft.Entry{e}}})
+		return s.join()
+	}
+	if !alone {
+		return nil
+	}`,
+	}},
+	{threeFounders, "not linearizable", mutants.Mutant{
+		Name: "reads-own-state-after-restart", File: "cmd/balsa/internal/server/damaged_read.go",
+		Old: `	item, found, err := s.Store.LinearizableGet(ctx, key)`,
+		New: `	if item, found, err := s.Store.Get(key); found && !s.server.heardLeader.Load() {
+		return item, found, err
+	}
+	item, found, err := s.Store.LinearizableGet(ctx, key)`,
+	}},
+	{threeFounders, "a watch of the Go client", mutants.Mutant{
+		Name: "idle-watch-resumes-at-present", Source: "etcd-io/etcd#4564", File: "api/client/watch.go",
+		Old: `		w.after = changes.Revision
+		update := updateOf(changes)`,
+		New: `		if len(changes.Changes) > 0 {
+			w.after = changes.Revision
+		}
+		update := updateOf(changes)`,
+	}},
+	{threeFounders, "not linearizable|no client made the change", mutants.Mutant{
+		Name: "retry-hides-unknown-outcome", File: "api/client/do.go",
+		Old: `cmp.Or(lost, reason, err)`,
+		New: `cmp.Or(reason, lost, err)`,
+	}},
+}
+
+var keepsMatchIndex = mutants.Mutant{
+	Name: "leader-keeps-match-index", File: "raft/leader.go",
+	Old: `		c.peers[id] = newProgress(c.log.last, c.now)`,
+	New: `		c.peers[id] = newProgress(c.log.last, c.now)
+		if former, ok := formerPeers.Swap([2]any{c, id}, c.peers[id]); ok {
+			c.peers[id].match = former.(*progress).match
+		}`,
+	Also: &mutants.Edit{Old: `import "cmp"`, New: `import (
+	"cmp"
+	"sync"
+)
+
+var formerPeers sync.Map`},
+}
