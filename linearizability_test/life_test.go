@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"balsa/api/load"
+	"balsa/kv/history"
+	"balsa/linearizability_test/internal/routes"
 )
 
 // lifeNemeses put real processes through the life of a cluster: it is founded, stopped, restarted and enlarged, and
@@ -189,10 +191,14 @@ func (l *life) restartAlone(how ending) {
 	l.sample.ask(l.voters...)
 }
 
-// waitUntilAnswers asks a node for the sample until it has answered.
+// waitUntilAnswers asks a node for the sample as soon as it answers reads.
 func (l *life) waitUntilAnswers(p *process) {
 	l.t.Helper()
-	l.waitFor(fmt.Sprintf("n%d to answer reads", p.ID), func() bool { return l.sample.ask(p) })
+	l.waitFor(fmt.Sprintf("n%d to answer reads", p.ID), func() bool {
+		read := history.Input{Kind: history.Get, Key: sampleKeys[0]}
+		return l.routes.do(l.t.Context(), l.routes.endpoint(p), routes.RandomRoute(l.rng, read.Kind), read).Outcome == history.OK
+	})
+	l.sample.ask(p)
 }
 
 func (l *life) waitFor(goal string, isReached func() bool) {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"iter"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"balsa/api/client"
@@ -73,31 +72,24 @@ func (s *sample) watch() {
 	}
 }
 
-// ask waits until nodes listen, and reads the keys from them through every route. It reports whether all have
-// answered some of the reads.
-func (s *sample) ask(nodes ...*process) (answered bool) {
-	answered = true
+// ask waits until nodes listen, and reads the keys from them through every route. They need not answer.
+func (s *sample) ask(nodes ...*process) {
+	var reads sync.WaitGroup
+	defer reads.Wait()
 	for _, p := range nodes {
-		n := s.routes.endpoint(p)
-		n.Timeout = readTimeout
 		for end := time.Now().Add(readyTimeout); p.Running() && time.Now().Before(end); load.Pause(s.t.Context(), 5*time.Millisecond) {
 			if status, err := p.status(s.t.Context()); err == nil && status.State != "starting" {
 				break
 			}
 		}
-		var reads sync.WaitGroup
-		var hasAnswered atomic.Bool
+		n := s.routes.endpoint(p)
+		n.Timeout = readTimeout
 		for _, route := range routes.For(history.Get) {
 			reads.Go(func() {
 				for _, key := range sampleKeys {
-					if s.routes.do(s.t.Context(), n, route, history.Input{Kind: history.Get, Key: key}).Outcome == history.OK {
-						hasAnswered.Store(true)
-					}
+					s.routes.do(s.t.Context(), n, route, history.Input{Kind: history.Get, Key: key})
 				}
 			})
 		}
-		reads.Wait()
-		answered = answered && hasAnswered.Load()
 	}
-	return answered
 }
