@@ -43,6 +43,8 @@ func TestGuaranteesHoldInVirtualTime(t *testing.T) {
 // The scenarios find what they were written for. These runs search for other situations: their seeds choose the
 // size of the cluster, the faults, and the events at which the faults strike. The order of goroutines differs
 // from run to run, so only package simulated demands that certain things happen.
+//
+// Faults 12 and 36.
 func TestRandomFaultsInVirtualTime(t *testing.T) {
 	var seen simulation.Coverage
 	gcPercent := debug.SetGCPercent(400) // the runs have small heaps, and allocate much

@@ -7,18 +7,19 @@
 // in-memory file system. The network passes bytes between goroutines. The clock is that of a
 // testing/synctest bubble, in which time jumps ahead as soon as all goroutines wait. A goroutine that
 // waits for a mutex does not count, so a run hangs if a server sleeps while it holds a contended one.
+// A channel belongs to one bubble, so the process also crashes if a server keeps channels in a global pool.
 //
 // There are two kinds of runs:
 //
 //   - A [Scenario] creates one situation on purpose, such as a leader that does not know of its successor.
 //     Its servers use package rpc.
-//   - [RandomFaults] searches for situations that nobody has thought of. Its network replaces package
-//     rpc, so that it can also lose, duplicate and reorder single messages.
+//   - [RandomFaults] searches for situations that nobody has thought of. In half of its runs, the network
+//     replaces package rpc, so that it can also lose, duplicate and reorder single messages.
 //
 // A seed determines the random choices, but not the order in which goroutines run. Therefore the same seed
 // may fail in one run and pass in the next.
 //
-// Porcupine checks the responses to clients, and checker.go checks the servers' logs and states. Some
+// Porcupine checks the responses to clients, and checker.go and copies.go check the servers. Some
 // clients check something themselves: that a repeated request takes effect only once (counter.go), and
 // that no key expires too early (expiry.go).
 //
@@ -28,5 +29,6 @@
 //	process.go         how a server is assembled, and how it crashes
 //	clients.go         the clients
 //	scenario_power.go  three scenarios; scenario.go and sample.go have their building blocks
-//	faults.go          the random faults
+//	search.go          how a random run aims its faults; late.go holds back messages
+//	faults.go          the random faults; operator.go has the actions of an operator
 package simulation
