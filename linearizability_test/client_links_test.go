@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// withBadClientLinks puts a proxy between each node and the Go clients. Now and then, it breaks a connection
-// before the response arrives, or delivers a request only after its client has given up. The clients must then
-// find out whether a write has happened, without repeating its effect.
+// withBadClientLinks puts a proxy between each node and the clients of the workload. Now and then, it breaks a
+// connection before the response arrives, or delivers a request only after its client has given up. The clients
+// must then find out whether a write has happened, without repeating its effect.
 func withBadClientLinks(c *cluster) {
 	for _, p := range c.nodes {
 		host, _, _ := net.SplitHostPort(p.API) // the node's certificate names it
@@ -18,7 +18,7 @@ func withBadClientLinks(c *cluster) {
 		if err != nil {
 			c.t.Fatal(err)
 		}
-		p.proxyAddress = l.Addr().String()
+		p.badAddress = l.Addr().String()
 		var carriers sync.WaitGroup
 		carriers.Go(func() {
 			for client, err := l.Accept(); err == nil; client, err = l.Accept() {

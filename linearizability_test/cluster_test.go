@@ -1,6 +1,7 @@
 package linearizability_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -157,7 +158,7 @@ func (c *cluster) others(but ...*process) []*process {
 func (c *cluster) addresses() []string {
 	var all []string
 	for _, p := range c.nodes {
-		all = append(all, p.address())
+		all = append(all, cmp.Or(p.badAddress, p.address()))
 	}
 	return all
 }

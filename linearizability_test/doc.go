@@ -24,7 +24,7 @@
 //
 // A run fails if a response is wrong, or if a node lacks an acknowledged write at the end. Above the first
 // level, it fails if no write succeeds for five seconds although a majority is healthy. It also fails if
-// it proves nothing: each nemesis specifies how many faults must occur while operations are in
+// it proves nothing: most nemeses specify how many faults must occur while operations are in
 // flight, how many of them must hit the leader, and how many elections must follow. A failed run
 // prints the operations that contradict each other, and where it keeps the history, its HTML timeline and
 // the logs of the nodes.

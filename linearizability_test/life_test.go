@@ -3,6 +3,7 @@ package linearizability_test
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"slices"
 	"time"
 
@@ -41,9 +42,12 @@ type life struct {
 	*testRun
 	voters []*process
 	sample *sample
+	// faultsEnd has a function for each fault from which the cluster has not recovered yet.
+	faultsEnd []func()
 }
 
-// lifeOf returns a nemesis that lives one life, however long that takes. New nodes have the settings of the founders.
+// lifeOf returns a nemesis that lives one life, however long that takes. The founders are the seeds of all
+// nodes. If there are several, new nodes also get their --bootstrap-expect.
 func lifeOf(name string, founders, newcomers int, live func(*life)) nemesis {
 	return nemesis{
 		name: name, nodes: founders, spares: newcomers, stopsMajority: true, maxRate: 800,
@@ -73,7 +77,7 @@ func lifeOf(name string, founders, newcomers int, live func(*life)) nemesis {
 			if founders == 1 {
 				s.nodes[0].Seeds = nil
 			}
-			live(&life{s, slices.Clone(s.nodes[:founders]), s.newSample()})
+			live(&life{testRun: s, voters: slices.Clone(s.nodes[:founders]), sample: s.newSample()})
 		},
 	}
 }
@@ -100,7 +104,10 @@ func (l *life) end(how ending, nodes ...*process) {
 	if how == keptRunning {
 		return
 	}
-	l.fault(string(how), nodes...)()
+	if how == stopped && runtime.GOOS == "windows" { // it has no SIGTERM
+		how = killed
+	}
+	l.faultsEnd = append(l.faultsEnd, l.fault(string(how), nodes...))
 	if how == powerLost {
 		cutPower(slices.DeleteFunc(slices.Clone(nodes), func(p *process) bool { return p.disk == nil }))
 	}
@@ -160,7 +167,7 @@ func (l *life) outage(behind *process, first, rest ending) {
 		l.waitUntilAnswers(behind)
 		l.resume(last)
 	}
-	l.waitReady()
+	l.waitUntilRecovered()
 }
 
 // recallLeader lets another voter lead during a change. The first leader then returns, without a restart.
@@ -176,8 +183,8 @@ func (l *life) recallLeader() {
 func (l *life) makeLeader(p *process) {
 	l.fault("asked to lead", p)()
 	l.waitFor(fmt.Sprintf("n%d to lead", p.ID), func() bool {
-		leader, _ := p.client.TransferLeadership(l.t.Context(), uint64(p.ID))
-		return leader == uint64(p.ID)
+		_, _ = p.client.TransferLeadership(l.t.Context(), uint64(p.ID)) // it also fails if the node leads already
+		return l.leader() == p
 	})
 }
 
@@ -187,8 +194,17 @@ func (l *life) restartAlone(how ending) {
 	l.sample.change()
 	l.end(how, l.voters[0])
 	l.resume(l.voters[0])
-	l.waitReady()
+	l.waitUntilRecovered()
 	l.sample.ask(l.voters...)
+}
+
+// waitUntilRecovered waits for all running nodes. The clients then read their old keys again.
+func (l *life) waitUntilRecovered() {
+	l.waitReady()
+	for _, end := range l.faultsEnd {
+		end()
+	}
+	l.faultsEnd = nil
 }
 
 // waitUntilAnswers asks a node for the sample as soon as it answers reads.
@@ -275,4 +291,5 @@ func (l *life) replaceVoter() {
 	old.kill() // unless it has learned of its removal, and has exited
 	l.sample.ask(l.learners()...)
 	l.end(killed, l.learners()[1:]...) // one suffices, and each costs time
+	l.waitUntilRecovered()
 }

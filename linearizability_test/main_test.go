@@ -36,6 +36,10 @@ func aloneAtNightUnless(t *testing.T, sample bool) {
 	level.Alone(t)
 }
 
+// isMaintainer reports that TEST_LEVEL was set, and not only implied by a flag. Only then do tests demand that
+// the source code still has the lines into which they plant bugs.
+var isMaintainer = os.Getenv("TEST_LEVEL") != ""
+
 // raiseLevel makes the flags of this package work without TEST_LEVEL, because testers have them in their CI.
 func raiseLevel(f *flag.Flag) {
 	switch {

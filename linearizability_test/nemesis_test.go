@@ -22,8 +22,8 @@ type nemesis struct {
 	flags  []string // for every node
 	// prepare can change the addresses and directories of the nodes before they start.
 	prepare func(*cluster)
-	// inject injects faults until ctx ends. When it returns, it has started every node again
-	// and removed all faults. It runs on the goroutine of the test.
+	// inject injects faults, usually until ctx ends. When it returns, it has started every voter
+	// again and removed all faults. It runs on the goroutine of the test.
 	inject func(ctx context.Context, s *testRun)
 	// required must be achieved by then. On a slow machine, inject runs longer.
 	required requirement

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"testing"
 
-	"balsa/linearizability_test/level"
 	"balsa/raft/mutants"
 )
 
@@ -107,10 +106,11 @@ func mutantNamed(name string) mutants.Mutant {
 	return all[slices.IndexFunc(all, func(m mutants.Mutant) bool { return m.Name == name })]
 }
 
-// Most of the bugs are built only at night, long after a change has outdated them. The first level skips this
-// test, because it must judge only the behaviour of a fork.
+// Most of the bugs are built only at night, long after a change has outdated them.
 func TestPlantedBugsMatchTheCode(t *testing.T) {
-	level.CI(t)
+	if !isMaintainer {
+		t.Skip("run it with: TEST_LEVEL=ci go test ./linearizability_test -run " + t.Name())
+	}
 	var bugs []mutants.Mutant
 	for _, p := range planted {
 		bugs = append(bugs, p.bug)
@@ -129,7 +129,7 @@ func TestPlantedBugsMatchTheCode(t *testing.T) {
 func TestPlantedBugsAreFound(t *testing.T) {
 	for _, p := range planted {
 		t.Run(p.bug.Name+"/"+p.workload, func(t *testing.T) {
-			aloneAtNightUnless(t, p.sample)
+			aloneAtNightUnless(t, p.sample && isMaintainer)
 			program := buildMutant(t, p.bug)
 			prepare := p.prepare
 			p.prepare = func(c *cluster) {

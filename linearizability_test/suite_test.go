@@ -39,6 +39,9 @@ var nightSuite = func() []combination {
 		known[c.String()] = true
 	}
 	for _, c := range suite {
+		if slices.ContainsFunc(lifeNemeses, func(life combination) bool { return life.name == c.name }) {
+			continue // one of them runs all workloads already
+		}
 		for _, workload := range []string{"transfers", "locks", "expiry"} {
 			if c.workload = workload; !known[c.String()] {
 				known[c.String()] = true

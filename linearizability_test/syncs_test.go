@@ -28,9 +28,11 @@ func TestSyncsReachTheDisk(t *testing.T) {
 		"created": func(name string) (vfs.File, error) { return files.Create(name, category) },
 		"opened":  func(name string) (vfs.File, error) { return files.OpenReadWrite(name, category) },
 		"reused": func(name string) (vfs.File, error) {
-			if old, err := files.Create("/old", category); err != nil || old.Close() != nil {
+			old, err := files.Create("/old", category)
+			if err != nil {
 				return nil, err
 			}
+			_ = old.Close() // nothing was written
 			return files.ReuseForWrite("/old", name, category)
 		},
 	} {

@@ -20,6 +20,7 @@ func TestTransactionsUnderAnyName(t *testing.T) {
 		"two writes":         {write(":write", "[[:w 1 1] [:w 2 2]]") + op(":read", "[[:r 2 nil]]", "[[:r 2 2]]"), `^transactions linearizable`},
 		"beside :txn":        {writes + op(":txn", "[[:r 1 nil]]", "[[:r 1 1]]"), `^transactions linearizable`},
 		"other names":        {write(":append", "[[:append 1 1]]") + op(":final-read", "[[:r 1 nil]]", "[[:r 1 [1]]]"), `^transactions linearizable`},
+		"a named process":    {writes + ":final :invoke :check [[:r 1 nil]]\n:final :ok :check [[:r 1 1]]\n", `^transactions linearizable`},
 		"several databases":  {write(":write", "[:a [[:w 1 1]]]") + op(":read", "[:b [[:r 1 nil]]]", "[:b [[:r 1 nil]]]") + op(":read", "[:a [[:r 1 nil]]]", "[:a [[:r 1 1]]]"), `^transactions linearizable`},
 		"steps as a value":   {write(":write", "[[:r 1 1]]") + op(":read", "nil", "[[:r 1 1]]"), `^values linearizable`},
 		"call without steps": {writes + op(":read", "nil", "[[:r 1 1]]"), `line 6: .*give every call its steps`},

@@ -46,7 +46,8 @@ func (e jepsenEntry) isClient() bool {
 	if strings.Contains(strings.ToLower(e.name()), "nemesis") {
 		return false
 	}
-	return e.kind == ":ok" || e.kind == ":fail" || slices.ContainsFunc(workloads, func(w workload) bool { return w.calls[e.f] != nil })
+	return e.kind == ":ok" || e.kind == ":fail" || e.hasSteps(stepFunctions...) ||
+		slices.ContainsFunc(workloads, func(w workload) bool { return w.calls[e.f] != nil })
 }
 
 // name returns the name of the process.

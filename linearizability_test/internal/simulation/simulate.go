@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -58,13 +59,17 @@ func simulate(t *testing.T, seed uint64, newPlan func(*rand.Rand) plan, b Bugs, 
 	transactions.Model, transactions.Events = history.Transactions, o.History.Events
 	o.Verdict = history.Check(t.Context(), o.History, w.plan.checkTimeout)
 	subject := ""
-	if o.Verdict.Result == history.Linearizable {
-		if v := history.Check(t.Context(), transactions, w.plan.checkTimeout); v.Result != history.Linearizable {
+	if o.Verdict.Result != history.NotLinearizable {
+		if v := history.Check(t.Context(), transactions, w.plan.checkTimeout); v.Result == history.NotLinearizable ||
+			v.Result == history.Undecided && o.Verdict.Result == history.Linearizable {
 			o.History, o.Verdict, subject = transactions, v, "the transactions: "
 		}
 	}
 	if o.Verdict.Result == history.NotLinearizable {
 		o.Violations = slices.Insert(o.Violations, 0, subject+o.Verdict.String())
+	}
+	if err := history.Write(io.Discard, o.History); err != nil { // then the verdict is undecided
+		o.Violations = append(o.Violations, "an impossible response: "+err.Error())
 	}
 	return o
 }
