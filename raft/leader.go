@@ -155,7 +155,8 @@ func (c *Core) handleAppendEntriesReply(m Message, reply *AppendEntriesReply) {
 	}
 	c.noteReply(m.From, p, reply) // extra_fields.go
 	if !reply.Success {
-		if next := c.nextAfterRejection(reply); p.rejected(reply.RejectedPrev, next) {
+		steppedBack := p.rejected(reply.RejectedPrev, c.nextAfterRejection(reply))
+		if steppedBack {
 			c.trace(Event{Kind: EventNextIndexDecreased, Peer: m.From, Last: p.next})
 		}
 		return
