@@ -189,6 +189,9 @@ func ruleTags(t *testing.T) map[string][]string {
 		if strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "raft/mutants/") || strings.HasPrefix(path, "cmd/balsa-exercise/") {
 			return // a mutant quotes the line that it changes, with its tag
 		}
+		if strings.HasPrefix(path, "cmd/internal/onefile/") {
+			return // its tags only lead to the book
+		}
 		for _, line := range lines {
 			if !strings.Contains(line, "rule:") || !strings.Contains(line, "//") || strings.Contains(line, `"rule:`) {
 				continue

@@ -21,6 +21,9 @@ type blame struct {
 	// of these lists. If there is none, another one has decided the step, unless only is set.
 	about []string
 	only  bool
+	// except is a field whose conditions are never selected. A helper that compares both Prev and the
+	// Entries with the log seems to depend on both in every call.
+	except string
 	// first prefers the first condition to the last: the check belongs at the top of a function.
 	first bool
 	// values are for a step without such a condition: the line is the one that changes a value.
@@ -105,7 +108,7 @@ func blameStep(s step, r *rule) blame {
 		}
 		return blame{corrected: passes, values: []value{role, sends}}
 	case resetsTimer:
-		return blame{corrected: func(other step) bool { return other.resets > 0 && vote(other) == vote(s) }, about: []string{"Entries"}}
+		return blame{corrected: func(other step) bool { return other.resets > 0 && vote(other) == vote(s) }, about: []string{"Entries"}, except: "Prev"}
 	case keepsTimer:
 		return blame{values: []value{resets}, wrong: true}
 	case checksPrev:

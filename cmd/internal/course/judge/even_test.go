@@ -3,8 +3,8 @@ package judge
 import (
 	"testing"
 
-	book "balsa/cmd/internal/course/judge/testdata/book"
 	"balsa/cmd/internal/course/judge/testdata/frugal"
+	onefile "balsa/cmd/internal/onefile"
 	"balsa/raft/sim"
 )
 
@@ -15,7 +15,7 @@ func TestCorrectServersGetNoAdviceFromFour(t *testing.T) {
 		}
 	}
 	for _, frugal.Eager = range []bool{false, true} {
-		for name, create := range map[string]constructor{"book": book.New, "figure2": solution(readStage, ""), "frugal": frugal.New} {
+		for name, create := range map[string]constructor{"onefile": onefile.New, "figure2": solution(readStage, ""), "frugal": frugal.New} {
 			sim.CourseServer = create
 			try(name, Exercise)
 		}

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"testing"
 
-	book "balsa/cmd/internal/course/judge/testdata/book"
 	figure2 "balsa/cmd/internal/course/judge/testdata/figure2"
 	"balsa/cmd/internal/course/judge/testdata/frugal"
 	"balsa/cmd/internal/course/yourraft"
+	onefile "balsa/cmd/internal/onefile"
 	"balsa/linearizability_test/level"
 	"balsa/raft"
 	"balsa/raft/course"
@@ -77,7 +77,13 @@ func TestCorrectServersPass(t *testing.T) {
 			t.Errorf("eager=%t: want all stages, and advice only on the timer: %s", frugal.Eager, show(r))
 		}
 	}
-	if r := check(func(s *course.State, h course.Host) course.Server { return &lax{book.New(s, h), s} }, min(seedsForCorrect(), 100)); r.Passed != 5 || len(r.Advice) > 0 {
+	if r := check(func(s *course.State, h course.Host) course.Server { return &lax{onefile.New(s, h), s} }, min(seedsForCorrect(), 100)); r.Passed != 5 || len(r.Advice) > 0 {
+		t.Errorf("want all stages, and no advice: %s", show(r))
+	}
+}
+
+func TestOneFileRaftPasses(t *testing.T) {
+	if r := check(onefile.New, seedsForCorrect()); r.Passed != 5 || len(r.Advice) > 0 {
 		t.Errorf("want all stages, and no advice: %s", show(r))
 	}
 }

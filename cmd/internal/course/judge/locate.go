@@ -105,6 +105,7 @@ func (c *cluster) findCondition(b blame) (line string, faulty bool) {
 			i = n
 		}
 		relevant := slices.ContainsFunc(b.about, func(fields string) bool { return containsAll(conditions[i].Fields, strings.Fields(fields)) })
+		relevant = relevant && !slices.Contains(conditions[i].Fields, b.except)
 		if !relevant && (b.only || line != "") {
 			continue
 		}

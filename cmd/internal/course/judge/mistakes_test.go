@@ -69,94 +69,97 @@ var switchedMistakes = map[string]verdict{
 	"early-read":         {5, freshReads, `"early-read"`, ""},
 }
 
-// edit is a mistake in the server of testdata/book: each text is followed by its replacement.
+// edit is a mistake in the one-file Raft: each text is followed by its replacement.
 type edit struct {
 	texts []string
 	verdict
 }
 
+// comment matches what is removed before an edit, so that edits need not quote comments.
+var comment = regexp.MustCompile(`(?m)^\t*//.*\n| +//.*`)
+
 func replace(texts ...string) []string { return texts }
 
 const (
-	comparesLogs  = "req.LastLog.Term > mine.Term || req.LastLog.Term == mine.Term && req.LastLog.Index >= mine.Index"
-	comparesPrev  = "req.Prev.Index > s.last().Index || s.Log[req.Prev.Index].Term != req.Prev.Term"
-	rejectsOld    = "s.Send(m.From, &raft.AppendEntriesReply{RejectedPrev: req.Prev.Index})"
-	rejectsPrev   = "s.Send(m.From, &raft.AppendEntriesReply{RejectedPrev: req.Prev.Index, Round: req.Round})"
+	comparesLogs  = "theirs.Term > mine.Term ||\n\t\ttheirs.Term == mine.Term && theirs.Index >= mine.Index"
+	comparesPrev  = "!s.has(request.Prev)"
+	refusesOld    = "s.Send(m.From, &raft.RequestVoteReply{Granted: false})"
+	rejectsOld    = "s.Send(m.From, &raft.AppendEntriesReply{Success: false})"
 	followsLeader = "s.Role = raft.Follower\n\ts.ResetElectionTimer()"
-	backsUp       = "else if reply.RejectedPrev == s.NextIndex[p]-1 && reply.RejectedPrev > s.MatchIndex[p] {\n\t\ts.NextIndex[p] = reply.RejectedPrev"
+	backsUp       = "if rejectedPrev == s.NextIndex[peer]-1 && rejectedPrev > s.MatchIndex[peer] {"
 )
 
 // reportedMistakes are from the Students' Guide to Raft, and the last from pull request 18 of andreev-io/little-raft.
 var reportedMistakes = map[string]edit{
-	"compares-lengths":       {replace(comparesLogs, "req.LastLog.Index >= mine.Index"), verdict{4, restriction, "fresh :=", ""}},
-	"checks-only-entries":    {replace(comparesPrev, "len(req.Entries) > 0 && ("+comparesPrev+")"), verdict{2, checksPrev, "if len(req.Entries) > 0 &&", ""}},
-	"commits-to-log-end":     {replace("min(req.LeaderCommit, end)", "min(req.LeaderCommit, s.last().Index)"), verdict{2, commitsKnown, "min(req.LeaderCommit, s.last().Index)", ""}},
+	"compares-lengths":       {replace(comparesLogs, "theirs.Index >= mine.Index"), verdict{4, restriction, "upToDate :=", ""}},
+	"checks-only-entries":    {replace(comparesPrev, "len(request.Entries) > 0 && ("+comparesPrev+")"), verdict{2, checksPrev, "if len(request.Entries) > 0 &&", ""}},
+	"commits-to-log-end":     {replace("min(request.LeaderCommit, verified)", "min(request.LeaderCommit, s.last().Index)"), verdict{2, commitsKnown, "min(request.LeaderCommit, s.last().Index)", ""}},
 	"timer-on-old-leader":    {replace(rejectsOld, "s.ResetElectionTimer() // old\n"+rejectsOld), verdict{1, keepsTimer, "// old", ""}},
-	"next-decremented-twice": {replace(backsUp, "else {\ns.NextIndex[p]--"), verdict{2, nextInRange, "s.NextIndex[p]--", ""}},
+	"next-decremented-twice": {replace(backsUp, "{"), verdict{2, nextInRange, "s.NextIndex[peer]--", ""}},
 }
 
 // misleadingMistakes are those next to which a correct line, or an earlier stage, is easily blamed.
 var misleadingMistakes = map[string]edit{
-	"ignores-vote":              {replace("free := s.VotedFor == raft.None || s.VotedFor == m.From", "free := true"), verdict{1, oneVote, "", ""}},
-	"forgets-to-record":         {replace("s.VotedFor = m.From\n", ""), verdict{1, oneVote, "", ""}},
-	"sends-last-committed":      {replace("LastLog: s.last().ID()", "LastLog: s.Log[s.CommitIndex].ID()"), verdict{4, sendsLastLog, "s.Log[s.CommitIndex]", ""}},
-	"refuses-with-round":        {replace(rejectsOld, rejectsPrev), verdict{5, freshReads, near + "heard < s.majority()", ""}},
-	"rejects-and-goes-on":       {replace(rejectsPrev+"\n\t\treturn", rejectsPrev+"\nif req.Prev.Index > s.last().Index {\nreturn\n}"), verdict{2, checksPrev, near + "append(s.Log[:e.Index]", ""}},
-	"compares-in-two-lines":     {replace(comparesLogs, "req.LastLog.Index >= mine.Index\nif req.LastLog.Term > mine.Term {\nfresh = req.LastLog.Term > mine.Term\n}"), verdict{4, restriction, near + "if req.LastLog.Term >", ""}},
-	"next-never-raised":         {replace("s.NextIndex[p] = max(s.NextIndex[p], s.MatchIndex[p]+1)", ""), verdict{2, replicates, "", ""}},
-	"heartbeat-with-wrong-prev": {replace("next := s.NextIndex[p]", "next := s.NextIndex[p]\nif next > s.last().Index {\ns.Send(p, &raft.AppendEntries{Prev: raft.EntryID{Index: next, Term: s.CurrentTerm}, LeaderCommit: s.CommitIndex})\nreturn\n}"), verdict{2, sendsOwnLog, near + "Index: next,", ""}},
-	"commits-a-variable":        {replace("s.CommitIndex = max(s.CommitIndex, min(req.LeaderCommit, end))", "n := min(req.LeaderCommit, s.last().Index)\ns.CommitIndex = n"), verdict{2, commitsKnown, near + "s.CommitIndex = n", ""}},
-	"sends-no-last-log":         {replace("LastLog: s.last().ID()", ""), verdict{4, sendsLastLog, near + "RequestVote{}", ""}},
+	"ignores-vote":              {replace("canVote := s.VotedFor == raft.None || s.VotedFor == candidate", "canVote := true"), verdict{1, oneVote, "", ""}},
+	"forgets-to-record":         {replace("s.VotedFor = candidate\n", ""), verdict{1, oneVote, "", ""}},
+	"sends-last-committed":      {replace("LastLog: s.last()", "LastLog: s.Log[s.CommitIndex].ID()"), verdict{4, sendsLastLog, "s.Log[s.CommitIndex]", ""}},
+	"refuses-with-round":        {replace(rejectsOld, "s.Send(m.From, &raft.AppendEntriesReply{Round: m.Body.(*raft.AppendEntries).Round})"), verdict{5, freshReads, near + "replies < s.majority()", ""}},
+	"rejects-and-goes-on":       {replace("})\n\t\treturn", "})\nif request.Prev.Index > s.last().Index {\nreturn\n}"), verdict{2, checksPrev, near + "append(s.Log[:entry.Index]", ""}},
+	"compares-in-two-lines":     {replace(comparesLogs, "theirs.Index >= mine.Index\nif theirs.Term > mine.Term {\nupToDate = theirs.Term > mine.Term\n}"), verdict{4, restriction, near + "if theirs.Term >", ""}},
+	"next-never-raised":         {replace("s.NextIndex[peer] = max(s.NextIndex[peer], s.MatchIndex[peer]+1)", ""), verdict{2, replicates, "", ""}},
+	"heartbeat-with-wrong-prev": {replace("next := s.NextIndex[peer]", "next := s.NextIndex[peer]\nif next > s.last().Index {\ns.Send(peer, &raft.AppendEntries{Prev: raft.EntryID{Index: next, Term: s.CurrentTerm}, LeaderCommit: s.CommitIndex})\nreturn\n}"), verdict{2, sendsOwnLog, near + "Index: next,", ""}},
+	"commits-a-variable":        {replace("s.CommitIndex = max(s.CommitIndex, min(request.LeaderCommit, verified))", "n := min(request.LeaderCommit, s.last().Index)\ns.CommitIndex = n"), verdict{2, commitsKnown, near + "s.CommitIndex = n", ""}},
+	"sends-no-last-log":         {replace("LastLog: s.last()", ""), verdict{4, sendsLastLog, near + "RequestVote{}", ""}},
 }
 
 // moreMistakes are of the same kinds. They run at night.
 var moreMistakes = map[string]edit{
-	"timer-on-old-candidate": {replace("s.Send(m.From, &raft.RequestVoteReply{})", "s.ResetElectionTimer() // old\ns.Send(m.From, &raft.RequestVoteReply{})"), verdict{1, keepsTimer, "// old", ""}},
-	"timer-on-reply":         {replace("s.ballots[m.From] = true", "s.ballots[m.From] = true\ns.ResetElectionTimer() // reply"), verdict{1, keepsTimer, "// reply", ""}},
-	"timer-before-logs":      {replace("if free && fresh {", "if free {\ns.ResetElectionTimer() // early\n}\nif free && fresh {"), verdict{1, keepsTimer, "// early", ""}},
-	"timer-after-check":      {replace(followsLeader, "s.Role = raft.Follower", "for i, e := range", "s.ResetElectionTimer()\nfor i, e := range"), verdict{1, resetsTimer, near + comparesPrev, ""}},
-	"timer-only-heartbeats":  {replace(followsLeader, "s.Role = raft.Follower\nif len(req.Entries) == 0 {\ns.ResetElectionTimer()\n}"), verdict{1, resetsTimer, "if len(req.Entries) == 0", ""}},
-	"timer-not-for-vote":     {replace("// vote\n\t\ts.ResetElectionTimer()", ""), verdict{1, resetsTimer, "", ""}},
+	"timer-on-old-candidate": {replace(refusesOld, "s.ResetElectionTimer() // old\n"+refusesOld), verdict{1, keepsTimer, "// old", ""}},
+	"timer-on-reply":         {replace("s.votes[voter] = true", "s.votes[voter] = true\ns.ResetElectionTimer() // reply"), verdict{1, keepsTimer, "// reply", ""}},
+	"timer-before-logs":      {replace("if canVote && upToDate {", "if canVote {\ns.ResetElectionTimer() // early\n}\nif canVote && upToDate {"), verdict{1, keepsTimer, "// early", ""}},
+	"timer-after-check":      {replace(followsLeader, "s.Role = raft.Follower", "for _, entry := range", "s.ResetElectionTimer()\nfor _, entry := range"), verdict{1, resetsTimer, near + comparesPrev, ""}},
+	"timer-only-heartbeats":  {replace(followsLeader, "s.Role = raft.Follower\nif len(request.Entries) == 0 {\ns.ResetElectionTimer()\n}"), verdict{1, resetsTimer, "if len(request.Entries) == 0", ""}},
+	"timer-not-for-vote":     {replace("s.Save()\n\t\ts.ResetElectionTimer()", "s.Save()"), verdict{1, resetsTimer, "", ""}},
 	"steps-down-in-own-term": {replace("m.Term > s.CurrentTerm", "m.Term >= s.CurrentTerm"), verdict{1, oneVote, "m.Term >= s.CurrentTerm", ""}},
-	"keeps-vote":             {replace("s.VotedFor = raft.None\n", ""), verdict{1, forgetsVote, near + "s.CurrentTerm = term", ""}},
-	"votes-twice":            {replace("s.VotedFor == raft.None || s.VotedFor == m.From", "s.VotedFor != s.ID"), verdict{1, oneVote, "free :=", ""}},
+	"keeps-vote":             {replace("s.VotedFor = raft.None\n", ""), verdict{1, forgetsVote, near + "s.CurrentTerm = m.Term", ""}},
+	"votes-twice":            {replace("s.VotedFor == raft.None || s.VotedFor == candidate", "s.VotedFor != s.ID"), verdict{1, oneVote, "canVote :=", ""}},
 	"counts-refusals":        {replace(" || !reply.Granted", ""), verdict{1, needsMajority, "", ""}},
-	"counts-old-votes":       {replace("m.Term < s.CurrentTerm || s.Role != raft.Candidate", "s.Role != raft.Candidate"), verdict{1, oldTerm, near + "s.Role != raft.Candidate", ""}},
+	"counts-old-votes":       {replace("if m.Term < s.CurrentTerm", "if _, isVote := m.Body.(*raft.RequestVoteReply); !isVote && m.Term < s.CurrentTerm"), verdict{1, oldTerm, "!isVote", ""}},
 
-	"heartbeat-returns-early": {replace("if "+comparesPrev, "if len(req.Entries) == 0 {\ns.Send(m.From, &raft.AppendEntriesReply{Success: true, MatchIndex: req.Prev.Index, Round: req.Round})\nreturn\n}\nif "+comparesPrev), verdict{2, learnsCommit, "if len(req.Entries) == 0", "n"}},
-	"ignores-prev-term":       {replace(comparesPrev, "req.Prev.Index > s.last().Index"), verdict{2, checksPrev, near + "append(s.Log[:e.Index]", ""}},
-	"ignores-conflicts":       {replace("e.Index > s.last().Index || s.Log[e.Index].Term != e.Term", "e.Index > s.last().Index"), verdict{2, reportsMatch, "if e.Index >", ""}},
-	"truncates-always":        {replace("for i, e := range", "s.Log = s.Log[:req.Prev.Index+1]\nfor i, e := range"), verdict{2, keepsEntries, "s.Log[:req.Prev.Index+1]", ""}},
-	"reports-log-end":         {replace("MatchIndex: end", "MatchIndex: s.last().Index"), verdict{2, reportsMatch, "MatchIndex: s.last().Index", ""}},
-	"next-past-end":           {replace("s.MatchIndex[p]+1)", "s.MatchIndex[p]+2)"), verdict{2, nextInRange, "s.MatchIndex[p]+2", "n1"}},
-	"next-begins-at-zero":     {replace("s.NextIndex[p] = s.last().Index + 1", "s.NextIndex[p] = 0"), verdict{2, nextInRange, "s.NextIndex[p] = 0", ""}},
-	"next-not-set":            {replace("s.NextIndex[p] = s.last().Index + 1", ""), verdict{2, nextInRange, near + "s.Role = raft.Leader", ""}},
+	"heartbeat-returns-early": {replace("if "+comparesPrev, "if len(request.Entries) == 0 {\ns.Send(leader, &raft.AppendEntriesReply{Success: true, MatchIndex: request.Prev.Index, Round: request.Round})\nreturn\n}\nif "+comparesPrev), verdict{2, learnsCommit, "if len(request.Entries) == 0", "n"}},
+	"ignores-prev-term":       {replace(comparesPrev, "request.Prev.Index > s.last().Index"), verdict{2, checksPrev, near + "append(s.Log[:entry.Index]", ""}},
+	"ignores-conflicts":       {replace("!s.has(entry.ID())", "entry.Index > s.last().Index"), verdict{2, reportsMatch, "if entry.Index >", ""}},
+	"truncates-always":        {replace("for _, entry := range", "s.Log = s.Log[:request.Prev.Index+1]\nfor _, entry := range"), verdict{2, keepsEntries, "s.Log[:request.Prev.Index+1]", ""}},
+	"reports-log-end":         {replace("MatchIndex: verified", "MatchIndex: s.last().Index"), verdict{2, reportsMatch, "MatchIndex: s.last().Index", ""}},
+	"next-past-end":           {replace("s.MatchIndex[peer]+1)", "s.MatchIndex[peer]+2)"), verdict{2, nextInRange, "s.MatchIndex[peer]+2", "n1"}},
+	"next-begins-at-zero":     {replace("s.NextIndex[peer] = s.last().Index + 1", "s.NextIndex[peer] = 0"), verdict{2, nextInRange, "s.NextIndex[peer] = 0", ""}},
+	"next-not-set":            {replace("s.NextIndex[peer] = s.last().Index + 1", ""), verdict{2, nextInRange, near + "s.Role = raft.Leader", ""}},
 	"match-past-end":          {replace("reply.MatchIndex)", "reply.MatchIndex+1)"), verdict{2, tracksMatch, "reply.MatchIndex+1", ""}},
-	"match-wraps":             {replace("s.MatchIndex[p] = 0", "s.MatchIndex[p] = s.CommitIndex - 1"), verdict{2, tracksMatch, "s.CommitIndex - 1", ""}},
+	"match-wraps":             {replace("s.MatchIndex[peer] = 0", "s.MatchIndex[peer] = s.CommitIndex - 1"), verdict{2, tracksMatch, "s.CommitIndex - 1", ""}},
 	"commits-on-minority":     {replace("copies >= s.majority()", "copies >= s.majority()-1"), verdict{2, commitsStored, near + "copies >= s.majority()-1", ""}},
 	"commits-on-all":          {replace("copies >= s.majority()", "copies > s.majority()"), verdict{2, commits, near + "copies > s.majority()", ""}},
-	"rejects-without-prev":    {replace(rejectsPrev, "s.Send(m.From, &raft.AppendEntriesReply{Round: req.Round})"), verdict{2, replicates, "", ""}},
+	"rejects-without-prev":    {replace("RejectedPrev: request.Prev.Index, ", ""), verdict{2, replicates, "", ""}},
 
-	"entries-unsaved": {replace("s.Save() // entries", ""), verdict{3, saves, near + "append(s.Log[:e.Index]", ""}},
+	"entries-unsaved": {replace("}\n\ts.Save()", "}"), verdict{3, saves, near + "append(s.Log[:entry.Index]", ""}},
 
-	"no-restriction":    {replace("mine := s.last().ID()", "", comparesLogs, "true"), verdict{4, restriction, near + "s.VotedFor = m.From", ""}},
-	"compares-terms":    {replace(comparesLogs, "req.LastLog.Term >= mine.Term"), verdict{4, restriction, "fresh :=", ""}},
-	"needs-both":        {replace(comparesLogs, "req.LastLog.Term >= mine.Term && req.LastLog.Index >= mine.Index"), verdict{4, restriction, "fresh :=", ""}},
-	"compares-in-func":  {replace(comparesLogs, "s.isFresh(req.LastLog, mine)", "func (s *server) lead", "func (s *server) isFresh(a, b raft.EntryID) bool {\nreturn a.Term > b.Term || a.Index >= b.Index\n}\nfunc (s *server) lead"), verdict{4, restriction, "return a.Term > b.Term", ""}},
-	"sends-own-term":    {replace("LastLog: s.last().ID()", "LastLog: raft.EntryID{Index: s.last().Index, Term: s.CurrentTerm}"), verdict{4, sendsLastLog, "LastLog: raft.EntryID", ""}},
+	"no-restriction":    {replace("theirs, mine := request.LastLog, s.last()", "", comparesLogs, "true"), verdict{4, restriction, near + "s.VotedFor = candidate", ""}},
+	"compares-terms":    {replace(comparesLogs, "theirs.Term >= mine.Term"), verdict{4, restriction, "upToDate :=", ""}},
+	"needs-both":        {replace(comparesLogs, "theirs.Term >= mine.Term && theirs.Index >= mine.Index"), verdict{4, restriction, "upToDate :=", ""}},
+	"compares-in-func":  {replace(comparesLogs, "s.isFresh(theirs, mine)", "func (s *server) becomeLeader", "func (s *server) isFresh(a, b raft.EntryID) bool {\nreturn a.Term > b.Term || a.Index >= b.Index\n}\nfunc (s *server) becomeLeader"), verdict{4, restriction, "return a.Term > b.Term", ""}},
+	"sends-own-term":    {replace("LastLog: s.last()", "LastLog: raft.EntryID{Index: s.last().Index, Term: s.CurrentTerm}"), verdict{4, sendsLastLog, "LastLog: raft.EntryID", ""}},
 	"commits-old-terms": {replace(" && s.Log[n].Term == s.CurrentTerm", ""), verdict{4, ownTerm, near + "if copies >= s.majority()", "commits"}},
 
-	"round-not-copied": {replace("MatchIndex: end, Round: req.Round", "MatchIndex: end"), verdict{5, answersReads, near + "Success: true, MatchIndex: end", "n2"}},
-	"keeps-old-rounds": {replace("s.round, s.acked, s.reads = 0, map[raft.NodeID]uint64{}, nil", "s.round, s.reads = 0, nil\nif s.acked == nil {\ns.acked = map[raft.NodeID]uint64{}\n}"), verdict{5, freshReads, near + "heard < s.majority()", ""}},
-	"reads-alone":      {replace("heard < s.majority()", "heard < s.majority()-1"), verdict{5, freshReads, near + "heard < s.majority()-1", ""}},
+	"round-not-copied": {replace("MatchIndex: verified, Round: round", "MatchIndex: verified"), verdict{5, answersReads, near + "Success: true, MatchIndex: verified", "n2"}},
+	"keeps-old-rounds": {replace("s.round, s.repliedRound = 0, map[raft.NodeID]uint64{}", "s.round = 0\nif s.repliedRound == nil {\ns.repliedRound = map[raft.NodeID]uint64{}\n}"), verdict{5, freshReads, near + "replies < s.majority()", ""}},
+	"reads-alone":      {replace("replies < s.majority()", "replies < s.majority()-1"), verdict{5, freshReads, near + "replies < s.majority()-1", ""}},
 }
 
 // writeServers writes one package with figure2 and with a file for each edit, so that one build is
 // enough. Its variable Mistake selects the server.
 func writeServers(t *testing.T, edits map[string]edit) (dir string) {
 	dir = t.TempDir()
-	read := func(server string) string {
-		text, err := platform.ReadText(filepath.Join("testdata", server, "server.go"))
+	read := func(folder string) string {
+		text, err := platform.ReadText(filepath.Join(folder, "server.go"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -169,7 +172,7 @@ func writeServers(t *testing.T, edits map[string]edit) (dir string) {
 	}
 	declared, choice := regexp.MustCompile(`\b(server|New|pendingRead)\b`), ""
 	for i, name := range slices.Sorted(maps.Keys(edits)) {
-		text := read("book")
+		text := comment.ReplaceAllString(read("../../onefile"), "")
 		for pair := range slices.Chunk(edits[name].texts, 2) {
 			if strings.Count(text, pair[0]) != 1 {
 				t.Fatalf("%s: the server must contain %q once", name, pair[0])
@@ -179,7 +182,7 @@ func writeServers(t *testing.T, edits map[string]edit) (dir string) {
 		write(name, declared.ReplaceAllString(text, fmt.Sprint("${1}", i)))
 		choice += fmt.Sprintf("case %q: return New%d(state, host); ", name, i)
 	}
-	write("server", strings.Replace(read("figure2"), "return &server{", "switch Mistake { "+choice+"}; return &server{", 1))
+	write("server", strings.Replace(read("testdata/figure2"), "return &server{", "switch Mistake { "+choice+"}; return &server{", 1))
 	return dir
 }
 

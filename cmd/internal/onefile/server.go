@@ -1,0 +1,319 @@
+// Package yourraft is the Raft of the book's chapters 1 to 6, in one file. It has
+// the name of the course's package, so that you can copy it into an exercise: see
+// docs/book/one-file.md.
+package yourraft
+
+import (
+	"balsa/raft"
+	"balsa/raft/course"
+)
+
+// server is one member of a cluster. Its host calls one method at a time.
+type server struct {
+	// Fixed:     ID, and Peers, which are the other servers
+	// On disk:   CurrentTerm, VotedFor, Log
+	// In memory: Role, CommitIndex, and a leader's NextIndex and MatchIndex
+	*course.State
+
+	// Send, Save, ResetElectionTimer and AnswerRead
+	course.Host
+
+	// On a candidate:
+	votes map[raft.NodeID]bool // the servers that have voted for it
+
+	// On a leader, for reads:
+	round        uint64                 // the number of its latest round
+	repliedRound map[raft.NodeID]uint64 // the highest that each follower has seen
+	waiting      []uint64               // the IDs of reads that wait for the no-op
+	confirming   []pendingRead          // reads that wait for a majority
+}
+
+// New runs at every start. After a crash, the server is a follower again, and
+// remembers only what it has saved.
+func New(state *course.State, host course.Host) course.Server {
+	return &server{State: state, Host: host}
+}
+
+// Any two majorities have a server in common. Every guarantee rests on that.
+func (s *server) majority() int {
+	servers := len(s.Peers) + 1
+	return servers/2 + 1
+}
+
+// Log[i] is the entry with index i. Log[0] is a placeholder of term 0.
+func (s *server) last() raft.EntryID {
+	return s.Log[len(s.Log)-1].ID()
+}
+
+// ---- Terms (chapters 2 and 4) ----
+
+// Receive compares the terms, so the handlers see only messages of the current term.
+func (s *server) Receive(m raft.Message) {
+	// A newer term may have a leader, so it ends any older claim (rule:term.adopt).
+	if m.Term > s.CurrentTerm {
+		s.Role = raft.Follower
+		s.CurrentTerm = m.Term
+		s.VotedFor = raft.None
+		// A server that forgot its term could obey an old leader (rule:term.persist).
+		s.Save()
+	}
+	if m.Term < s.CurrentTerm {
+		s.replyToOldTerm(m)
+		return
+	}
+	switch body := m.Body.(type) {
+	case *raft.RequestVote:
+		s.handleRequestVote(m.From, body)
+	case *raft.RequestVoteReply:
+		s.handleRequestVoteReply(m.From, body)
+	case *raft.AppendEntries:
+		s.handleAppendEntries(m.From, body)
+	case *raft.AppendEntriesReply:
+		s.handleAppendEntriesReply(m.From, body)
+	}
+}
+
+// replyToOldTerm drops a reply, and refuses a request. The refusal carries our term,
+// which tells the sender that its own term is over (rule:term.reject).
+func (s *server) replyToOldTerm(m raft.Message) {
+	switch m.Body.(type) {
+	case *raft.RequestVote:
+		s.Send(m.From, &raft.RequestVoteReply{Granted: false})
+	case *raft.AppendEntries:
+		s.Send(m.From, &raft.AppendEntriesReply{Success: false})
+	}
+}
+
+// ---- Elections (chapters 2, 4 and 5) ----
+
+// ElectionTimeout means that the leader is silent, or that no candidate has won.
+// A new term gives every server a new vote (rule:elect.start, rule:elect.retry).
+func (s *server) ElectionTimeout() {
+	s.Role = raft.Candidate
+	s.CurrentTerm++
+	s.VotedFor = s.ID
+	s.Save()
+	s.votes = map[raft.NodeID]bool{s.ID: true}
+	for _, peer := range s.Peers {
+		s.Send(peer, &raft.RequestVote{LastLog: s.last()})
+	}
+}
+
+func (s *server) handleRequestVote(candidate raft.NodeID, request *raft.RequestVote) {
+	// With one vote per term, two candidates cannot both win (rule:vote.once).
+	canVote := s.VotedFor == raft.None || s.VotedFor == candidate
+
+	// Every majority includes a server with the latest committed entry, and that
+	// server refuses a candidate that lacks the entry (rule:vote.uptodate).
+	theirs, mine := request.LastLog, s.last()
+	upToDate := theirs.Term > mine.Term ||
+		theirs.Term == mine.Term && theirs.Index >= mine.Index
+
+	if canVote && upToDate {
+		s.VotedFor = candidate
+		// A server that forgot its vote could vote again (rule:vote.persist).
+		s.Save()
+		// Give this candidate time to win. A refused one gets none, or it could
+		// keep better candidates from ever starting (rule:timer.reset).
+		s.ResetElectionTimer()
+	}
+	s.Send(candidate, &raft.RequestVoteReply{Granted: canVote && upToDate})
+}
+
+func (s *server) handleRequestVoteReply(voter raft.NodeID, reply *raft.RequestVoteReply) {
+	if s.Role != raft.Candidate || !reply.Granted {
+		return
+	}
+	// Count voters, because a reply can arrive twice (rule:elect.majority).
+	s.votes[voter] = true
+	if len(s.votes) >= s.majority() {
+		s.becomeLeader()
+	}
+}
+
+func (s *server) becomeLeader() {
+	s.Role = raft.Leader
+	for _, peer := range s.Peers {
+		s.NextIndex[peer] = s.last().Index + 1 // a guess: its log equals ours
+		s.MatchIndex[peer] = 0                 // what we know: nothing yet
+	}
+	s.round, s.repliedRound = 0, map[raft.NodeID]uint64{}
+	s.waiting, s.confirming = nil, nil
+
+	// We may not know how much of our log is committed. Committing a no-op settles
+	// that, because it commits all earlier entries, too (rule:commit.noop).
+	s.appendToLog(raft.EntryNoop, nil)
+	// The other servers' timers are still running (rule:elect.announce).
+	s.broadcast()
+}
+
+// ---- Replication (chapters 3 to 5) ----
+
+// Propose is a client's write, on the leader.
+func (s *server) Propose(command []byte) {
+	s.appendToLog(raft.EntryCommand, command)
+	s.broadcast()
+}
+
+// A leader only appends, so an index and a term name one entry (rule:append.only).
+func (s *server) appendToLog(kind raft.EntryKind, command []byte) {
+	id := raft.EntryID{Index: s.last().Index + 1, Term: s.CurrentTerm}
+	s.Log = append(s.Log, raft.NewEntry(id, kind, command))
+	s.Save() // maybeCommit will count this copy
+}
+
+// HeartbeatTimeout keeps the followers from starting elections, and makes up for
+// lost messages (rule:append.heartbeat).
+func (s *server) HeartbeatTimeout() {
+	s.broadcast()
+}
+
+func (s *server) broadcast() {
+	for _, peer := range s.Peers {
+		s.sendAppendEntries(peer)
+	}
+}
+
+func (s *server) sendAppendEntries(peer raft.NodeID) {
+	next := s.NextIndex[peer]
+	s.Send(peer, &raft.AppendEntries{
+		Prev:         s.Log[next-1].ID(),
+		Entries:      s.Log[next:],
+		LeaderCommit: s.CommitIndex,
+		Round:        s.round,
+	})
+}
+
+func (s *server) handleAppendEntries(leader raft.NodeID, request *raft.AppendEntries) {
+	// This term has a leader, so a candidate has lost. It keeps VotedFor, or it
+	// could vote twice in this term (rule:elect.yield).
+	s.Role = raft.Follower
+	s.ResetElectionTimer()
+	round := request.Round // the leader needs it back, for reads
+
+	// Two logs that share an entry are equal up to it. Without Prev, our log may
+	// have a gap, or wrong entries before the new ones (rule:append.consistency).
+	if !s.has(request.Prev) {
+		s.Send(leader, &raft.AppendEntriesReply{RejectedPrev: request.Prev.Index, Round: round})
+		return
+	}
+
+	// Cut the log only where it conflicts. This message may be late, and must not
+	// remove newer entries that we have acknowledged (rule:append.truncate).
+	for _, entry := range request.Entries {
+		if !s.has(entry.ID()) {
+			s.Log = append(s.Log[:entry.Index], entry)
+		}
+	}
+	// The leader will count our copies, so they must last (rule:log.persist).
+	s.Save()
+
+	// Beyond this message's end, our entries may still be wrong. So we neither
+	// commit them (rule:append.commit) nor acknowledge them (rule:append.reply).
+	verified := request.Prev.Index + raft.Index(len(request.Entries))
+	// A late message must not take a commitment back (rule:commit.monotonic).
+	s.CommitIndex = max(s.CommitIndex, min(request.LeaderCommit, verified))
+	s.Send(leader, &raft.AppendEntriesReply{Success: true, MatchIndex: verified, Round: round})
+}
+
+// has reports whether the log has an entry with this index and term.
+func (s *server) has(id raft.EntryID) bool {
+	return id.Index <= s.last().Index && s.Log[id.Index].Term == id.Term
+}
+
+func (s *server) handleAppendEntriesReply(peer raft.NodeID, reply *raft.AppendEntriesReply) {
+	if s.Role != raft.Leader {
+		return
+	}
+	if reply.Success {
+		// A late reply must not undo a newer one (rule:match.monotonic).
+		s.MatchIndex[peer] = max(s.MatchIndex[peer], reply.MatchIndex)
+		s.NextIndex[peer] = max(s.NextIndex[peer], s.MatchIndex[peer]+1)
+		s.maybeCommit()
+	} else {
+		s.stepBack(peer, reply.RejectedPrev)
+	}
+
+	// Even a follower that lacks Prev has accepted us as its leader.
+	s.repliedRound[peer] = max(s.repliedRound[peer], reply.Round)
+	s.startReads() // the no-op may be committed now
+	s.finishReads()
+}
+
+// stepBack searches for the last entry that both logs have (rule:append.backup).
+func (s *server) stepBack(peer raft.NodeID, rejectedPrev raft.Index) {
+	// Rejections can be late, too. This one counts only if it is about the Prev that
+	// we are trying now, and the follower has not acknowledged that entry since.
+	if rejectedPrev == s.NextIndex[peer]-1 && rejectedPrev > s.MatchIndex[peer] {
+		s.NextIndex[peer]--
+		s.sendAppendEntries(peer)
+	}
+}
+
+func (s *server) maybeCommit() {
+	for n := s.CommitIndex + 1; n <= s.last().Index; n++ {
+		copies := 1 // our own
+		for _, peer := range s.Peers {
+			if s.MatchIndex[peer] >= n {
+				copies++
+			}
+		}
+		// If a majority has the entry, every later winner needs a vote from one of
+		// them (rule:commit.majority). That protects only an entry of our own term:
+		// an older one can lose to a log with a later term (rule:commit.ownterm).
+		if copies >= s.majority() && s.Log[n].Term == s.CurrentTerm {
+			s.CommitIndex = n
+		}
+	}
+}
+
+// ---- Reads (chapter 6) ----
+
+type pendingRead struct {
+	id    uint64
+	index raft.Index // the read index: the read must see the log up to here
+	round uint64     // a round that began after the read had arrived
+}
+
+// Read is a client's read, on the leader. The host keeps the key.
+func (s *server) Read(id uint64) {
+	s.waiting = append(s.waiting, id)
+	s.startReads()
+}
+
+func (s *server) startReads() {
+	// Until our no-op is committed, CommitIndex may be below a write that an earlier
+	// leader has answered (rule:read.ownterm).
+	if s.Log[s.CommitIndex].Term != s.CurrentTerm {
+		return
+	}
+	// Now CommitIndex covers all such writes (rule:read.index), unless there is a
+	// newer leader that we have not heard of. A new round will tell.
+	for _, id := range s.waiting {
+		s.round++
+		read := pendingRead{id: id, index: s.CommitIndex, round: s.round}
+		s.confirming = append(s.confirming, read)
+		s.broadcast()
+	}
+	s.waiting = nil
+}
+
+func (s *server) finishReads() {
+	for len(s.confirming) > 0 {
+		oldest := s.confirming[0]
+		replies := 1 // our own
+		for _, peer := range s.Peers {
+			if s.repliedRound[peer] >= oldest.round {
+				replies++
+			}
+		}
+		// If a majority was still in our term after the read arrived, there was no
+		// newer leader when it arrived. Earlier rounds prove nothing (rule:read.quorum).
+		if replies < s.majority() {
+			return
+		}
+		// The state machine may lag, so the host waits for it (rule:read.wait).
+		s.AnswerRead(oldest.id, oldest.index)
+		s.confirming = s.confirming[1:]
+	}
+}
