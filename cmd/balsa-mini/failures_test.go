@@ -21,7 +21,7 @@ func threeVoters(t *testing.T) *cluster {
 	c.start(1)
 	c.waitForVoters(1, 2, 3)
 	for id, p := range c.running {
-		if text := p.Output().String(); strings.Contains(text, "ignores") || strings.Contains(text, "refuses") {
+		if text := p.Output().String(); strings.Contains(text, "ignores") || strings.Contains(text, "refuses") || strings.Contains(text, "cannot resolve") {
 			t.Errorf("n%d warns in a healthy cluster", id)
 		}
 	}

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"log"
 	"net"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"balsa/raft"
@@ -69,9 +71,14 @@ func (o options) checkAddresses() error {
 		}
 		defer listener.Close()
 	}
-	for _, address := range append([]string{o.advertisedAddr, o.gossipAddr}, o.seeds...) {
+	for _, address := range []string{o.advertisedAddr, o.gossipAddr} {
 		if resolve(address) == "" {
 			return fmt.Errorf("servers cannot reach each other at %q: want the HOST:PORT of one machine", address)
+		}
+	}
+	for _, seed := range o.seeds {
+		if err := checkSeed(seed); err != nil {
+			return err
 		}
 	}
 	udp, err := net.ListenPacket("udp", o.gossipAddr)
@@ -79,6 +86,21 @@ func (o options) checkAddresses() error {
 		return fmt.Errorf("choose another --gossip-addr: %w", err)
 	}
 	return udp.Close()
+}
+
+// checkSeed accepts a host name that does not resolve, because a machine's name may disappear while the
+// machine is down. The seed must stay in the list: a new server without seeds would create a cluster.
+func checkSeed(seed string) error {
+	if resolve(seed) != "" {
+		return nil
+	}
+	host, port, _ := net.SplitHostPort(seed)
+	isName := host != "" && net.ParseIP(host) == nil
+	if number, err := strconv.ParseUint(port, 10, 16); !isName || err != nil || number == 0 {
+		return fmt.Errorf("servers cannot reach each other at the seed %q: want the HOST:PORT of one machine", seed)
+	}
+	log.Printf("cannot resolve the seed %q, and will keep trying: check its spelling", seed)
+	return nil
 }
 
 // resolve returns an address as IP:PORT, or "" if it does not name one machine and one port.

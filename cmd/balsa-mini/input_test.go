@@ -35,6 +35,8 @@ func TestBadFlagsAreExplained(t *testing.T) {
 		"--gossip-addr " + c.rpc[2]:        "choose another --gossip-addr",
 		"--advertise-rpc-addr 0.0.0.0:400": "cannot reach each other",
 		"--seed-gossip-addrs 127.0.0.1":    "cannot reach each other",
+		"--seed-gossip-addrs name:99999":   "cannot reach each other",
+		"--seed-gossip-addrs 0.0.0.0:400":  "cannot reach each other",
 		"--seed-gossip-addrs=":             "cannot reach each other",
 		"--data-dir " + c.dataDir(1):       "not used by another server",
 	} {
@@ -49,6 +51,24 @@ func TestBadFlagsAreExplained(t *testing.T) {
 	refused(1, "--rpc-addr "+c.rpc[2], "RPC address "+c.rpc[1])
 	c.start(1)
 	c.mustRead(1, "x", "1")
+}
+
+func TestSeedThatDoesNotResolveCountsAsDown(t *testing.T) {
+	t.Parallel()
+	gone := strings.Repeat("x", 64) + ":9000" // too long for DNS, so no query leaves this machine
+	c := newCluster(t)
+	c.start(1)
+	c.mustWrite(1, "x", "1")
+	c.kill(1)
+	c.running[1] = c.exec(1, "--seed-gossip-addrs", gone)
+	c.mustRead(1, "x", "1")
+	c.waitForLog(1, "cannot resolve the seed")
+
+	c.running[2] = c.exec(2, "--seed-gossip-addrs", gone)
+	c.waitForLog(2, "waits for a seed") // instead of creating a cluster
+	c.kill(2)
+	c.running[2] = c.exec(2, "--seed-gossip-addrs", gone+","+c.gossip[1])
+	c.mustRead(2, "x", "1")
 }
 
 func TestResponsesAreThoseOfBalsaServe(t *testing.T) {
