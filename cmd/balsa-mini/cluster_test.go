@@ -30,16 +30,33 @@ func TestMain(m *testing.M) {
 // cluster runs up to four servers as processes.
 type cluster struct {
 	t                *testing.T
-	dir              string
+	program, dir     string
 	rpc, api, gossip []string // addresses, by ID
+	env              map[int][]string
 	running          map[int]*testcluster.Process
+	explanation      string
 }
 
 func newCluster(t *testing.T) *cluster {
-	return &cluster{
-		t: t, dir: t.TempDir(), running: map[int]*testcluster.Process{},
+	c := &cluster{
+		t: t, program: os.Args[0], dir: t.TempDir(), env: map[int][]string{}, running: map[int]*testcluster.Process{},
 		rpc: testcluster.FreeAddresses(t, 5), api: testcluster.FreeAddresses(t, 5), gossip: testcluster.FreeAddresses(t, 5),
 	}
+	if *copyFolder != "" {
+		c.program = buildCopy(t)
+	}
+	t.Cleanup(func() {
+		if c.explanation != "" {
+			fmt.Fprintf(t.Output(), "\n%s\n\n", c.explanation)
+		}
+	})
+	return c
+}
+
+// explain fails the test. Its message comes after the servers' logs, where a reader sees it without scrolling.
+func (c *cluster) explain(format string, args ...any) {
+	c.explanation = fmt.Sprintf(format, args...)
+	c.t.FailNow()
 }
 
 // start starts servers with server 1 as their seed, which makes server 1 the founder.
@@ -51,10 +68,11 @@ func (c *cluster) start(ids ...int) {
 
 // exec starts a process with the usual flags of a server, followed by the given ones.
 func (c *cluster) exec(id int, flags ...string) *testcluster.Process {
-	cmd := exec.Command(os.Args[0], "--id", fmt.Sprint(id), "--data-dir", c.dataDir(id),
+	cmd := exec.Command(c.program, "--id", fmt.Sprint(id), "--data-dir", c.dataDir(id),
 		"--rpc-addr", c.rpc[id], "--api-addr", c.api[id], "--gossip-addr", c.gossip[id])
 	cmd.Args = append(cmd.Args, flags...)
 	cmd.Env = append(os.Environ(), "BALSA_MINI_TEST_SERVER=1", "GORACE=halt_on_error=1")
+	cmd.Env = append(cmd.Env, c.env[id]...)
 	return testcluster.Start(c.t, cmd)
 }
 
@@ -72,7 +90,7 @@ func (c *cluster) checkRunning() {
 	for id, process := range c.running {
 		select {
 		case <-process.Exited():
-			c.t.Fatalf("n%d has stopped by itself", id)
+			c.explain("n%d has stopped by itself: see its log above.", id)
 		default:
 		}
 	}
@@ -84,10 +102,14 @@ const notSent, noResponse = -1, -2
 // client opens a connection for each request, so a failure to connect means that nothing was sent.
 var client = http.Client{Timeout: time.Minute, Transport: &http.Transport{DisableKeepAlives: true}}
 
-func (c *cluster) request(id int, method, path, body string) (status int, reply []byte) {
+// request takes headers as pairs of a name and a value.
+func (c *cluster) request(id int, method, path, body string, headers ...string) (status int, reply []byte) {
 	request, err := http.NewRequest(method, "http://"+c.api[id]+path, strings.NewReader(body))
 	if err != nil {
 		panic(err)
+	}
+	for header := range slices.Chunk(headers, 2) {
+		request.Header.Set(header[0], header[1])
 	}
 	response, err := client.Do(request)
 	if failure, ok := errors.AsType[*net.OpError](err); ok && failure.Op == "dial" {
@@ -121,12 +143,15 @@ func (c *cluster) mustWrite(id int, key, value string) {
 	c.waitFor("a write", func() bool { return c.write(id, key, value) == http.StatusOK })
 }
 
-// mustRead retries a read until it is answered, and checks the value.
+// valueOf retries a read until it is answered.
+func (c *cluster) valueOf(id int, key string) (value string) {
+	c.waitFor("a read", func() (answered bool) { value, answered = c.read(id, key); return answered })
+	return value
+}
+
 func (c *cluster) mustRead(id int, key, want string) {
 	c.t.Helper()
-	var got string
-	c.waitFor("a read", func() (answered bool) { got, answered = c.read(id, key); return answered })
-	if got != want {
+	if got := c.valueOf(id, key); got != want {
 		c.t.Errorf("n%d has %q = %q, want %q", id, key, got, want)
 	}
 }
@@ -193,7 +218,7 @@ func (c *cluster) waitFor(what string, done func() bool) {
 	for deadline := time.Now().Add(3 * time.Minute); !done(); time.Sleep(20 * time.Millisecond) {
 		c.checkRunning()
 		if time.Now().After(deadline) {
-			c.t.Fatalf("timed out waiting for %s", what)
+			c.explain("Timed out waiting for %s.", what)
 		}
 	}
 }

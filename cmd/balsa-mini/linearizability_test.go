@@ -49,13 +49,11 @@ func TestLinearizable(t *testing.T) {
 	checked := 0
 	for key := range h.byKey {
 		for id := 1; id <= 3; id++ { // these reads reveal a write that a server has lost
-			c.waitFor("a final read", func() bool { return h.read(id, key) })
+			c.waitFor("a final read", func() bool { return h.read(0, id, key) })
 		}
-		if !porcupine.CheckOperations(porcupine.Model{Init: initial, Step: step}, h.byKey[key]) {
-			for _, op := range h.byKey[key] {
-				t.Logf("from %d to %d: %#v returned %#v", op.Call, op.Return, op.Input, op.Output)
-			}
-			t.Fatalf("these operations on %s are not linearizable", key)
+		if !porcupine.CheckOperations(model, h.byKey[key]) {
+			c.explain("The operations on %s are not linearizable. Open this file in a browser:\n%s",
+				key, visualize(h.byKey[key], root+"/balsa-mini.html"))
 		}
 		checked += len(h.byKey[key])
 	}
@@ -63,6 +61,7 @@ func TestLinearizable(t *testing.T) {
 }
 
 // The model describes one key on a single machine. Its state is the key's value, or "" if there is none.
+var model = porcupine.Model{Init: initial, Step: step}
 
 type read struct{}
 
@@ -88,20 +87,22 @@ type history struct {
 	byKey map[string][]porcupine.Operation
 }
 
+const clients = 4
+
 func (h *history) startClients() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	var clients sync.WaitGroup
-	for client := range 4 {
-		clients.Go(func() {
+	var running sync.WaitGroup
+	for client := range clients {
+		running.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
 				key := h.currentKey()
-				h.write(1+rand.N(3), key, fmt.Sprint(client, "-", n))
-				h.read(1+rand.N(3), key)
+				h.write(client, 1+rand.N(3), key, fmt.Sprint(client, "-", n))
+				h.read(client, 1+rand.N(3), key)
 				time.Sleep(5 * time.Millisecond)
 			}
 		})
 	}
-	return func() { cancel(); clients.Wait() }
+	return func() { cancel(); running.Wait() }
 }
 
 // currentKey changes after a few writes, so that later writes do not hide a lost one. It changes sooner
@@ -110,8 +111,8 @@ func (h *history) currentKey() string {
 	return fmt.Sprint("k", h.writes.Load()/20+h.unknown.Load()/4)
 }
 
-func (h *history) write(server int, key, value string) {
-	op := porcupine.Operation{Input: write{value}, Call: h.clock.Add(1)}
+func (h *history) write(client, server int, key, value string) {
+	op := porcupine.Operation{ClientId: client, Input: write{value}, Call: h.clock.Add(1)}
 	switch h.cluster.write(server, key, value) {
 	case http.StatusOK:
 		op.Return = h.clock.Add(1)
@@ -125,11 +126,11 @@ func (h *history) write(server int, key, value string) {
 	h.add(key, op)
 }
 
-func (h *history) read(server int, key string) (answered bool) {
+func (h *history) read(client, server int, key string) (answered bool) {
 	call := h.clock.Add(1)
 	value, answered := h.cluster.read(server, key)
 	if answered {
-		h.add(key, porcupine.Operation{Input: read{}, Output: value, Call: call, Return: h.clock.Add(1)})
+		h.add(key, porcupine.Operation{ClientId: client, Input: read{}, Output: value, Call: call, Return: h.clock.Add(1)})
 	}
 	return answered
 }
