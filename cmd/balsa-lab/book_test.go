@@ -12,6 +12,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -140,6 +141,9 @@ func testBookInBrowser(t *testing.T, dir string) {
 			if browser.Evaluate[bool](page, "document.documentElement.scrollWidth > innerWidth") {
 				t.Errorf("%s scrolls sideways at %d px", name, width)
 			}
+			if browser.Evaluate[bool](page, "[...document.querySelectorAll('.code:has(.keyword)')].some(c => c.scrollWidth > c.clientWidth)") {
+				t.Errorf("%s: Go code is cut off at %d px", name, width)
+			}
 			if flag.Lookup("test.artifacts").Value.String() == "true" { // they take most of the time
 				page.Screenshot(fmt.Sprintf("%s-%d", name, width))
 			}
@@ -151,7 +155,13 @@ func testBookInBrowser(t *testing.T, dir string) {
 		}
 		next = browser.Evaluate[string](page, "document.querySelector('[rel=next]')?.href ?? ''")
 	}
-	if len(read) != 26 || read[1] != "00-ten-minutes" || read[8] != "summary" || read[9] != "in-one-piece" || read[10] != "small-server" || read[21] != "13-beyond-raft" {
+	pages, _ := fs.Glob(os.DirFS("../../docs/book"), "[^.]*.md")
+	for _, file := range pages {
+		if file != "README.md" && !slices.Contains(read, strings.TrimSuffix(file, ".md")) {
+			t.Errorf("the links to the next page lead through %q, and miss %s", read, file)
+		}
+	}
+	if order := strings.Join(read, " "); !strings.HasPrefix(order, "book 00-") || !strings.Contains(order, "summary one-file in-one-piece small-server") {
 		t.Errorf("the links to the next page lead through %q", read)
 	}
 	// The figures get their buttons, and the drawings their size, after the browser has found the anchor.

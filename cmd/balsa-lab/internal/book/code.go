@@ -5,6 +5,7 @@ import (
 	"html/template"
 	"io/fs"
 	"path"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -44,11 +45,25 @@ func excerptsOf(repository fs.FS, source []byte) map[string]quoted {
 	return all
 }
 
-// renderCode returns a code block, in which the comment of each fold opens to show its lines.
-func (p *page) renderCode(code string, isGo bool, q quoted) string {
-	if !isGo {
-		return scrollable(preformatted(template.HTMLEscapeString(code)))
+// renderCode returns a code block.
+func (p *page) renderCode(code, language string, q quoted) string {
+	switch escaped := template.HTMLEscapeString(code); language {
+	case "go":
+		return p.renderGo(code, q)
+	case "diff":
+		escaped = addedLine.ReplaceAllString(escaped, "<ins>$0</ins>")
+		return scrollable(wrappable(removedLine.ReplaceAllString(escaped, "<del>$0</del>")))
+	case "console", "sh":
+		return scrollable(wrappable(escaped))
+	default: // it may be a diagram, whose lines must not wrap
+		return scrollable(preformatted(escaped))
 	}
+}
+
+var addedLine, removedLine = regexp.MustCompile(`(?m)^\+.*`), regexp.MustCompile(`(?m)^-.*`)
+
+// renderGo returns Go code, in which the comment of each fold opens to show its lines.
+func (p *page) renderGo(code string, q quoted) string {
 	var out strings.Builder
 	before, folds := "", q.folds
 	for _, line := range anchorDeclarations(code, p.highlight(code, q.origin)) {
@@ -57,14 +72,23 @@ func (p *page) renderCode(code string, isGo bool, q quoted) string {
 			continue
 		}
 		f := folds[0]
-		fmt.Fprintf(&out, `%s<details><summary><code>%s</code></summary>%s%s</details>`, preformatted(before),
-			line, preformatted(p.highlight(f.lines, span(q.file, f.first, f.lines))), p.chapterLinks(f))
+		fmt.Fprintf(&out, `%s<details><summary><code>%s</code></summary>%s%s</details>`, wrappable(before),
+			line, wrappable(p.highlight(f.lines, span(q.file, f.first, f.lines))), p.chapterLinks(f))
 		before, folds = "", folds[1:]
 	}
-	return scrollable(out.String() + preformatted(before))
+	return scrollable(out.String() + wrappable(before))
 }
 
 func preformatted(html string) string { return "<pre><code>" + html + "</code></pre>" }
+
+// wrappable gives each line its own element and its depth, so that the rest of a long line can be indented.
+func wrappable(html string) string {
+	var out strings.Builder
+	for line := range strings.Lines(html) {
+		fmt.Fprintf(&out, `<span class="line" style="--tabs:%d">%s</span>`, strings.Count(line, "\t"), line)
+	}
+	return preformatted(out.String())
+}
 
 // chapterLinks returns a paragraph that names the chapters which explain a fold, or "".
 func (p *page) chapterLinks(f fold) string {

@@ -19,7 +19,7 @@ import (
 
 // linkedPackages are those whose names are links: the ones that the book explains. With all packages,
 // the site would be twice as large, and the lab would start seconds later.
-var linkedPackages = []string{"raft", "raft/node", "raft/logstore", "kv", "cmd/balsa-mini"}
+var linkedPackages = []string{"raft", "raft/node", "raft/logstore", "raft/course", "kv", "cmd/balsa-mini", "cmd/internal/onefile"}
 
 // definitions finds out where the names in these packages are defined.
 //

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"balsa/raft/platform"
 )
 
 // quotation matches a directive, and the caption and the code that were generated below it.
@@ -21,7 +23,8 @@ import (
 //	<!-- code: raft/core.go Core.Step part=To..replyToOldTerm fold=To,sticksToLeader:8 -->
 //
 // The part runs from the first statement that mentions To to the next that mentions replyToOldTerm.
-var quotation = regexp.MustCompile("(?ms)^(<!-- code: (\\S+) (\\S+)(?: part=(\\S+))?(?: fold=(\\S+))? -->\n)(?:\\[[^\n]*\n```go\n(.*?)^```\n)?")
+// A directive with only a file shows the whole file.
+var quotation = regexp.MustCompile("(?ms)^(<!-- code: (\\S+)(?: (\\S+))?(?: part=(\\S+))?(?: fold=(\\S+))? -->\n)(?:\\[[^\n]*\n```go\n(.*?)^```\n)?")
 
 // indentation matches the first tab of a line, and the others.
 var indentation = regexp.MustCompile(`(?m)^\t(\t*)`)
@@ -45,6 +48,10 @@ func quote(repository fs.FS, match []string) (quoted, error) {
 	source, err := fs.ReadFile(repository, match[2])
 	if err != nil {
 		return quoted{}, err
+	}
+	if match[3] == "" {
+		code := strings.TrimSpace(string(platform.PlainText(source)))
+		return quoted{code: code, origin: span(match[2], 1, code)}, nil
 	}
 	q, err := excerpt(string(source), match[3], match[4], strings.FieldsFunc(match[5], func(r rune) bool { return r == ',' }))
 	q.file = match[2]

@@ -1,6 +1,7 @@
 package book
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"io/fs"
@@ -31,7 +32,7 @@ func TestQuotedFunctionsAreThoseOfTheSource(t *testing.T) {
 		}
 		old := string(platform.PlainText(content))
 		if quoted, directives := len(quotation.FindAllString(old, -1)), strings.Count(old, "<!-- code"); quoted != directives {
-			t.Errorf("%s: only %d of %d directives have the form <!-- code: FILE NAME [part=NAME..NAME] [fold=NAME,...] -->", file, quoted, directives)
+			t.Errorf("%s: only %d of %d directives have the form <!-- code: FILE [NAME] [part=NAME..NAME] [fold=NAME,...] -->", file, quoted, directives)
 		}
 		page := quotation.ReplaceAllStringFunc(old, func(match string) string {
 			m := quotation.FindStringSubmatch(match)
@@ -41,6 +42,8 @@ func TestQuotedFunctionsAreThoseOfTheSource(t *testing.T) {
 			}
 			caption := fmt.Sprintf("[`%s`](../../%s) in %[2]s", m[3], m[2])
 			switch {
+			case m[3] == "":
+				caption = fmt.Sprintf("[`%s`](../../%[1]s)", m[2])
 			case m[4] != "":
 				caption += ", in part"
 			case m[5] != "":
@@ -48,7 +51,7 @@ func TestQuotedFunctionsAreThoseOfTheSource(t *testing.T) {
 			}
 			current := fmt.Sprintf("%s%s:\n```go\n%s\n```\n", m[1], caption, q.code)
 			if current != match && !*update {
-				t.Errorf("%s: the excerpt of %s is out of date: run go generate -skip matrix ./docs, and check the text around it", file, m[3])
+				t.Errorf("%s: the excerpt of %s is out of date: run go generate -skip matrix ./docs, and check the text around it", file, cmp.Or(m[3], m[2]))
 			}
 			return current
 		})

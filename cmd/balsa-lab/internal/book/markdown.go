@@ -54,10 +54,10 @@ func (p *page) renderMarkdown(source []byte) error {
 				p.Title = strings.ReplaceAll(title, "`", "")
 			}
 		case *ast.CodeBlock:
-			n.SetAttributeString(rendered, p.renderCode(string(n.Lines().Value(source)), false, quoted{}))
+			n.SetAttributeString(rendered, p.renderCode(string(n.Lines().Value(source)), "", quoted{}))
 		case *ast.FencedCodeBlock:
 			code := string(n.Lines().Value(source))
-			n.SetAttributeString(rendered, p.renderCode(code, string(n.Language(source)) == "go", excerpts[code]))
+			n.SetAttributeString(rendered, p.renderCode(code, string(n.Language(source)), excerpts[code]))
 		case *ast.Image:
 			n.Destination = p.follow(string(n.Destination))
 		case *ast.Link:

@@ -138,6 +138,23 @@ func TestEveryRuleOfCoreHasOnePassage(t *testing.T) {
 	}
 }
 
+func TestRulesOfOneFileRaftLeadToFirstSixChapters(t *testing.T) {
+	page := string(realSite(t)[address(folder+"one-file.md")])
+	_, code, _ := strings.Cut(page, "<pre>")
+	linked := regexp.MustCompile(`<a href="../book/0[1-6]-[^"]*#rule-[^"]*">rule:`).FindAllString(code, -1)
+	if all := strings.Count(code, "rule:"); all < 25 || len(linked) != all {
+		t.Errorf("only %d of %d tags lead to a passage in chapters 1 to 6", len(linked), all)
+	}
+}
+
+func TestChaptersOnCodeHaveNumbers(t *testing.T) {
+	for file, want := range map[string]string{"one-file.md": ">C1.1<", "in-one-piece.md": "Figure C2.1", "small-server.md": "Figure C3.2"} {
+		if !strings.Contains(string(realSite(t)[address(folder+file)]), want) {
+			t.Errorf("%s lacks %s", file, want)
+		}
+	}
+}
+
 // A function that is renamed or moved would otherwise leave a link to the top of its old file.
 func TestNamesInBookLeadToTheirLines(t *testing.T) {
 	withoutLine := regexp.MustCompile(`href="([^"]*\.go)\.html"><code>([\w.]+)</code>`)
