@@ -3,8 +3,10 @@ package main
 import (
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
+	"log"
 	"net"
 	"net/http"
 	"net/url"
@@ -23,6 +25,9 @@ import (
 func TestMain(m *testing.M) {
 	if os.Getenv("BALSA_MINI_TEST_SERVER") != "" {
 		main()
+	}
+	if flag.Parse(); flag.NArg() > 0 { // otherwise the original would pass in place of a reader's copy
+		log.Fatalf("unexpected argument: to test a copy, use -copy %s", flag.Arg(0))
 	}
 	m.Run()
 }

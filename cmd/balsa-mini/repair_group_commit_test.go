@@ -45,7 +45,7 @@ func (r *repair) shareSync(pause int) (complaint string) {
 	used, acknowledged := disk.count()-before, others.with(http.StatusOK)
 	switch {
 	case !synced:
-		return "A single write ended without a sync. It must not wait for other writes, because none may come."
+		return "A single write ended without a sync. It must be synced even if no other writes follow."
 	case used > maxSyncs:
 		return fmt.Sprintf("%d writes arrived while the disk was busy, and then took %d syncs. They should need at most %d.\n"+
 			"The server saves some entries although further writes are waiting, and could share that sync.", writes, used, maxSyncs)
@@ -63,7 +63,7 @@ func (r *repair) shareSync(pause int) (complaint string) {
 	return ""
 }
 
-const syncFirst = "Call Written, and send the messages of SendAfterWrite, only after the entries have been synced."
+const syncFirst = "Save the entries with pebble.Sync. Only after that, call Written and send the messages of SendAfterWrite."
 
 // holdFollowers checks that the leader's disk alone commits nothing.
 func (r *repair) holdFollowers() {

@@ -20,8 +20,13 @@ func TestRepairRetries(t *testing.T) {
 	}
 	t.Log("a retry gets the first answer, and a late copy is refused")
 
+	status, _ := r.sendAsAlice(1, "15-1")
 	r.kill(1)
 	r.start(1)
+	if r.valueOf(1, keyOf("15-1")) != "alice" {
+		r.explain("Request 15-1 got a %d just before a power failure, and its value is gone.\n"+
+			"If the session's record survives without the item, the restarted server takes the entry for a retry. Put both in one batch.", status)
+	}
 	r.retry(latest, "Then the server restarted. ", storeSessions)
 	t.Log("sessions survive a restart")
 

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"flag"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -22,7 +24,11 @@ type repair struct {
 func startRepair(t *testing.T) *repair {
 	t.Helper()
 	if *copyFolder == "" {
-		t.Skip("this test is for your own copy of the small server: add -copy FOLDER")
+		const advice = "this test is for your own copy of the small server: add -copy exercises/mini"
+		if strings.HasPrefix(flag.Lookup("test.run").Value.String(), "Repair") {
+			t.Fatal(advice) // the reader has asked for it, and would take the "ok" of a skip for success
+		}
+		t.Skip(advice)
 	}
 	r := &repair{cluster: newCluster(t), syncs: map[int]*syncs{}}
 	t.Cleanup(r.clients.Wait) // runs after the servers have been killed

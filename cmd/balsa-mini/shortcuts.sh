@@ -1,4 +1,4 @@
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2119,SC2120 # the reader passes the arguments
 # Shortcuts for the book's experiments with the small server: see docs/book/small-server.md.
 # They work in bash and zsh, in the top folder of balsa's source code:
 #
@@ -7,27 +7,32 @@
 # Server N uses the ports 300N, 2100N and 2000N of $mini_host. Its process ID is ${mini_pids[N]}, so
 # only the shell that has started a server can use it.
 
+if [ "${BASH_SOURCE[0]-}" = "$0" ] || [ "${ZSH_EVAL_CONTEXT-}" = toplevel ]; then
+	echo "load the shortcuts into your own shell: source $0" >&2
+	exit 2
+fi
+
+mini_depth=$((${BASH_SUBSHELL:-0} + ${ZSH_SUBSHELL:-0}))
 mini_host=${mini_host:-127.0.0.1}
 unalias fresh build create start crash put get flood copy 2>/dev/null # an alias would hide the function
 
 # fresh [DELAY] [FOLDER] replaces the cluster with an empty one of three servers.
 fresh() {
-	build "$@" && crash && mini_need_ports 1 2 3 4 &&
-		rm -rf balsa-mini-data balsa-mini.log && create 1 && start 2 3
+	crash && build "$@" && rm -rf balsa-mini-data balsa-mini.log && create 1 && start 2 3
 }
 
 # build [DELAY] [FOLDER] builds the program for the servers that start from now on. With a delay such as
 # 20ms, the compiler gets a changed disk.go, whose function save begins with time.Sleep.
 build() {
 	local argument delay='' folder=cmd/balsa-mini
+	mini_need_source || return
 	for argument; do
 		case $argument in
 		[0-9]*ms) delay=${argument%ms} ;;
 		*) folder=${argument%/} ;;
 		esac
+		[ -f "./$folder/main.go" ] || mini_fail "$folder is neither a delay such as 20ms, nor a copy's relative path such as exercises/mini" || return
 	done
-	mini_need_source || return
-	[ -f "./$folder/main.go" ] || mini_fail "$folder is neither a delay such as 20ms, nor a copy such as exercises/mini" || return
 	set -- -o "balsa-mini$(go env GOEXE)" "./$folder"
 	if [ -n "$delay" ]; then
 		mkdir -p balsa-mini-data
@@ -61,11 +66,12 @@ start() {
 crash() {
 	local n
 	for n; do mini_need_server "$n" || return; done
-	[ $# -gt 0 ] || set -- 1 2 3 4 5 6 7 8 9
-	for n; do
-		mini_runs "$n" && kill -9 "${mini_pids[n]}" && wait "${mini_pids[n]}"
-		mini_pids[n]=
-	done 2>/dev/null
+	mini_need_main_shell || return
+	if [ $# -gt 0 ]; then
+		mini_kill "$@"
+	else
+		mini_kill {1..9} && mini_need_ports 1 2 3 4 # servers of another terminal would still be running
+	fi
 }
 
 # put N KEY VALUE [CURL-OPTION...] writes through server N.
@@ -101,11 +107,20 @@ copy() {
 mini_launch() {
 	local n=$1 pid
 	[ -x ./balsa-mini ] || mini_fail 'there is no program yet: begin with fresh' || return
-	touch balsa-mini.log
+	mini_need_main_shell && touch balsa-mini.log || return
 	./balsa-mini --id "$n" --api-addr "${mini_host}:300$n" --rpc-addr "${mini_host}:2100$n" \
 		--gossip-addr "${mini_host}:2000$n" "${@:2}" 2>>balsa-mini.log &
 	pid=$!
 	mini_pids[n]=$pid
+}
+
+mini_kill() {
+	local n
+	[ -z "${ZSH_VERSION-}" ] || setopt local_options no_monitor # or zsh would report each job
+	for n; do
+		mini_runs "$n" && kill -9 "${mini_pids[n]}" && wait "${mini_pids[n]}"
+		mini_pids[n]=
+	done 2>/dev/null
 }
 
 # mini_wait N... waits until the servers are ready, for about 15 seconds in all.
@@ -147,9 +162,15 @@ mini_need_ports() {
 		case $? in
 		7) ;; # curl could not connect
 		2 | 127) mini_fail 'the shortcuts need curl 7.68 or later' ;;
-		*) mini_fail "port 300$n is in use: stop balsa demo, or another terminal's small servers (pkill balsa-mini)" ;;
+		*) mini_fail "port 300$n is in use: stop balsa demo, or run crash in the terminal that has started small servers." \
+			"If that terminal is gone, use: pkill balsa-mini" ;;
 		esac || return
 	done
+}
+
+# A subshell would lose the process IDs when it ends.
+mini_need_main_shell() {
+	((${BASH_SUBSHELL:-0} + ${ZSH_SUBSHELL:-0} == mini_depth)) || mini_fail 'servers cannot be started or crashed in a pipe or in parentheses'
 }
 
 mini_need_source() {

@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -17,11 +16,7 @@ import (
 // tortured runs balsa torture on three servers, until it has injected each fault.
 func tortured(t *testing.T, program string, faults ...string) torture.Report {
 	t.Helper()
-	for _, tool := range []string{"python3", "curl"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skip("this test needs ", tool)
-		}
-	}
+	need(t, "python3", "curl")
 	t.Setenv("BALSA_MINI_TEST_SERVER", program)
 	node := `"$BALSA_MINI_TEST_SERVER" --id {id} --data-dir {dir} --api-addr {api} --rpc-addr {rpc} ` +
 		"--advertise-rpc-addr {proxy} --gossip-addr {gossip} --seed-gossip-addrs {gossip1}"
