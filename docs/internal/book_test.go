@@ -94,10 +94,10 @@ func TestReadingsOfExercisesAreThoseOfTheSource(t *testing.T) {
 func sectionLink(t *testing.T, file, anchor string) string {
 	text := prose(t, file)
 	i := slices.Index(anchors(text), anchor)
-	if i < 0 {
+	headings := heading.FindAllStringSubmatch(text, -1)
+	if i < 0 || i >= len(headings) {
 		t.Fatalf("exercises.go: %s has no heading #%s", file, anchor)
 	}
-	headings := heading.FindAllStringSubmatch(text, -1)
 	part, _, _ := strings.Cut(strings.Replace(headings[0][1], "Appendix", "appendix", 1), ":")
 	if number, _, ok := strings.Cut(part, ". "); ok {
 		part = "chapter " + number

@@ -11,10 +11,11 @@ import (
 )
 
 var (
-	relativeLink = regexp.MustCompile(`\]\(([^):#\s]*)(?:#([^)\s]+))?\)`)
-	codeBlock    = regexp.MustCompile("(?ms)^ *```.*?^ *```")
-	heading      = regexp.MustCompile(`(?m)^#+ (.+)$`)
-	notInAnchor  = regexp.MustCompile(`[^\pL\pN _-]`)
+	relativeLink   = regexp.MustCompile(`\]\(([^):#\s]*)(?:#([^)\s]+))?\)`)
+	codeBlock      = regexp.MustCompile("(?ms)^ *```.*?^ *```")
+	heading        = regexp.MustCompile(`(?m)^#+ (.+)$`)
+	explicitAnchor = regexp.MustCompile(`<a id="([^"]+)">`)
+	notInAnchor    = regexp.MustCompile(`[^\pL\pN _-]`)
 )
 
 var pagesRoot = flag.String("pages", "..", "follow the links of the pages in this `directory`, such as an unpacked release archive")
@@ -80,10 +81,13 @@ func prose(t *testing.T, page string) string {
 	return codeBlock.ReplaceAllString(readText(t, page), "")
 }
 
-// anchors returns the names that GitHub gives to the headings of a page.
+// anchors returns the names that GitHub gives to the headings of a page, and then the page's explicit anchors.
 func anchors(text string) (names []string) {
 	for _, m := range heading.FindAllStringSubmatch(text, -1) {
 		names = append(names, strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
+	}
+	for _, m := range explicitAnchor.FindAllStringSubmatch(text, -1) {
+		names = append(names, m[1])
 	}
 	return names
 }

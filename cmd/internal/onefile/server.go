@@ -23,7 +23,7 @@ type server struct {
 
 	// On a leader, for reads:
 	round        uint64                 // the number of its latest round
-	repliedRound map[raft.NodeID]uint64 // the highest that each follower has seen
+	repliedRound map[raft.NodeID]uint64 // the highest that each follower has answered
 	waiting      []uint64               // the IDs of reads that wait for the no-op
 	confirming   []pendingRead          // reads that wait for a majority
 }
@@ -49,7 +49,7 @@ func (s *server) last() raft.EntryID {
 
 // Receive compares the terms, so the handlers see only messages of the current term.
 func (s *server) Receive(m raft.Message) {
-	// A newer term may have a leader, so it ends any older claim (rule:term.adopt).
+	// Our role and our vote belong to a term, and end with it (rule:term.adopt).
 	if m.Term > s.CurrentTerm {
 		s.Role = raft.Follower
 		s.CurrentTerm = m.Term
@@ -80,6 +80,7 @@ func (s *server) replyToOldTerm(m raft.Message) {
 	case *raft.RequestVote:
 		s.Send(m.From, &raft.RequestVoteReply{Granted: false})
 	case *raft.AppendEntries:
+		// No Round: if the sender leads again by now, it would count that as new.
 		s.Send(m.From, &raft.AppendEntriesReply{Success: false})
 	}
 }
@@ -92,7 +93,7 @@ func (s *server) ElectionTimeout() {
 	s.Role = raft.Candidate
 	s.CurrentTerm++
 	s.VotedFor = s.ID
-	s.Save()
+	s.Save() // or a crash would let us vote again in this term
 	s.votes = map[raft.NodeID]bool{s.ID: true}
 	for _, peer := range s.Peers {
 		s.Send(peer, &raft.RequestVote{LastLog: s.last()})
@@ -101,6 +102,7 @@ func (s *server) ElectionTimeout() {
 
 func (s *server) handleRequestVote(candidate raft.NodeID, request *raft.RequestVote) {
 	// With one vote per term, two candidates cannot both win (rule:vote.once).
+	// The candidate that we chose may ask again, because messages can be repeated.
 	canVote := s.VotedFor == raft.None || s.VotedFor == candidate
 
 	// Every majority includes a server with the latest committed entry, and that
@@ -137,6 +139,7 @@ func (s *server) becomeLeader() {
 		s.NextIndex[peer] = s.last().Index + 1 // a guess: its log equals ours
 		s.MatchIndex[peer] = 0                 // what we know: nothing yet
 	}
+	// Rounds and reads mean something only within one term.
 	s.round, s.repliedRound = 0, map[raft.NodeID]uint64{}
 	s.waiting, s.confirming = nil, nil
 
@@ -155,11 +158,12 @@ func (s *server) Propose(command []byte) {
 	s.broadcast()
 }
 
-// A leader only appends, so an index and a term name one entry (rule:append.only).
+// A term has one leader, and that leader only appends. So an index and a term
+// together identify one entry (rule:append.only).
 func (s *server) appendToLog(kind raft.EntryKind, command []byte) {
 	id := raft.EntryID{Index: s.last().Index + 1, Term: s.CurrentTerm}
 	s.Log = append(s.Log, raft.NewEntry(id, kind, command))
-	s.Save() // maybeCommit will count this copy
+	s.Save() // durable before we send it, so maybeCommit may count this copy
 }
 
 // HeartbeatTimeout keeps the followers from starting elections, and makes up for
@@ -191,18 +195,21 @@ func (s *server) handleAppendEntries(leader raft.NodeID, request *raft.AppendEnt
 	s.ResetElectionTimer()
 	round := request.Round // the leader needs it back, for reads
 
-	// Two logs that share an entry are equal up to it. Without Prev, our log may
+	// Two logs that share an entry are equal up to it. If we lack Prev, our log may
 	// have a gap, or wrong entries before the new ones (rule:append.consistency).
-	if !s.has(request.Prev) {
-		s.Send(leader, &raft.AppendEntriesReply{RejectedPrev: request.Prev.Index, Round: round})
+	if !s.matches(request.Prev) {
+		s.Send(leader, &raft.AppendEntriesReply{
+			Success: false, RejectedPrev: request.Prev.Index, Round: round,
+		})
 		return
 	}
 
 	// Cut the log only where it conflicts. This message may be late, and must not
 	// remove newer entries that we have acknowledged (rule:append.truncate).
 	for _, entry := range request.Entries {
-		if !s.has(entry.ID()) {
-			s.Log = append(s.Log[:entry.Index], entry)
+		if !s.matches(entry.ID()) {
+			s.Log = s.Log[:entry.Index] // removes any entries from this index on
+			s.Log = append(s.Log, entry)
 		}
 	}
 	// The leader will count our copies, so they must last (rule:log.persist).
@@ -211,13 +218,13 @@ func (s *server) handleAppendEntries(leader raft.NodeID, request *raft.AppendEnt
 	// Beyond this message's end, our entries may still be wrong. So we neither
 	// commit them (rule:append.commit) nor acknowledge them (rule:append.reply).
 	verified := request.Prev.Index + raft.Index(len(request.Entries))
-	// A late message must not take a commitment back (rule:commit.monotonic).
+	// A late message or a new leader may know less than we do (rule:commit.monotonic).
 	s.CommitIndex = max(s.CommitIndex, min(request.LeaderCommit, verified))
 	s.Send(leader, &raft.AppendEntriesReply{Success: true, MatchIndex: verified, Round: round})
 }
 
-// has reports whether the log has an entry with this index and term.
-func (s *server) has(id raft.EntryID) bool {
+// matches reports whether the log has an entry with this index and term.
+func (s *server) matches(id raft.EntryID) bool {
 	return id.Index <= s.last().Index && s.Log[id.Index].Term == id.Term
 }
 
@@ -258,11 +265,12 @@ func (s *server) maybeCommit() {
 				copies++
 			}
 		}
-		// If a majority has the entry, every later winner needs a vote from one of
-		// them (rule:commit.majority). That protects only an entry of our own term:
-		// an older one can lose to a log with a later term (rule:commit.ownterm).
+		// If a majority has the entry, every later leader needs a vote from one of
+		// them (rule:commit.majority). But voters compare last terms. Copies of an
+		// entry of term 2 that we make in term 4 do not stop a rival whose log ends
+		// in term 3. An entry of our own term does (rule:commit.ownterm).
 		if copies >= s.majority() && s.Log[n].Term == s.CurrentTerm {
-			s.CommitIndex = n
+			s.CommitIndex = n // this commits all earlier entries, too
 		}
 	}
 }
@@ -282,13 +290,13 @@ func (s *server) Read(id uint64) {
 }
 
 func (s *server) startReads() {
-	// Until our no-op is committed, CommitIndex may be below a write that an earlier
-	// leader has answered (rule:read.ownterm).
+	// Step 1: wait for our no-op. Until it is committed, CommitIndex may be below a
+	// write that an earlier leader has answered (rule:read.ownterm).
 	if s.Log[s.CommitIndex].Term != s.CurrentTerm {
 		return
 	}
-	// Now CommitIndex covers all such writes (rule:read.index), unless there is a
-	// newer leader that we have not heard of. A new round will tell.
+	// Step 2: note CommitIndex, which now covers all such writes (rule:read.index).
+	// There may also be a newer leader, so begin a round to find out.
 	for _, id := range s.waiting {
 		s.round++
 		read := pendingRead{id: id, index: s.CommitIndex, round: s.round}
@@ -307,12 +315,12 @@ func (s *server) finishReads() {
 				replies++
 			}
 		}
-		// If a majority was still in our term after the read arrived, there was no
-		// newer leader when it arrived. Earlier rounds prove nothing (rule:read.quorum).
+		// Step 3: wait for a majority that was still in our term after the read had
+		// arrived. Then no newer leader existed when it arrived (rule:read.quorum).
 		if replies < s.majority() {
 			return
 		}
-		// The state machine may lag, so the host waits for it (rule:read.wait).
+		// Step 4: the host waits for the state machine, which may lag (rule:read.wait).
 		s.AnswerRead(oldest.id, oldest.index)
 		s.confirming = s.confirming[1:]
 	}

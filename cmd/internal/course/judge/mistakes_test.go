@@ -82,7 +82,7 @@ func replace(texts ...string) []string { return texts }
 
 const (
 	comparesLogs  = "theirs.Term > mine.Term ||\n\t\ttheirs.Term == mine.Term && theirs.Index >= mine.Index"
-	comparesPrev  = "!s.has(request.Prev)"
+	comparesPrev  = "!s.matches(request.Prev)"
 	refusesOld    = "s.Send(m.From, &raft.RequestVoteReply{Granted: false})"
 	rejectsOld    = "s.Send(m.From, &raft.AppendEntriesReply{Success: false})"
 	followsLeader = "s.Role = raft.Follower\n\ts.ResetElectionTimer()"
@@ -104,7 +104,7 @@ var misleadingMistakes = map[string]edit{
 	"forgets-to-record":         {replace("s.VotedFor = candidate\n", ""), verdict{1, oneVote, "", ""}},
 	"sends-last-committed":      {replace("LastLog: s.last()", "LastLog: s.Log[s.CommitIndex].ID()"), verdict{4, sendsLastLog, "s.Log[s.CommitIndex]", ""}},
 	"refuses-with-round":        {replace(rejectsOld, "s.Send(m.From, &raft.AppendEntriesReply{Round: m.Body.(*raft.AppendEntries).Round})"), verdict{5, freshReads, near + "replies < s.majority()", ""}},
-	"rejects-and-goes-on":       {replace("})\n\t\treturn", "})\nif request.Prev.Index > s.last().Index {\nreturn\n}"), verdict{2, checksPrev, near + "append(s.Log[:entry.Index]", ""}},
+	"rejects-and-goes-on":       {replace("})\n\t\treturn", "})\nif request.Prev.Index > s.last().Index {\nreturn\n}"), verdict{2, checksPrev, near + "append(s.Log, entry)", ""}},
 	"compares-in-two-lines":     {replace(comparesLogs, "theirs.Index >= mine.Index\nif theirs.Term > mine.Term {\nupToDate = theirs.Term > mine.Term\n}"), verdict{4, restriction, near + "if theirs.Term >", ""}},
 	"next-never-raised":         {replace("s.NextIndex[peer] = max(s.NextIndex[peer], s.MatchIndex[peer]+1)", ""), verdict{2, replicates, "", ""}},
 	"heartbeat-with-wrong-prev": {replace("next := s.NextIndex[peer]", "next := s.NextIndex[peer]\nif next > s.last().Index {\ns.Send(peer, &raft.AppendEntries{Prev: raft.EntryID{Index: next, Term: s.CurrentTerm}, LeaderCommit: s.CommitIndex})\nreturn\n}"), verdict{2, sendsOwnLog, near + "Index: next,", ""}},
@@ -127,8 +127,8 @@ var moreMistakes = map[string]edit{
 	"counts-old-votes":       {replace("if m.Term < s.CurrentTerm", "if _, isVote := m.Body.(*raft.RequestVoteReply); !isVote && m.Term < s.CurrentTerm"), verdict{1, oldTerm, "!isVote", ""}},
 
 	"heartbeat-returns-early": {replace("if "+comparesPrev, "if len(request.Entries) == 0 {\ns.Send(leader, &raft.AppendEntriesReply{Success: true, MatchIndex: request.Prev.Index, Round: request.Round})\nreturn\n}\nif "+comparesPrev), verdict{2, learnsCommit, "if len(request.Entries) == 0", "n"}},
-	"ignores-prev-term":       {replace(comparesPrev, "request.Prev.Index > s.last().Index"), verdict{2, checksPrev, near + "append(s.Log[:entry.Index]", ""}},
-	"ignores-conflicts":       {replace("!s.has(entry.ID())", "entry.Index > s.last().Index"), verdict{2, reportsMatch, "if entry.Index >", ""}},
+	"ignores-prev-term":       {replace(comparesPrev, "request.Prev.Index > s.last().Index"), verdict{2, checksPrev, near + "append(s.Log, entry)", ""}},
+	"ignores-conflicts":       {replace("!s.matches(entry.ID())", "entry.Index > s.last().Index"), verdict{2, reportsMatch, "if entry.Index >", ""}},
 	"truncates-always":        {replace("for _, entry := range", "s.Log = s.Log[:request.Prev.Index+1]\nfor _, entry := range"), verdict{2, keepsEntries, "s.Log[:request.Prev.Index+1]", ""}},
 	"reports-log-end":         {replace("MatchIndex: verified", "MatchIndex: s.last().Index"), verdict{2, reportsMatch, "MatchIndex: s.last().Index", ""}},
 	"next-past-end":           {replace("s.MatchIndex[peer]+1)", "s.MatchIndex[peer]+2)"), verdict{2, nextInRange, "s.MatchIndex[peer]+2", "n1"}},
@@ -140,7 +140,7 @@ var moreMistakes = map[string]edit{
 	"commits-on-all":          {replace("copies >= s.majority()", "copies > s.majority()"), verdict{2, commits, near + "copies > s.majority()", ""}},
 	"rejects-without-prev":    {replace("RejectedPrev: request.Prev.Index, ", ""), verdict{2, replicates, "", ""}},
 
-	"entries-unsaved": {replace("}\n\ts.Save()", "}"), verdict{3, saves, near + "append(s.Log[:entry.Index]", ""}},
+	"entries-unsaved": {replace("}\n\ts.Save()", "}"), verdict{3, saves, near + "append(s.Log, entry)", ""}},
 
 	"no-restriction":    {replace("theirs, mine := request.LastLog, s.last()", "", comparesLogs, "true"), verdict{4, restriction, near + "s.VotedFor = candidate", ""}},
 	"compares-terms":    {replace(comparesLogs, "theirs.Term >= mine.Term"), verdict{4, restriction, "upToDate :=", ""}},
