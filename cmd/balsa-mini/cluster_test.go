@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"balsa/linearizability_test/testcluster"
+	"balsa/raft/platform"
 )
 
 // TestMain lets the tests start their own binary as a server, so they need not build one.
@@ -30,6 +31,24 @@ func TestMain(m *testing.M) {
 		log.Fatalf("unexpected argument: to test a copy, use -copy %s", flag.Arg(0))
 	}
 	m.Run()
+}
+
+func readText(t *testing.T, file string) string {
+	t.Helper()
+	text, err := platform.ReadText(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func need(t *testing.T, programs ...string) {
+	t.Helper()
+	for _, program := range programs {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Skip("needs", program)
+		}
+	}
 }
 
 // cluster runs up to four servers as processes.

@@ -39,7 +39,7 @@ func identify(db *pebble.DB, opts options) identity {
 	batch := db.NewBatch()
 	if len(opts.seeds) > 0 {
 		self.Cluster = discoverCluster(opts) // gossip.go
-		log.Printf("waits to be added to cluster %s; if that takes long, check the leader's log, and make it a seed", self.Cluster)
+		log.Printf("waits to be added to cluster %s; if that takes long and the leader's log does not say why, make the leader a seed", self.Cluster)
 	} else {
 		self.Cluster = rand.Text()
 		log.Printf("creates cluster %s", self.Cluster)

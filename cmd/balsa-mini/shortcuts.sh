@@ -22,7 +22,8 @@ fresh() {
 }
 
 # build [DELAY] [FOLDER] builds the program for the servers that start from now on. With a delay such as
-# 20ms, the compiler gets a changed disk.go, whose function save begins with time.Sleep.
+# 20ms, the compiler gets a changed disk.go, whose function save takes at least that long. Adding
+# the delay to the real sync instead would make the experiments depend on the reader's disk.
 build() {
 	local argument delay='' folder=cmd/balsa-mini
 	mini_need_source || return
@@ -36,9 +37,10 @@ build() {
 	set -- -o "balsa-mini$(go env GOEXE)" "./$folder"
 	if [ -n "$delay" ]; then
 		mkdir -p balsa-mini-data
-		sed -e 's/^package main/&; import slow "time"/' -e "s/^func (.*) save(.*{/& slow.Sleep($delay * slow.Millisecond);/" \
+		sed -e 's/^package main/&; import slow "time"/' \
+			-e "s/^func (.*) save(.*{/& slowEnd := slow.After($delay * slow.Millisecond); defer func() { <-slowEnd }();/" \
 			"$folder/disk.go" >|balsa-mini-data/slow-disk
-		grep -q slow.Sleep balsa-mini-data/slow-disk || mini_fail "$folder/disk.go has no method save to slow down" || return
+		grep -q slowEnd balsa-mini-data/slow-disk || mini_fail "$folder/disk.go has no method save to slow down" || return
 		echo "{\"Replace\": {\"$folder/disk.go\": \"balsa-mini-data/slow-disk\"}}" >|balsa-mini-data/overlay
 		set -- -overlay balsa-mini-data/overlay "$@"
 	fi
@@ -87,12 +89,12 @@ get() {
 }
 
 # flood CLIENTS sends 500 writes to n1, and counts the responses by their status. Each client needs an
-# open file, and macOS allows a process only 256.
+# open file, and macOS allows a process only 256. Discarding the bodies with -o would need a second one.
 flood() {
 	{ [ $# = 1 ] && [ "$1" -ge 1 ] && [ "$1" -le 200 ]; } 2>/dev/null || mini_fail 'usage: flood CLIENTS, from 1 to 200' || return
 	mini_need_server 1 || return
-	mini_curl 1 'write#[1-500]' -d '{"key":"x","value":"1"}' -o /dev/null -w '%{http_code}\n' \
-		--parallel --parallel-immediate --parallel-max "$1" | sort | uniq -c
+	mini_curl 1 'write#[1-500]' -d '{"key":"x","value":"1"}' -w '\n%{http_code}\n' \
+		--parallel --parallel-immediate --parallel-max "$1" | grep -x '[0-9][0-9][0-9]' | sort | uniq -c
 }
 
 # copy FOLDER copies the small server's source. The tests stay behind, and take the flag -copy FOLDER.
@@ -163,7 +165,7 @@ mini_need_ports() {
 		7) ;; # curl could not connect
 		2 | 127) mini_fail 'the shortcuts need curl 7.68 or later' ;;
 		*) mini_fail "port 300$n is in use: stop balsa demo, or run crash in the terminal that has started small servers." \
-			"If that terminal is gone, use: pkill balsa-mini" ;;
+			"If that terminal is gone, find the process with: lsof -i :300$n" ;;
 		esac || return
 	done
 }

@@ -38,6 +38,7 @@ func checkTranscript(t *testing.T, shell, transcript string) {
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "mini_host="+testcluster.Loopback(), "ZDOTDIR="+dir)
 	err := cmd.Run()
 	want := varying.ReplaceAllString(regexp.QuoteMeta(prompted.ReplaceAllString(transcript, "")), ".*")
+	want = strings.Replace(want, ".* 504\n", "(.* 503\n)?.* 504\n", 1) // chapter 11 says that overload can depose the leader
 	if got := readText(t, filepath.Join(dir, "output")); err != nil || !regexp.MustCompile("^"+want+"$").MatchString(got) {
 		t.Errorf("want:\n%s\ngot (%v):\n%s", transcript, err, got)
 	}

@@ -10,7 +10,6 @@ import (
 
 	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
-	"balsa/raft/platform"
 )
 
 // These tests do what a reader of chapter 11 does: they change a copy, and run the repairs' tests on it.
@@ -19,24 +18,6 @@ import (
 var repairs = []string{"GroupCommit", "Overload", "Retries"}
 
 const groupCommit, overload, retries = 0, 1, 2
-
-func readText(t *testing.T, file string) string {
-	t.Helper()
-	text, err := platform.ReadText(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
-}
-
-func need(t *testing.T, programs ...string) {
-	t.Helper()
-	for _, program := range programs {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skip("needs", program)
-		}
-	}
-}
 
 // solvedCopy returns the folder of a copy to which some of the chapter's diffs have been applied.
 func solvedCopy(t *testing.T, solutions ...int) string {
