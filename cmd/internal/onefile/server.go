@@ -21,7 +21,7 @@ type server struct {
 	// On a candidate:
 	votes map[raft.NodeID]bool // the servers that have voted for it
 
-	// On a leader, for reads:
+	// On a leader, for reads. A round is a numbered broadcast of AppendEntries.
 	round        uint64                 // the number of its latest round
 	repliedRound map[raft.NodeID]uint64 // the highest that each follower has answered
 	waiting      []uint64               // the IDs of reads that wait for the no-op
@@ -80,7 +80,8 @@ func (s *server) replyToOldTerm(m raft.Message) {
 	case *raft.RequestVote:
 		s.Send(m.From, &raft.RequestVoteReply{Granted: false})
 	case *raft.AppendEntries:
-		// No Round: if the sender leads again by now, it would count that as new.
+		// Do not repeat Round. Rounds restart in each term, so a sender that has
+		// been elected again could take it as the confirmation of a new read.
 		s.Send(m.From, &raft.AppendEntriesReply{Success: false})
 	}
 }
@@ -115,8 +116,8 @@ func (s *server) handleRequestVote(candidate raft.NodeID, request *raft.RequestV
 		s.VotedFor = candidate
 		// A server that forgot its vote could vote again (rule:vote.persist).
 		s.Save()
-		// Give this candidate time to win. A refused one gets none, or it could
-		// keep better candidates from ever starting (rule:timer.reset).
+		// Reset the timer only when we grant a vote. Otherwise, a candidate with
+		// an old log could keep postponing our own election (rule:timer.reset).
 		s.ResetElectionTimer()
 	}
 	s.Send(candidate, &raft.RequestVoteReply{Granted: canVote && upToDate})
@@ -265,10 +266,10 @@ func (s *server) maybeCommit() {
 				copies++
 			}
 		}
-		// If a majority has the entry, every later leader needs a vote from one of
-		// them (rule:commit.majority). But voters compare last terms. Copies of an
-		// entry of term 2 that we make in term 4 do not stop a rival whose log ends
-		// in term 3. An entry of our own term does (rule:commit.ownterm).
+		// If a majority has the entry, every later leader needs a vote from a server
+		// that has it (rule:commit.majority). But say that we lead term 4, and the
+		// entry is of term 2. A rival whose log ends in term 3 can still get that
+		// vote. Only an entry of our own term rules that out (rule:commit.ownterm).
 		if copies >= s.majority() && s.Log[n].Term == s.CurrentTerm {
 			s.CommitIndex = n // this commits all earlier entries, too
 		}
@@ -283,7 +284,8 @@ type pendingRead struct {
 	round uint64     // a round that began after the read had arrived
 }
 
-// Read is a client's read, on the leader. The host keeps the key.
+// Read is a client's read, on the leader. The host knows which key to read, and we
+// only decide when that is safe.
 func (s *server) Read(id uint64) {
 	s.waiting = append(s.waiting, id)
 	s.startReads()
@@ -295,7 +297,7 @@ func (s *server) startReads() {
 	if s.Log[s.CommitIndex].Term != s.CurrentTerm {
 		return
 	}
-	// Step 2: note CommitIndex, which now covers all such writes (rule:read.index).
+	// Step 2: note CommitIndex, which now covers every answered write (rule:read.index).
 	// There may also be a newer leader, so begin a round to find out.
 	for _, id := range s.waiting {
 		s.round++
