@@ -54,8 +54,8 @@ func (s *State) Size() uint64 {
 		return 0
 	}
 	defer s.inUse.RUnlock()
-	// Pebble's sum for the local blob files lacks those that existed when it opened, so it wraps
-	// around once they are deleted (cockroachdb/pebble#5493). All files are local here.
+	// Pebble's Local.LiveSize omits the blob files that existed when the database was opened, so it underflows once those
+	// files are deleted (cockroachdb/pebble#5493). All our files are local, so use the overall size.
 	m := s.db.Metrics()
 	m.BlobFiles.Local.LiveSize = m.BlobFiles.LiveSize
 	return m.DiskSpaceUsage()

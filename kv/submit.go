@@ -117,7 +117,7 @@ func (s *Store) attemptContext(ctx context.Context, leader raft.NodeID) (context
 	if leader == s.self {
 		return context.WithCancel(ctx)
 	}
-	least := 250*time.Millisecond + 2*s.roundTrip() // one to the leader, and one to its followers
+	least := 250*time.Millisecond + 2*s.roundTrip() // one round trip to the leader, and one from there to its followers
 	deadline, _ := ctx.Deadline()
 	return context.WithTimeout(ctx, max(time.Until(deadline)/2, least))
 }

@@ -32,7 +32,7 @@ func withBadClientLinks(c *cluster) {
 	}
 }
 
-// carryBadly forwards a connection until it breaks it, or either end closes it.
+// carryBadly forwards a connection until a random fault breaks it, or either end closes it.
 func carryBadly(client net.Conn, address string) {
 	defer client.Close()
 	node, err := net.Dial("tcp", address)

@@ -173,7 +173,7 @@ func (c *cluster) newClient() *client.Client {
 	return all
 }
 
-// logs returns the output of each node, by the name of a file for it.
+// logs returns each node's output, keyed by a file name such as n1.log.
 func (c *cluster) logs() map[string]string {
 	logs := map[string]string{}
 	for _, p := range c.nodes {

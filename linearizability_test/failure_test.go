@@ -46,7 +46,8 @@ func (f failure) report(t *testing.T) {
 	}
 }
 
-// reportAtOnce also prints the first line. The log of a test is lost if the timeout of go test ends a later one.
+// reportAtOnce is like report, but also prints the summary's first line to stdout, because this test's log is lost if go
+// test times out during a later test.
 func (f failure) reportAtOnce(t *testing.T) {
 	t.Helper()
 	first, _, _ := strings.Cut(f.summary, "\n")

@@ -46,8 +46,8 @@ type life struct {
 	faultsEnd []func()
 }
 
-// lifeOf returns a nemesis that lives one life, however long that takes. The founders are the seeds of all
-// nodes. If there are several, new nodes also get their --bootstrap-expect.
+// lifeOf returns a nemesis that calls live once, however long that takes. The founders are the seeds of all nodes. If
+// there are several founders, new nodes get the same --bootstrap-expect as the founders.
 func lifeOf(name string, founders, newcomers int, live func(*life)) nemesis {
 	return nemesis{
 		name: name, nodes: founders, spares: newcomers, stopsMajority: true, maxRate: 800,
@@ -135,8 +135,8 @@ func (l *life) resume(p *process) {
 	l.sample.ask(p)
 }
 
-// outage lets one voter miss some writes, and then ends the other two. They return in the worst order: first the
-// one that is behind, which must answer nothing alone, and then one that has the only copy of these writes.
+// outage lets the voter behind miss some writes, and then ends the other two voters. The nodes return in the worst
+// order. First comes behind, which must not answer while it is alone, and then just one voter that stored the writes.
 func (l *life) outage(behind *process, first, rest ending) {
 	others, i := l.votersBesides(behind), l.rng.IntN(2)
 	holder, last := others[i], others[1-i]
@@ -152,8 +152,8 @@ func (l *life) outage(behind *process, first, rest ending) {
 	l.links.heal()
 	l.resume(holder)
 	if rest == diskLost {
-		// If the node with the empty disk voted, the two would elect a leader without the writes. It has
-		// had the settings of a founder, and now gets those of a node that joins.
+		// If holder voted with its empty disk, it and behind would elect a leader that lacks the writes. holder has just run
+		// with a founder's settings, so now try it with the settings of a joining node.
 		holder.kill()
 		holder.Flags = append(holder.Flags, "--bootstrap-expect", "0")
 		l.resume(holder)
@@ -170,7 +170,7 @@ func (l *life) outage(behind *process, first, rest ending) {
 	l.waitUntilRecovered()
 }
 
-// recallLeader lets another voter lead during a change. The first leader then returns, without a restart.
+// recallLeader lets another voter lead while the sample changes. The first leader then leads again, without a restart.
 func (l *life) recallLeader() {
 	first := l.waitForLeader()
 	l.sample.ask(first)
@@ -269,7 +269,7 @@ func (l *life) learners() []*process {
 func (l *life) promote(nodes ...*process) {
 	for _, p := range nodes {
 		l.waitFor(fmt.Sprintf("n%d to become a voter", p.ID), func() bool {
-			_, _ = l.waitForLeader().client.Promote(l.t.Context(), uint64(p.ID)) // the members show the result
+			_, _ = l.waitForLeader().client.Promote(l.t.Context(), uint64(p.ID)) // the member list shows whether it worked
 			m, err := l.members(l.t.Context())
 			return err == nil && m.Change == nil && slices.Contains(m.Voters, uint64(p.ID))
 		})
@@ -279,7 +279,8 @@ func (l *life) promote(nodes ...*process) {
 	}
 }
 
-// replaceVoter replaces the leader while it is stopped. It returns with a state in which it is still a voter.
+// replaceVoter stops the leader and replaces it with a learner. The old leader then restarts from a state in which it is
+// still a voter.
 func (l *life) replaceVoter() {
 	old := l.waitForLeader()
 	l.end(stopped, old)
@@ -288,7 +289,7 @@ func (l *life) replaceVoter() {
 	l.voters = l.votersBesides(old)
 	l.sample.change()
 	l.resume(old)
-	old.kill() // unless it has learned of its removal, and has exited
+	old.kill() // the node may already have learned of its removal and exited
 	l.sample.ask(l.learners()...)
 	l.end(killed, l.learners()[1:]...) // one suffices, and each costs time
 	l.waitUntilRecovered()

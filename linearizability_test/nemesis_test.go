@@ -37,7 +37,7 @@ type nemesis struct {
 	// timeout limits the operations of the clients; 0 means 1 s. The default is short, because
 	// a client that waits for a dead node does nothing else.
 	timeout time.Duration
-	// maxRate limits their operations per second at every level, unless it is 0.
+	// maxRate limits the clients' operations per second at every test level. 0 means that the nemesis sets no limit.
 	maxRate int
 }
 

@@ -12,15 +12,15 @@ import (
 	"balsa/raft/mutants"
 )
 
-// plantedBug is a bug that a part of the command for CI must find.
+// plantedBug is a bug that one of the tests in "go test ./linearizability_test" must find.
 type plantedBug struct {
 	test     string // a pattern for -run
 	expected string // a pattern for its log
 	bug      mutants.Mutant
 }
 
-// plantedInLayers lists tempting optimizations in each layer, with a scenario in virtual time that must show a
-// client's wrong answer.
+// plantedInLayers lists tempting but wrong optimizations in each layer. Each comes with a virtual-time scenario in which
+// the bug must give a client a wrong answer.
 var plantedInLayers = []plantedBug{
 	{"HoldInVirtualTime/^leader_misses_its_transfer$", contradiction, mutants.Mutant{
 		Name: "read-trusts-recent-replies", File: "raft/read.go",
@@ -103,7 +103,7 @@ func TestCommandFindsPlantedBugs(t *testing.T) {
 			var log []byte
 			for run := 1; run <= maxRuns; run++ {
 				command := exec.CommandContext(t.Context(), program.Path(), "-test.timeout=5m", "-test.run="+p.test, fmt.Sprint("-fresh=", run > 1))
-				// The binary builds the real nodes, and keeps the files of a failed run.
+				// The test binary builds the real nodes, which need the overlay, too. It leaves a failed run's files in TMPDIR.
 				command.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -overlay="+overlay, "TMPDIR="+runner.Dir)
 				if log, err = command.CombinedOutput(); err != nil && regexp.MustCompile(p.expected).Match(log) {
 					t.Logf("found in run %d:\n%.2000s", run, log)

@@ -20,7 +20,7 @@ type process struct {
 	t *testing.T
 
 	proxyAddress string // API address for clients, if it differs from API
-	badAddress   string // replaces it for the clients of all nodes: see withBadClientLinks
+	badAddress   string // faulty proxy for the clients that use all nodes, or "": see withBadClientLinks
 	health       string // address for health checks, or ""
 	// client sends requests only to this node.
 	client *client.Client

@@ -30,7 +30,7 @@ type routeClients struct {
 	wrong atomic.Pointer[error]
 }
 
-// startRouteClients starts two clients for each node, of which one only reads, and one that lists keys on all.
+// startRouteClients starts two clients per node, one of which only reads. A further client lists keys on any node.
 func (s *testRun) startRouteClients(seed uint64) *routeClients {
 	r := &routeClients{
 		recorder: s.run.Recorder().Sibling(), events: s.run.Recorder(),
@@ -64,7 +64,7 @@ func (r *routeClients) endpoint(p *process) routes.Node {
 	return routes.Node{ID: uint64(p.ID), URL: scheme + p.API, Token: secrets.token, Transport: r.transport}
 }
 
-// readTimeout makes a node give up early, so that one that is cut off gets many reads.
+// readTimeout is short, so that a node that is cut off gives up on each read quickly and receives many reads.
 const readTimeout = 50 * time.Millisecond
 
 // use is one client.

@@ -13,8 +13,8 @@ import (
 	"balsa/linearizability_test/internal/routes"
 )
 
-// sample is a few keys that change only when a nemesis says so. It then asks the nodes that may have missed the
-// change. The other clients move on to new keys, of which such a node has no outdated value.
+// sample is a few keys that only the nemesis changes. The nemesis then reads them from nodes that may have missed the
+// change. The other clients cannot test this: they move on to new keys, for which such a node has no outdated value.
 type sample struct {
 	*testRun
 	changes int
@@ -29,7 +29,7 @@ var sampleKeys = []history.Text{samplePrefix + "changed", samplePrefix + "even",
 
 func (s *testRun) newSample() *sample { return &sample{testRun: s} }
 
-// change writes each key, through any node that accepts that.
+// change writes or deletes each key through the current leader, retrying until it succeeds, and starts new watches.
 func (s *sample) change() {
 	s.t.Helper()
 	s.changes++
@@ -51,8 +51,8 @@ func (s *sample) change() {
 	s.watch()
 }
 
-// watch lets the Go client watch the keys on each node, until three more changes are done. Unlike the watches of busy keys,
-// these have seen no change yet when their node fails.
+// watch uses the Go client to watch the keys on each node, for the next three changes. This covers a case that busy keys
+// do not: a node fails before its watch has received any change.
 func (s *sample) watch() {
 	ctx, cancel := context.WithCancel(s.routes.ctx)
 	if s.endWatches = append(s.endWatches, cancel); s.changes > 3 {

@@ -40,7 +40,7 @@ var nightSuite = func() []combination {
 	}
 	for _, c := range suite {
 		if slices.ContainsFunc(lifeNemeses, func(life combination) bool { return life.name == c.name }) {
-			continue // one of them runs all workloads already
+			continue // "life of three founders" already runs all workloads
 		}
 		for _, workload := range []string{"transfers", "locks", "expiry"} {
 			if c.workload = workload; !known[c.String()] {

@@ -34,7 +34,7 @@ func (r *Run) await(ctx context.Context, attempt func() error) error {
 		if err == nil || isPermanent(err) {
 			return err
 		}
-		load.Pause(waiting, storeRetryPause) // first, so that a driver's stderr has arrived
+		load.Pause(waiting, storeRetryPause) // before the warning, so that a driver's stderr has time to arrive
 		if !warned && ctx.Err() == nil && (r.cluster == nil || time.Since(began) > usualStart) {
 			r.cfg.Logger.Warn("waiting for the store", "timeout", r.cfg.RecoveryTimeout, "error", err)
 			warned = true
@@ -93,7 +93,7 @@ func (r *Run) awaitNodes(ctx context.Context) error {
 	return cmp.Or(errs...)
 }
 
-// reach is a probe that lets a driver try the other nodes at once.
+// reach probes a node. A driver gets several tries in quick succession, so that it can fail over to other nodes.
 func (r *Run) reach(ctx context.Context, n *node) error {
 	if d, ok := n.store.(*driver); ok {
 		_, err := d.doWithRetries(ctx, r.probeRequest(), history.NewRecorder(), r.cfg)

@@ -130,7 +130,7 @@ func (report *DriverReport) send(ctx context.Context, d driver, requests []drive
 		}
 		isRequired := request.Kind == history.Get || request.Kind == history.Put || request.Kind == history.Add
 		if out.Outcome != history.OK && out.Outcome != history.Conflict && (isRequired || !report.Unsupported[request.Kind]) {
-			clients[request.client].close() // completes its stderr
+			clients[request.client].close() // waits for the driver's stderr, which the error quotes
 			return fmt.Errorf("torture: the request %s failed: %w", request.Input, err)
 		}
 	}
@@ -146,9 +146,9 @@ const (
 	tryPause = 20 * time.Millisecond
 )
 
-// doWithRetries sends a request to the same process until it finds a node that executes it: a new
-// process would begin at the same follower again. But some drivers look for the leader only when they
-// start, so the retries leave most of the recovery timeout for new processes.
+// doWithRetries retries a request on the same driver process until a node executes it, because a new process would start
+// at the same follower again. But some drivers look for the leader only when they start, so the retries stop after a
+// third of the recovery timeout, which leaves the rest for new processes.
 func (d *driver) doWithRetries(ctx context.Context, in history.Input, recorder *history.Recorder, cfg Config) (history.Output, error) {
 	var firstAnswer time.Time
 	for try := 1; ; try++ {

@@ -26,8 +26,8 @@ type checker struct {
 
 	mu     sync.Mutex
 	report Report // without the counts of the requests
-	// ofWorkload omits the old keys and those that are written once. They must not hide that the
-	// workload achieves nothing.
+	// ofWorkload omits the old keys and the keys that are written once. Otherwise their successes could hide a workload in
+	// which every operation failed.
 	ofWorkload history.Coverage
 }
 

@@ -77,7 +77,7 @@ func (d *driver) do(run context.Context, in history.Input, timeout time.Duration
 			err = stderr.attachTo(err)
 		}
 		if errors.Is(err, ErrDriver) {
-			d.close() // completes its stderr, because this error is reported at once
+			d.close() // waits for the driver's stderr, because this error quotes it and is reported at once
 		}
 		return out, err
 	}
@@ -94,7 +94,7 @@ func (d *driver) do(run context.Context, in history.Input, timeout time.Duration
 	case wasKilled:
 		err = errors.New("the driver lost power together with the nodes")
 	case ended != nil:
-		return out, noAnswer{fmt.Errorf("the driver ended: %w", ended)} // it already has the line
+		return out, noAnswer{fmt.Errorf("the driver ended: %w", ended)} // ended already quotes stderr
 	default:
 		err = fmt.Errorf("the driver ended: %w", err)
 	}

@@ -9,8 +9,8 @@ import (
 	"balsa/kv/history"
 )
 
-// afterFollowers returns a driver that gives an answer at each of four followers, and then has
-// found the leader.
+// afterFollowers returns a driver that answers four requests with outcome, as if it had tried four followers, and then
+// runs the command leader.
 func afterFollowers(outcome history.Outcome, leader string) string {
 	return fmt.Sprintf(`for node in 1 2 3 4; do read -r _ || exit; echo '{"outcome":"%s"}'; done; exec %s`, outcome, leader)
 }
@@ -31,7 +31,7 @@ func TestDriverThatFailsOverPasses(t *testing.T) {
 	}
 }
 
-// Such a driver looks for the leader only when it starts.
+// Some drivers look for the leader only when they start, so retries on the same process never succeed.
 func TestDriverThatNeedsRestartGetsPastStart(t *testing.T) {
 	t.Parallel()
 	command := fmt.Sprintf(`mkdir '%s/started' || exec %s; while read -r _; do echo '{"outcome":"failed"}'; done`, t.TempDir(), driverFor(t, &valueStore{}))

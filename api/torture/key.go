@@ -21,8 +21,8 @@ type key struct {
 
 	// hasPendingWrite is set if a write with an unknown outcome may still take effect.
 	hasPendingWrite atomic.Bool
-	// furtherKeys counts the operations after the first one of each request, and furtherUnknown those
-	// of them with an unknown outcome.
+	// A request for several keys is recorded as one operation per key. furtherKeys counts the operations beyond each
+	// request's first, and furtherUnknown counts how many of these have an unknown outcome.
 	furtherKeys, furtherUnknown atomic.Int64
 	// last is the result of the final read, which starts after all other operations
 	// have ended. Its outcome is not OK if no node responded.

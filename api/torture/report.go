@@ -104,8 +104,8 @@ func (r Report) Err() error {
 }
 
 // add adds the result of one key. The history and the verdict of the report come from
-// a key with the worst result. Of those that are not linearizable, it takes the one with the fewest
-// operations, as [history.Check] does.
+// a key with the worst result. If several keys are not linearizable, add picks the key with the fewest operations, as
+// [history.Check] does.
 func (r *Report) add(operations []history.Operation, v history.Verdict, violations, unclear []string) {
 	found := good
 	switch {

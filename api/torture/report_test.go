@@ -12,8 +12,8 @@ import (
 	"balsa/kv/history"
 )
 
-// watchedKey returns a key that was written at revisions 2 and 3, and then read at a revision. Three
-// watches have received some of these changes, and a list has returned the revision until.
+// watchedKey returns a key that was written at revisions 2 and 3, and then read. The parameters are revisions: read is
+// the read's, until is a later list's, and received are the changes that each of three watches has seen.
 func watchedKey(name history.Text, read, until uint64, received ...uint64) *key {
 	r := &Run{recorder: history.NewRecorder()}
 	k := r.newKey(name, workload{})

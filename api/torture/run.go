@@ -416,7 +416,8 @@ func (r *Run) removeLeftovers() {
 	if len(workers) == 0 {
 		workers = slices.Clone(r.workers)
 	}
-	// A client that has only read may be at a follower. The others then take over its keys.
+	// A driver that has never written may still be connected to a follower, so its deletes fail. Give its keys to the
+	// other workers.
 	for ; len(workers) > 0 && len(r.leftovers) > 0; workers = slices.DeleteFunc(workers, isFailing) {
 		leftovers := r.leftovers
 		r.leftovers = nil

@@ -31,7 +31,8 @@ func (s *stderrTail) String() string {
 	return s.line.String()
 }
 
-// nextRequest freezes the line that earlier errors show. If no line has arrived for them yet, they get the next one.
+// nextRequest freezes the stderr line that the errors of earlier requests quote. If no complete line has arrived for
+// those requests yet, their errors will quote the next line.
 func (s *stderrTail) nextRequest() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -36,7 +36,7 @@ func (r *Run) checkStreams(k *key, until uint64) {
 		if len(wrong) == 0 {
 			continue
 		}
-		// A watch that has reported exactly the clients' writes is not to blame for the other responses.
+		// Either the watch or a response to a client is wrong. Blame the watch only if it contradicts the writes alone.
 		ofWatch := history.CheckChanges(changes, writesUpTo(until, operations))
 		if len(ofWatch) == 0 && k.misordered == "" {
 			k.misordered = wrong[0]
@@ -60,7 +60,7 @@ func writesUpTo(revision uint64, operations []history.Operation) (writes []histo
 	return writes
 }
 
-// streamViolations returns what the streams have found by themselves. They must have ended.
+// streamViolations returns the violations that the streams found without the history. Call it after they have ended.
 func (r *Run) streamViolations() []string {
 	var found watchFindings
 	for _, s := range r.streams {

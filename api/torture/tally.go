@@ -17,7 +17,7 @@ type tally struct {
 	UnansweredReads int `json:"unanswered_reads"`
 }
 
-// origins counts recorded operations, and those among them that are not a request of their own.
+// origins counts the recorded operations, and the reasons why their number differs from the number of requests.
 type origins struct {
 	Operations  int `json:"operations"`
 	FurtherKeys int `json:"further_keys"`      // see worker.send
@@ -26,11 +26,11 @@ type origins struct {
 	Unrecorded int `json:"unrecorded_requests"`
 }
 
-// count adds a key's history to the counts, so that they equal those of a check of the recording.
+// count adds a key's history to the report's counts. The totals must match a later check of the recorded history.
 func (r *Report) count(k *key, h history.History) {
 	keys := r.Covered.Keys
 	if r.Covered.Add(h); k.old != nil {
-		r.Covered.Keys = keys // it has been counted
+		r.Covered.Keys = keys // an old key has already been counted
 	}
 	t := &r.tally
 	t.All.FurtherKeys += int(k.furtherKeys.Load())

@@ -126,7 +126,7 @@ func (w *worker) send(k *key, n *node, kind load.Kind, in []history.Input, reque
 	}
 	further := int64(len(in) - 1)
 	k.furtherKeys.Add(further)
-	if outputs[0].Outcome == history.Unknown { // then all are
+	if outputs[0].Outcome == history.Unknown { // if one outcome of a request is unknown, all are
 		k.hasPendingWrite.Store(true)
 		k.furtherUnknown.Add(further)
 	}

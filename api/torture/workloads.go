@@ -22,7 +22,7 @@ type workload struct {
 	// keys are the ends of the names of the keys that belong together. Nil means that there is
 	// only one key. The others end with a slash and something else: see keyOf.
 	keys []history.Text
-	// expires is set if its unconditional deletions come from mayExpire, and not from requests.
+	// expires is set if the workload's unconditional deletions come from mayExpire, and not from requests.
 	expires bool
 	// requires is what the store must support.
 	requires requirement

@@ -88,7 +88,8 @@ func tidyValues(cmd *cobra.Command, _ []string) error {
 	var given []*pflag.Flag
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		given = append(given, f)
-		_ = flagvalue.ExpandPaths(f) // a path such as $run.html stays as it is, because scripts may rely on that
+		// ExpandPaths rejects a path such as $run.html. Accept it unchanged, because scripts may rely on such names.
+		_ = flagvalue.ExpandPaths(f)
 	})
 	return flagvalue.TrimLists(given)
 }

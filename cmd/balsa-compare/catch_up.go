@@ -18,7 +18,7 @@ func prepareCatchUp(ctx context.Context, o options, c *contestant) error {
 	return prepareNewNodes(ctx, c, contents{keys: o.shrunk(1_000_000), size: c.load.size})
 }
 
-// prepareNewNodes writes a state, which a new node gets in each measurement.
+// prepareNewNodes fills the store with state. Each measurement then adds a new node, which has to catch up.
 func prepareNewNodes(ctx context.Context, c *contestant, state contents) error {
 	db, err := c.openDatabase()
 	if err != nil {

@@ -100,7 +100,7 @@ func (cl *cluster) node(id int) node {
 
 // reserveEndpoints reserves the ports of a node, on an IP address of its own.
 func (cl *cluster) reserveEndpoints(id int) (e endpoints, err error) {
-	position := min(id-1, nodes) // new nodes take each other's place
+	position := min(id-1, nodes) // added nodes run one at a time, so they share an IP address
 	for _, address := range []*string{&e.API, &e.Peer, &e.Gossip} {
 		if *address, err = cl.ports.Reserve(fmt.Sprint("127.0.0.", position+2)); err != nil {
 			return e, err

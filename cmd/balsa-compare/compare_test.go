@@ -54,7 +54,7 @@ func TestEachLoadIsMeasuredAcrossRegions(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, got := range []result{all[0].ours[0], all[0].theirs[0]} {
-				if got.median < o.roundTrip || r.load == farWriters && got.roundTrips < 1 { // impossible on any machine
+				if got.median < o.roundTrip || r.load == farWriters && got.roundTrips < 1 { // no machine can beat a round trip
 					t.Errorf("result %#v", got)
 				}
 			}

@@ -11,8 +11,8 @@ import (
 type pair struct {
 	title        string
 	ours, theirs system
-	// rival marks the main table for a system that users could choose instead. It also shows where balsa has
-	// the higher p99 or needs more memory.
+	// rival marks the main table for a system that users could choose instead of balsa. Such a table also shows the p99
+	// and the memory wherever balsa's are worse.
 	rival bool
 }
 

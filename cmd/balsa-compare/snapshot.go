@@ -46,7 +46,8 @@ func prepareSnapshot(ctx context.Context, _ options, c *contestant) error {
 	return nil
 }
 
-// awaitTransactions waits until balsa's leader knows the other nodes' versions, which takes some round trips.
+// awaitTransactions waits until the store accepts transactions. balsa's leader rejects them until it knows the other
+// nodes' versions, which takes a few round trips.
 func (c *contestant) awaitTransactions(ctx context.Context) error {
 	db, err := c.openDatabase()
 	if err != nil {

@@ -30,7 +30,7 @@ func (c *contestant) openStores(o options, n int) (stores []store, err error) {
 		} else if c.system == etcd {
 			shared = o.etcdClients
 			if c.load.withoutBatches {
-				shared = 8 // balsa's client then has many connections, but each of etcd's has only one
+				shared = 8 // without batches, balsa's client opens many connections, but an etcd client has only one
 			}
 		}
 		for range shared {

@@ -35,7 +35,7 @@ type Page struct {
 }
 
 // Open opens the address. It skips the test with -short, or if there is no browser. Host names that
-// end in .test lead to 127.0.0.1, but the browser trusts them no more than another machine.
+// end in .test resolve to 127.0.0.1, but the browser treats them as remote hosts, without the privileges of localhost.
 func Open(t *testing.T, address string) *Page {
 	t.Helper()
 	if testing.Short() {

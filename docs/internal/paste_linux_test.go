@@ -71,7 +71,7 @@ command_not_found_handle() { record "$@"; }
 command_not_found_handler() { record "$@"; }
 `
 
-// expectedFiles match the patterns and redirections in the pages.
+// expectedFiles must exist for the glob patterns and redirections in the pages' commands to work.
 var expectedFiles = strings.Fields(`balsa-1-linux-amd64.tar.gz balsa-kv_1_amd64.deb balsa-mini-data/n2/pebble/1.log both/ca.crt
 	certs/gossip.key cmd/balsa-mini/shortcuts.sh
 	config.json new/alice/a new/node1/node.crt new/node2/node.crt new/node3/node.crt new/ops/a page.html transaction.json`)

@@ -190,7 +190,7 @@ func ruleTags(t *testing.T) map[string][]string {
 			return // a mutant quotes the line that it changes, with its tag
 		}
 		if strings.HasPrefix(path, "cmd/internal/onefile/") {
-			return // its tags only lead to the book
+			return // the tags in the book's server are only cross-references to the book
 		}
 		for _, line := range lines {
 			if !strings.Contains(line, "rule:") || !strings.Contains(line, "//") || strings.Contains(line, `"rule:`) {

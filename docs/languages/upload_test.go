@@ -11,7 +11,8 @@ import (
 	"balsa/linearizability_test/level"
 )
 
-// A socket's timeout limits each call of sendall. With one call, a slow upload would fail while it advances.
+// In Python, a socket's timeout applies to a whole call of sendall. If the client sent the body in one call, a slow
+// upload would time out even though it is making progress.
 func TestPythonUploadsInBlocks(t *testing.T) {
 	level.CI(t)
 	python(t)

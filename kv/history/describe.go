@@ -165,8 +165,8 @@ func (t Text) quoted() string {
 	return fmt.Sprintf("%s...%s (%d bytes)", quote(start), quote(end), len(t))
 }
 
-// quotedKey does not quote a string from Jepsen's files a second time. A value keeps both
-// quotes, because the error may be that 1 was written and "1" was read.
+// quotedKey quotes a key. A string from a Jepsen file already has quotes, and does not get a second pair. Values do get
+// both pairs, because the violation may be that 1 was written and "1" was read.
 func (t Text) quotedKey() string { return t.unwrapped().quoted() }
 
 // quote uses backquotes for a text that contains quotes, so that it appears as in its file.
@@ -180,8 +180,8 @@ func quote(s string) string {
 // maxShownKeys is the number of keys that name a group of transactions.
 const maxShownKeys = 3
 
-// describeKeys names the object of some operations. Transactions are named by the keys of their
-// steps, unless the file has given the whole database a key.
+// describeKeys returns a text such as `key "x"` for the object that the operations use. For transactions, it lists the
+// keys of their steps, unless the file has given the whole database a key.
 func describeKeys(key Text, operations []*Operation) string {
 	if key != "" && !slices.ContainsFunc(workloads, func(w workload) bool { return w.object == key }) {
 		operations = nil

@@ -34,7 +34,7 @@ const MaxJepsen = 1 << 30
 //	texts         :get, :put, :append and :delete, with a :key and a :value
 //	transactions  :txn ([[:r 1 nil] [:w 2 7] [:append 3 8]]), on registers and lists
 //
-// If every call has such steps, the functions may have any name, as in the test for long forks.
+// If the value of every call is a list of such steps, :f may be any name, as in Jepsen's long-fork test.
 //
 // It rejects registers that return versions, as those of jepsen.etcd do.
 //
@@ -105,7 +105,7 @@ type jepsen struct {
 	pending       map[int]pendingCall // of each process
 	begun         map[string]int      // the current event of each function of the nemesis
 
-	firstLockValue Text // if it is a name, which may be that of the lock or of its holder
+	firstLockValue Text // the first name given as the :value of an :acquire; it may name the lock or its holder
 
 	processes map[int]*process // those that have had a call
 	crashed   []int            // those that have crashed, and have no successor yet

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Only its steps show that an operation is a transaction, because Jepsen's tests name it as they like.
+// Jepsen's tests use any :f for a transaction, so the reader must recognize a transaction by its steps.
 func TestTransactionsUnderAnyName(t *testing.T) {
 	op := func(f, call, response string) string {
 		return fmt.Sprintf("0 :invoke %s %s\n0 :ok %s %s\n", f, call, f, response)

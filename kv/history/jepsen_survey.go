@@ -23,8 +23,8 @@ type survey struct {
 	// hasBareRead reports the same of a :read, whose call needs no value. findsNoValue reports that a
 	// :read has returned [key nil], so there are several objects nonetheless.
 	hasBareRead, findsNoValue bool
-	// written are the keys in the [key value] of other calls than :read, and readByName the values of
-	// the bare reads.
+	// written contains the key of each [key value] in calls other than :read. readByName contains the names that calls of
+	// :read have in place of [key nil].
 	written, readByName map[Text]bool
 	// firstRead is the first result of a :read: if there is one object, and if there are several.
 	firstRead [2]any
@@ -59,8 +59,8 @@ func (e jepsenEntry) name() string {
 	return validName(name)
 }
 
-// pair returns the value if it can be [key value]. The [old new] of a :cas and the steps of a
-// transaction are no such pair.
+// pair returns the entry's value if it can be read as [key value], or else nil. The [old new] of a :cas and a
+// transaction with two steps do not count.
 func (e jepsenEntry) pair() []any {
 	pair, _ := e.value.([]any)
 	if len(pair) != 2 {
@@ -203,8 +203,8 @@ func (s *survey) readsByName() bool {
 	return false
 }
 
-// workload returns the first workload that supports all operations. Transactions go before the others,
-// to which their steps would be plain values.
+// workload returns the first workload that supports all operations. It prefers transactions, because the other workloads
+// would mistake a list of steps for a plain value.
 func (s *survey) workload() workload {
 	if i := slices.IndexFunc(s.possible, func(w workload) bool { return w.model == Transactions }); i >= 0 {
 		return s.possible[i]

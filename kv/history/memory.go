@@ -35,8 +35,8 @@ func (g *heapGuard) allows(s *search, size int64) bool {
 		g.base = heap
 	}
 	g.searches[s] = size
-	// A fifth of the limit is for the runtime's overhead. A tenth is for garbage, or else one
-	// collection would follow the other.
+	// Collect garbage at 80% of the limit, which leaves 20% for the runtime's overhead. Stop a search if more than 70% is
+	// still in use afterwards. Without that gap, collections would run back to back.
 	if g.evicted == nil && heap-g.base > g.limit/10*8 {
 		if runtime.GC(); heapBytes()-g.base > g.limit/10*7 {
 			g.evictLargest()
@@ -67,7 +67,7 @@ func (g *heapGuard) release(s *search) {
 	}
 	delete(g.searches, s)
 	if len(g.searches) == 0 && heapBytes()-g.base > g.limit/32 {
-		runtime.GC() // or the next search would take these searches' memory for the base
+		runtime.GC() // otherwise the next search would count the finished searches' garbage as part of g.base
 	}
 }
 

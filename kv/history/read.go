@@ -12,8 +12,8 @@ import (
 // the line. Its memory use is a small multiple of the size of the file.
 func Read(r io.Reader) (History, error) { return read(r, 0, nil, false) }
 
-// read reads a history with about this number of operations. Without the notation of its times,
-// the result is deeply equal to the history that was written.
+// read reads a history with about this number of operations. keepsNotation makes the result remember how the file writes
+// its times. Without that, the result is deeply equal to the history that was written.
 func read(r io.Reader, operations int, initial *Text, keepsNotation bool) (History, error) {
 	f := fileReader{expected: operations}
 	if err := eachObject(r, f.add); err != nil {

@@ -26,8 +26,8 @@ func ReadAny(r io.Reader) (History, error) { return readAny(r, nil, false) }
 // ReadAnyWithInitial is like [ReadAny], but initial, unless it is nil, replaces the initial value of the file.
 // The reader needs it to decide whether a value such as [] stands for a missing key.
 //
-// Explanations of its result show times as the file has them. [Read] and [ReadAny] are the inverse of
-// [Write], so they take the times in this package's format for nanoseconds.
+// Explanations of the returned history show times as they appear in the file. In contrast, [Read] and [ReadAny] are the
+// inverse of [Write], so they assume that a file in this package's format has its times in nanoseconds.
 func ReadAnyWithInitial(r io.Reader, initial *Text) (History, error) {
 	return readAny(r, initial, true)
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// nameRefusedWrite adds to the reason a write that took effect although it was answered as failed or
-// as a conflict. The contradiction alone would show only a value from nowhere.
+// nameRefusedWrite looks for a write that took effect although it was recorded as failed or as a conflict, and names it
+// in c.Reason. The contradiction alone would only show a value that nobody seems to have written.
 func (c *Contradiction) nameRefusedWrite(v Verdict) {
 	unwritten := c.unwrittenValues(v)
 	var write *Operation
@@ -17,7 +17,8 @@ func (c *Contradiction) nameRefusedWrite(v Verdict) {
 			write = op
 		}
 	}
-	// Until the key is first written, an initial value is a likelier cause than a wrong conflict.
+	// Before the key's first successful write, an unexplained value is more likely the key's initial value than the effect
+	// of a write that reported a conflict.
 	isWritten := slices.ContainsFunc(v.operations, func(op *Operation) bool {
 		return !op.Input.Kind.reads() && op.Output.Outcome == OK && op.Return < c.Last.Call
 	})

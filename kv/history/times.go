@@ -86,7 +86,7 @@ func (c *clock) observe(t instant) error {
 	return nil
 }
 
-// recentSeconds is 2001 in Unix time. Later times are counted from the beginning of the file on.
+// recentSeconds is the year 2001 in Unix time. If a file starts later, [clock.mapping] counts from the file's start.
 const recentSeconds = 1e9
 
 func (c *clock) convert(t instant) int64 {

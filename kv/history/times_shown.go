@@ -31,9 +31,8 @@ func (c clock) Text(t int64) string {
 	return time.Unix(whole, billionths).In(time.FixedZone("", 60*int(c.first.zone))).Format(layout)
 }
 
-// hasDurations reports whether the converted times of these operations are nanoseconds. Files do
-// not name the unit of their integers. But few requests take less than 10 µs, and few take 10,000
-// of a coarser unit.
+// hasDurations reports whether the converted times of these operations are nanoseconds. Files do not name the unit of
+// integer times, so it has to guess: most requests take more than 10,000 ns, but few take 10,000 µs or 10,000 ms.
 func (c clock) hasDurations(operations []Operation) bool {
 	if c.notation != asNumber || c.hasFraction {
 		return c.notation == asDate || c.notation == asLocalDate
@@ -49,8 +48,8 @@ func (c clock) hasDurations(operations []Operation) bool {
 	return long > answered*9/10
 }
 
-// shownTimes keeps durations for a file like that of a [Recorder], so that it gets the same
-// explanation as the test that wrote it.
+// shownTimes returns how explanations show the file's times. If the file looks like a [Recorder]'s, times appear as
+// durations since the start, so that the explanation matches the one from the test that wrote the file.
 func (f *fileReader) shownTimes() fileTimes {
 	hasDurations := f.clock.hasDurations(f.history.Operations)
 	if hasDurations && f.clock.notation == asNumber && f.clock.first.whole < int64(time.Hour) {
@@ -63,7 +62,7 @@ func (f *fileReader) shownTimes() fileTimes {
 // express the order of the lines.
 type movedEntries struct {
 	moved       []movedEntry // ascending
-	count, line int          // of all entries so far
+	count, line int          // the number of entries so far, moved or not, and the last entry's line
 	sharesLines bool
 }
 
@@ -81,7 +80,7 @@ func (m *movedEntries) add(e jepsenEntry, time, now int64) {
 	}
 }
 
-// shownTimes names an entry's place in the file wherever that has decided the order.
+// shownTimes returns a notation that shows a moved entry's position in the file instead of its made-up time.
 func (m movedEntries) shownTimes(c clock, operations []Operation) fileTimes {
 	return filetime.With(filetime.Notation{HasDurations: c.hasDurations(operations), Clock: jepsenClock{c, m}})
 }

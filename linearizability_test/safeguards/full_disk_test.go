@@ -54,7 +54,7 @@ func diskIsFull(f fixture) {
 	wantToSurviveFullDisk(n)
 }
 
-// A copy of the reserve has the same files, but none of their space.
+// Copying a data directory copies the files that reserve disk space, but not the space that was allocated to them.
 func diskIsFullAfterCopy(f fixture) {
 	n := f.newNodes(1)[0]
 	n.moveToOwnDisk()
@@ -82,7 +82,8 @@ func wantToSurviveFullDisk(n *node) {
 	n.write("afterwards")
 }
 
-// A snapshot would not fit on a disk that is as full as the others.
+// Nodes with full disks must keep the entries that a stopped member needs. That member's disk may be just as full, and a
+// snapshot would then not fit.
 func TestNodeCatchesUpFromLogsOnFullDisks(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
@@ -90,7 +91,7 @@ func TestNodeCatchesUpFromLogsOnFullDisks(t *testing.T) {
 		nodes := fixture{t, p, [3]string{path, path, path}}.newNodes(3)
 		for _, n := range nodes {
 			n.moveToOwnDisk()
-			n.flags = []string{"--log-retention", "800"} // or 50 entries, if no member needs more
+			n.flags = []string{"--log-retention", "800"} // the log shrinks to 50 entries if no member needs more
 		}
 		down, others := startAll(nodes)[2], nodes[:2]
 		down.stop()

@@ -89,7 +89,9 @@ func nodesMove(f fixture) {
 	}
 	foreign := *nodes[0]
 	foreign.dir, foreign.expect = filepath.Join(f.TempDir(), "foreign"), 1
-	foreign.move() // a store without data would stop at that address
+	// Write a key at another address first. If the first cluster contacted the foreign node while its store was empty, the
+	// node would conclude that it had created its cluster by mistake, and exit.
+	foreign.move()
 	foreign.start()
 	foreign.write("foreign")
 	foreign.Kill()

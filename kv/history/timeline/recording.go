@@ -69,7 +69,7 @@ func pack(h history.History, c history.Contradiction) (string, error) {
 // filterFor returns the key of an operation as it appears in the list.
 func filterFor(op history.Operation) string {
 	if op.Input.Kind == history.Transaction {
-		return "" // it has several
+		return "" // a transaction can have several keys
 	}
 	read := history.Input{Kind: history.Get, Key: op.Input.Key}.String()
 	return history.Printable(read[len("get(") : len(read)-len(")")])

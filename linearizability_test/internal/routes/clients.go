@@ -176,7 +176,7 @@ func (cs *Clients) Keys() []history.Text {
 	return slices.Sorted(maps.Keys(cs.known.sent))
 }
 
-// Acknowledged tells the watches about a put that belongs to another history.
+// Acknowledged records a put from another history, such as a transaction's, so that watches are checked against it.
 func (cs *Clients) Acknowledged(key, value string, revision uint64) {
 	cs.known.add(history.Text(key), version{revision, true, history.Text(value)})
 }

@@ -6,9 +6,9 @@ import (
 	"balsa/kv/history"
 )
 
-// WithoutImpliedReads removes each read during which another read began and returned the same result. Wherever the
-// shorter read takes effect, the longer one can, too. A node that was cut off answers dozens of reads at once, and
-// Porcupine would try all their subsets.
+// WithoutImpliedReads removes each read whose interval contains another read with the same result. This is safe, because
+// the longer read can take effect at the same point as the shorter one. A node that was cut off answers dozens of reads
+// at once, and Porcupine would otherwise try all their subsets.
 func WithoutImpliedReads(h history.History) history.History {
 	type result struct {
 		key history.Text

@@ -9,8 +9,8 @@ import (
 	"balsa/kv/history"
 )
 
-// A list names the revision that it reflects. A client that watches from there misses every change that the list
-// lacks, although the list itself may be linearizable.
+// A list reports a revision, and must reflect every change up to it. Otherwise a client that watches from that revision
+// never sees the missing changes. Such a list may still be linearizable, so it needs a separate check.
 
 // listed is a version of a key that a list has shown.
 type listed struct {
@@ -18,7 +18,7 @@ type listed struct {
 	revision uint64
 }
 
-// listing is the latest list that has shown it.
+// listing is the latest list that has shown a given version of a key.
 type listing struct {
 	source   string
 	revision uint64
@@ -54,7 +54,7 @@ func (cs *Clients) ListExactly(ctx context.Context, c *client.Client, key histor
 	}
 }
 
-// CheckLists returns an error if a list has lacked a write up to its revision. Call it at the end, when all
+// CheckLists returns an error if a list missed a write at or before the list's revision. Call it at the end, when all
 // responses to writes have arrived.
 func (cs *Clients) CheckLists() error {
 	vs := &cs.known

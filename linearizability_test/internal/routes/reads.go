@@ -40,12 +40,12 @@ func readStale(ctx context.Context, c call) (history.Output, error) {
 	return c.get(ctx, Request{Path: fmt.Sprintf("%s?consistency=stale&min_revision=%d", c.path(), c.MinRevision)})
 }
 
-// readIfChanged names an outdated revision, which a node that is behind would confirm.
+// readIfChanged sends an outdated revision in If-None-Match. A stale node would wrongly answer "not modified".
 func readIfChanged(ctx context.Context, c call) (history.Output, error) {
 	return c.get(ctx, Request{Path: c.path(), IfNoneMatch: tag(c.known.previous(c.Key).revision())})
 }
 
-// readIfUnchanged names the latest revision, which a node that is behind would deny.
+// readIfUnchanged sends the latest revision in If-Match. A stale node would wrongly answer "precondition failed".
 func readIfUnchanged(ctx context.Context, c call) (history.Output, error) {
 	return c.get(ctx, Request{Path: c.path(), IfMatch: tag(c.known.latest(c.Key).revision())})
 }
@@ -91,7 +91,7 @@ func listNeighbors(ctx context.Context, c call) (history.Output, error) {
 	return c.list(ctx, "prefix="+string(c.Key[:max(1, len(c.Key)-2)]))
 }
 
-// list needs a query whose result has the key, if it exists.
+// list reads c.Key by listing keys. The query must cover c.Key, because a key that is not listed counts as not found.
 func (c call) list(ctx context.Context, query string) (history.Output, error) {
 	page, err := Call[wire.Page](ctx, c.node, Request{Path: "/api/kv?" + query})
 	c.known.addPage(c.node, page)
@@ -116,8 +116,8 @@ func compare(ctx context.Context, c call) (history.Output, error) {
 	return c.known.read(c.Key, revision), err
 }
 
-// poll asks for the changes after an outdated version. Only an empty response says that a version is the
-// current one: a node that is behind may report the changes that it has.
+// poll asks for the changes after an outdated version. An empty response claims that this version is still current, so
+// it counts as a read. Other responses do not, because a lagging node may report only the changes that it has.
 func poll(ctx context.Context, c call) (history.Output, error) {
 	old := c.known.previous(c.Key)
 	result, err := Call[wire.Changes](ctx, c.node, Request{Path: fmt.Sprintf("/api/watch?wait=0s&key=%s&after=%d", c.Key, old.index)})

@@ -57,7 +57,7 @@ func (cs *Clients) NewValue(rng *rand.Rand) history.Text {
 	return history.Text(fmt.Sprintf("v%d", cs.values.Add(1)))
 }
 
-// A value that ends with longValue is sent as that many copies. The history has only one, to stay readable.
+// A value that ends with longValue is repeated 700 times when it is sent. The history keeps the short, readable form.
 const (
 	longValue = "*700"
 	copies    = 700

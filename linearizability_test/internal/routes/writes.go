@@ -30,7 +30,8 @@ func writeBytes(ctx context.Context, c call) (history.Output, error) {
 	return c.write(ctx, c.bytesRequest())
 }
 
-// writeIfAny adds a revision to If-Match, if there is one. The only difference is that the node must read the key first.
+// writeIfAny adds an impossible revision to the If-Match header, if the request has that header. The result is the same,
+// but a list of revisions makes the node read the key first.
 func writeIfAny(ctx context.Context, c call) (history.Output, error) {
 	r := c.bytesRequest()
 	if r.IfMatch != "" {

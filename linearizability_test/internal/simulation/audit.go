@@ -10,11 +10,11 @@ import (
 	"balsa/raft/logstore"
 )
 
-// A log store may skip the sync for only some batches, such as long ones or those without entries. The power
-// seldom fails right after one of them. So for each kind of batch, one audit opens a copy of the disk as a power
+// A buggy log store might skip the sync for only some batches, such as long ones or those without entries. The power
+// seldom fails right after such a batch. So for each kind of batch, one audit opens a copy of the disk as a power
 // failure would leave it.
 
-// batchKind contains the properties by which a log store might decide that.
+// batchKind contains the properties of a batch that might make a log store skip the sync.
 type batchKind struct {
 	writes, entries, bytes int // their orders of magnitude
 	truncates, resets      bool

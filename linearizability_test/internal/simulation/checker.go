@@ -24,7 +24,7 @@ type checker struct {
 	// entries are the entries that any server has applied, by index. They check State
 	// Machine Safety (Figure 3).
 	entries map[raft.Index]raft.Entry
-	// onDisks checks that they are committed.
+	// onDisks checks that a majority has stored each applied entry.
 	onDisks copies
 	// leaders maps each term to its leader. It checks Election Safety (Figure 3).
 	leaders map[raft.Term]raft.NodeID

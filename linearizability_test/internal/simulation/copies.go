@@ -13,8 +13,8 @@ type copies struct {
 	mu sync.Mutex
 	// holders are the servers that have ever stored an entry.
 	holders map[raft.EntryID][]raft.NodeID
-	// configurations contains those under which the next entry may be committed. The leader uses the
-	// latest one in its log, which may come after that entry.
+	// configurations contains every configuration under which the next entry may be committed. There can be several,
+	// because the leader uses the latest configuration in its log, even one that comes after that entry.
 	configurations map[raft.EntryID]raft.Configuration
 }
 

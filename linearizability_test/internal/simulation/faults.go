@@ -177,7 +177,7 @@ func (w *world) isolated(p *process) { w.cutOff(p.id) }
 
 func (w *world) inMinority(p *process) { w.cutOff(w.minorityWith(p)...) }
 
-// minorityWith returns the server of a process, and as many other voters as still make no majority with it.
+// minorityWith returns p's server and random other voters, which together form the largest possible minority.
 func (w *world) minorityWith(p *process) []raft.NodeID {
 	_, configuration := p.node.Configuration()
 	others := slices.DeleteFunc(configuration.Voters(), func(id raft.NodeID) bool { return id == p.id })
@@ -194,7 +194,7 @@ func (w *world) oneWay(p *process) {
 	}
 }
 
-// connectionsBreak breaks the connections of a process. Some servers also believe that they have lost others.
+// connectionsBreak breaks the victim's connections. It also reports lost connections between random servers.
 func (w *world) connectionsBreak(victim *process) {
 	w.note(victim, "connections broken")
 	w.net.reset(victim.id)

@@ -17,8 +17,8 @@ import (
 
 const samplePrefix = "sample"
 
-// sample is a few keys and sessions that only a scenario uses. It changes them once, and then asks a server that
-// may have missed the changes. The keys of the clients are no use for that, because the next write hides the error.
+// sample is a few keys and sessions that a scenario changes once, and then reads from a server that may have missed the
+// changes. The clients' keys are no use for that, because the next write would replace a stale value.
 type sample struct {
 	w                         *world
 	rng                       *rand.Rand
@@ -26,10 +26,10 @@ type sample struct {
 	closed, opened            uint64 // sessions
 	revision                  uint64 // of the changed key
 
-	// timeout is that of the next reads and rewrites.
+	// timeout limits each request that read, readAll and rewrite send.
 	timeout time.Duration
 
-	// writer is the session of the writes, and last the latest of them.
+	// writer is the client whose session the writes use, and last is the latest write.
 	writer *client
 	last   *routes.Operation
 }
@@ -75,12 +75,12 @@ func (s *sample) openSession(at func() *process) (session uint64) {
 func (s *sample) write(at func() *process, in history.Input) (revision uint64) {
 	s.last = s.w.api.Begin(routes.RandomRoute(s.rng, in.Kind), in, s.writer.nextRequest())
 	s.w.insist("a write to succeed", at, func(ctx context.Context, p *process) bool { return s.last.Send(ctx, p.endpoint()) })
-	defer time.Sleep(time.Nanosecond) // at the same time, the next request would count as concurrent
+	defer time.Sleep(time.Nanosecond) // with an equal timestamp, the next request would count as concurrent
 	return s.last.End().Revision
 }
 
-// read reads keys through every route at the same time. The result waits for the responses, and reports whether
-// all routes have answered.
+// read reads keys through every route at the same time. The returned function waits for the responses, and reports
+// whether all routes have answered.
 func (s *sample) read(p *process, keys ...history.Text) (wait func() bool) {
 	var all sync.WaitGroup
 	var failed atomic.Bool
@@ -103,8 +103,8 @@ func (s *sample) read(p *process, keys ...history.Text) (wait func() bool) {
 	}
 }
 
-// readBriefly reads the changed key, also together with a write, and gives up before a partition ends. A server
-// must then report the timeout, and not fall back on its own state.
+// readBriefly reads the changed key, both alone and in a batch with a write. The requests time out before a partition
+// ends. A server must then report the timeout, and not fall back on its own state.
 func (s *sample) readBriefly(p *process) (wait func() bool) {
 	brief := *s
 	brief.timeout = 50 * time.Millisecond

@@ -17,7 +17,7 @@ import (
 // Scenario leads a cluster into a situation that random faults seldom produce, and then checks its answers.
 type Scenario struct {
 	Name string
-	// Shows says what has happened in each round that counts.
+	// Shows describes the situation that a round must produce in order to count.
 	Shows  string
 	Rounds int
 	// round begins and ends with a healthy cluster. It returns false if the situation did not arise, for
@@ -50,7 +50,7 @@ func (s Scenario) Run(t *testing.T, seed uint64) Outcome {
 func (s Scenario) plan(rng *rand.Rand) plan {
 	p := plan{
 		voters: 3, fewestVoters: 2, clients: 12, keys: 3, thinkTime: 200 * time.Millisecond, largeValue: 600,
-		duration:  10 * time.Minute, // only a limit for the clients' patience
+		duration:  10 * time.Minute, // only used for timeouts; the rounds decide how long a scenario runs
 		network:   quality{delay: 200 * time.Microsecond, jitter: 600 * time.Microsecond},
 		diskDelay: 500 * time.Microsecond, aftermath: 500 * time.Millisecond, memTable: 256 << 10, usesRPC: true,
 		checkTimeout: 3 * time.Minute,

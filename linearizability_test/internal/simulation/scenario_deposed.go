@@ -50,7 +50,7 @@ func depose(fault func(w *world, leader *process, followers []*process) []*proce
 	}
 }
 
-// cutOffMinority leaves the leader one follower of four, whose replies must not be enough.
+// cutOffMinority isolates the leader with one of its four followers. That follower's replies must not confirm a read.
 func (w *world) cutOffMinority(leader *process, followers []*process) []*process {
 	w.isolate(leader, followers[0])
 	suspect(leader, followers[1:])
@@ -64,8 +64,8 @@ func suspect(leader *process, followers []*process) {
 	}
 }
 
-// transferUnheard lets the leader hear nothing after it has told a follower to take over. The successor commits a
-// write within milliseconds of the last reply from a quorum.
+// transferUnheard cuts all links to the leader once it has told a follower to take over. The successor then commits a
+// write only milliseconds after the old leader last heard from a quorum, so recent replies must not confirm a read.
 func (w *world) transferUnheard(leader *process, _ []*process) []*process {
 	_, in := w.linksFrom(leader)
 	leader.onSend.Store(new(func(m raft.Message) {
@@ -93,7 +93,8 @@ func (w *world) pauseLeader(leader *process, followers []*process) []*process {
 // lateReplies is longer than the election after a broken connection, and shorter than an election timeout.
 const lateReplies = 200 * time.Millisecond
 
-// delayReplies lets replies from before the election arrive after it. They must confirm no later read.
+// delayReplies delays the followers' replies until a new leader has been elected. The old leader must not use these
+// replies to confirm a read that began after they were sent.
 func (w *world) delayReplies(leader *process, followers []*process) []*process {
 	w.net.setLag(leader.id, lateReplies)
 	time.Sleep(node.DefaultHeartbeat + 10*time.Millisecond)

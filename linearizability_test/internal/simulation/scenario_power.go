@@ -55,7 +55,7 @@ func (w *world) blackout(n int) bool {
 	first, second := s.readAll(w.restorePower(survivor)), s.read(w.restorePower(behind), s.changed)
 	answered := first() && second()
 	w.restorePower(absent)
-	return answered && !survivor.hangs.Load() // otherwise, no write has reached its disk in time
+	return answered && !survivor.hangs.Load() // hangs is still set if no write reached the survivor's disk in time
 }
 
 // loseLeader crashes the leader before the followers know that its last entry is committed. Their disks are

@@ -29,7 +29,8 @@ func (w *world) catchUpWithBreaks(n int) bool {
 	return w.catchUp(n) && w.seen.brokenSnapshots.Load() > 0
 }
 
-// catchUp isolates a follower or the leader, which also has entries that must be replaced.
+// catchUp isolates a server until it needs a snapshot. In odd rounds, that server is the leader, so it also has
+// uncommitted entries that must be replaced.
 func (w *world) catchUp(n int) bool {
 	s := w.newSample()
 	away, followers := w.awaitLeader()
@@ -44,7 +45,7 @@ func (w *world) catchUp(n int) bool {
 	s.change(w.leaderBesides(away.id))
 	w.burst(150)
 	if n < 2 {
-		time.Sleep(2 * node.DefaultElection) // until it knows no leader
+		time.Sleep(2 * node.DefaultElection) // until the isolated server no longer knows of a leader
 		s.readBriefly(w.awaitStart(away.id))()
 	}
 	if n >= 4 {
@@ -67,7 +68,7 @@ func (w *world) catchUp(n int) bool {
 		w.losePower(w.awaitStart(away.id))
 		w.restorePower(away)
 	}
-	// Only the leader's state decides the response to a write.
+	// The response to a write depends only on the leader's state, so make the server lead to test its state with writes.
 	w.makeLeader(away.id)
 	p := w.awaitStart(away.id)
 	answered := s.readAll(p)()

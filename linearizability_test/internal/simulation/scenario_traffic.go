@@ -67,8 +67,8 @@ func (w *world) moveLeadership(int) bool {
 	return true
 }
 
-// replaceBusyLeader leaves a leader with entries that its successor commits, and others that it replaces. In every
-// second round, they are not even on its own disk.
+// replaceBusyLeader cuts off a leader that has uncommitted entries. Its successor commits some and replaces the rest. In
+// every second round, the entries have not even reached the old leader's own disk.
 func (w *world) replaceBusyLeader(n int) bool {
 	old, followers := w.awaitLeader()
 	w.burst(20)
@@ -115,8 +115,8 @@ func (w *world) reviveEntries(int) bool {
 	return isRevived
 }
 
-// sendSome sends a few operations without sessions, which would hide it if a write took effect twice. It waits
-// until their entries have reached the followers, but not for the replies.
+// sendSome sends a few operations. It uses no sessions, because their deduplication would hide a write that is submitted
+// twice. It waits until the entries have reached the followers, but not for the replies.
 func (w *world) sendSome(p *process) {
 	c := w.newClient(0)
 	for range 4 {

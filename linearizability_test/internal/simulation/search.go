@@ -79,7 +79,7 @@ func (w *world) search() {
 	}
 }
 
-// strikeAt injects a fault when an event happens, unless that takes long.
+// strikeAt calls cause, and injects a fault when the event happens. It waits at most a second for the event.
 func (w *world) strikeAt(e event, f fault, cause func(*world)) {
 	a := &aim{e, f, make(chan struct{})}
 	w.aim.Store(a)
@@ -143,14 +143,14 @@ func (w *world) disturbLeader() {
 	}
 }
 
-// recallLeader lets a leader lose entries, and then makes it lead again. It must have forgotten what it knew about
-// its followers and their logs.
+// recallLeader lets a leader lose entries, and then makes it lead again. In its new term, the leader must not rely on
+// what it knew about its followers and their logs.
 func (w *world) recallLeader() {
 	former := w.leaderSoon(raft.None)
 	if former == nil {
 		return
 	}
-	w.load.quiet.Store(w.below(4) > 0) // then the log that replaces its entries is shorter
+	w.load.quiet.Store(w.below(4) > 0) // without load, the successor's log stays shorter than the former leader's
 	minority := w.minorityWith(former)
 	w.cutOff(minority...)
 	for range w.below(40) {
@@ -167,7 +167,7 @@ func (w *world) recallLeader() {
 	if successor == nil {
 		return
 	}
-	w.cutOff(minority[1 : 1+w.below(len(minority))]...) // its followers may keep the lost entries
+	w.cutOff(minority[1 : 1+w.below(len(minority))]...) // followers that stay cut off keep the lost entries
 	time.Sleep(100 * time.Millisecond)
 	w.recalled.Store(former)
 	w.askForTransfer(successor, former.id)
@@ -201,7 +201,7 @@ func (w *world) leaveFarBehind() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		for _, key := range []string{"large/1", "large/2", "large/3"} {
-			_, _ = leader.store.Put(ctx, []byte(key), make([]byte, 140_000)) // without them, the event does not happen
+			_, _ = leader.store.Put(ctx, []byte(key), make([]byte, 140_000)) // on failure, sendsSnapshot may just not happen
 		}
 	}
 	w.leaveBehind()

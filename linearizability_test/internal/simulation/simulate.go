@@ -18,7 +18,7 @@ import (
 
 // Outcome is the result of a run.
 type Outcome struct {
-	// Violations begins with the verdict, if that is a violation. An undecided verdict is none.
+	// Violations begins with the verdict if the history is not linearizable. An undecided verdict is not a violation.
 	Violations []string
 	// History contains the operations on single keys, unless only the transactions are wrong.
 	History history.History
@@ -68,7 +68,7 @@ func simulate(t *testing.T, seed uint64, newPlan func(*rand.Rand) plan, b Bugs, 
 	if o.Verdict.Result == history.NotLinearizable {
 		o.Violations = slices.Insert(o.Violations, 0, subject+o.Verdict.String())
 	}
-	if err := history.Write(io.Discard, o.History); err != nil { // then the verdict is undecided
+	if err := history.Write(io.Discard, o.History); err != nil { // Check only calls an invalid history undecided
 		o.Violations = append(o.Violations, "an impossible response: "+err.Error())
 	}
 	return o
@@ -93,7 +93,7 @@ func runInBubble(t *testing.T, newWorld func() *world, faults func(*world)) (w *
 			limit := time.AfterFunc(w.plan.duration+5*testTimeout, func() {
 				w.violation("the run does not end: a request or a server ignores its deadline")
 				close(stuck)
-				<-ended // a channel from outside stops the time in the bubble for good
+				<-ended // blocking on a channel from outside the bubble stops virtual time for good
 			})
 			defer limit.Stop()
 			w.run(faults)

@@ -26,7 +26,7 @@ type world struct {
 
 	api      *routes.Clients
 	load     load
-	samples  atomic.Int64 // numbers them
+	samples  atomic.Int64 // the number of samples so far, which makes their keys unique
 	recorder *history.Recorder
 	// transactions records the transactions, which are checked separately.
 	transactions *history.Recorder

@@ -36,7 +36,8 @@ func (l logOf) Save(writes []raft.Write) error {
 		l.p.w.happens(l.p, storesEntries)
 	}
 	l.p.wait()
-	// Before the disk is copied, a sync that runs in the background must not get time to finish.
+	// A buggy log store might return while its sync still runs in the background. If the disk is about to be copied, slow
+	// down the sync and skip the wait after Save, so that such a sync does not finish first.
 	batch := newSavedBatch(writes)
 	isCopied := l.p.hangs.Load() || l.p.w.needsAudit(batch)
 	l.p.disk.yields.Store(isCopied)
@@ -54,8 +55,8 @@ func (l logOf) Save(writes []raft.Write) error {
 	return err
 }
 
-// SyncMarker is the last step of a write. If the disk hangs right after it, the server may acknowledge nothing
-// newer, so a copy of the disk from this moment must contain everything that it has acknowledged.
+// SyncMarker is the last step of a write. If the disk hangs right after this step, the server must not acknowledge any
+// later write. So a copy of the disk from this moment must contain everything that the server acknowledges.
 func (l logOf) SyncMarker() error {
 	l.p.waitWhileHung()
 	saved := l.p.saved.Load()

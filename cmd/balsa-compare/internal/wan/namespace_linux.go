@@ -12,7 +12,8 @@ import (
 
 const deviceName = "wan"
 
-// enterNewNamespace moves this thread to a new network namespace, and returns the only way out of it.
+// enterNewNamespace moves this thread to a new network namespace. It returns the TUN device that is the namespace's only
+// link to other hosts.
 func enterNewNamespace(ip netip.Addr) (*os.File, error) {
 	if err := syscall.Unshare(syscall.CLONE_NEWNET); err != nil {
 		return nil, fmt.Errorf("create a network namespace: %w", err)

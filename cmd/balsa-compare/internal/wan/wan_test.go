@@ -55,7 +55,7 @@ func listenUDP(t *testing.T, h *Host) (conn net.PacketConn) {
 	return conn
 }
 
-// A busy machine cannot break a lower bound.
+// The test checks only a lower bound on the time, so a busy machine cannot make it fail.
 func TestHandshakeTakesRoundTrip(t *testing.T) {
 	n := newNetwork(t)
 	a, b := addHost(t, n), addHost(t, n)

@@ -7,7 +7,7 @@ import "time"
 // Notation shows the times of a history as its file has them. Nil stands for nanoseconds since the
 // start of the recording.
 type Notation struct {
-	// Clock is no function, because two histories from the same file must be deeply equal.
+	// Clock is an interface because funcs are never deeply equal, and two histories from the same file must be.
 	Clock interface{ Text(t int64) string }
 	// HasDurations reports that the difference between two times is known to be in nanoseconds.
 	HasDurations bool
