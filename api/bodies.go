@@ -52,7 +52,8 @@ type requestBody struct {
 
 // Read implements [io.Reader].
 func (b *requestBody) Read(p []byte) (int, error) {
-	if b.r.ContentLength < 0 { // net/http may fill all of p from a chunked body, which hides the progress
+	// With a chunked body, net/http may block until p is full. Return after each part, to renew the timeouts.
+	if b.r.ContentLength < 0 {
 		p = p[:min(len(p), partSize)]
 	}
 	n, err := b.content.Read(p)

@@ -115,7 +115,7 @@ func TestTokenInBrowser(t *testing.T) {
 	}
 }
 
-// Two clusters follow each other at one address, and give different values the same revision.
+// A new cluster replaces the old one at the same address, and stores a different value at the same revision.
 func TestBrowserKeepsNoValueOfEarlierCluster(t *testing.T) {
 	level.CI(t)
 	var current atomic.Pointer[http.Handler]
@@ -133,7 +133,7 @@ func TestBrowserKeepsNoValueOfEarlierCluster(t *testing.T) {
 	for _, value := range []string{"first", "second"} {
 		newCluster(value)
 		for _, path := range []string{"/api/kv/k", "/api/read/k", "/api/consistent_read/k", "/api/kv?prefix=k"} {
-			for _, mode := range []string{"force-cache", "default"} { // the back button acts like the first
+			for _, mode := range []string{"force-cache", "default"} { // the back button acts like force-cache
 				got := browser.Evaluate[string](page, fmt.Sprintf("fetch(%q, {cache: %q}).then(r => r.text())", path, mode))
 				if !strings.Contains(got, value) {
 					t.Errorf("%s with the cache mode %s: %s, want %s", path, mode, got, value)

@@ -54,7 +54,7 @@ func (o *operation) serveDirectly(w *recorder, r *http.Request) (err error) {
 			defer recycle(body)
 		}
 		request.body = body.Bytes()
-		if body.Len() >= partSize && !w.clientDeadline.IsZero() { // an upload is not a wait for the cluster
+		if body.Len() >= partSize && !w.clientDeadline.IsZero() { // upload time does not count towards the timeout
 			w.clientDeadline = w.clientDeadline.Add(time.Since(w.began))
 		}
 	}

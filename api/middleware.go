@@ -106,8 +106,9 @@ func (c Config) allowedHosts() map[string]bool {
 	return allowed
 }
 
-// noOtherHosts is an element of Config.AllowedHosts. Docker forwards a port from the loopback interface
-// to another one, so only the operator knows that a browser can reach it.
+// noOtherHosts, in Config.AllowedHosts, rejects unlisted host names on every interface.
+// When Docker publishes a port on loopback, requests arrive on the container's own
+// interface, so the node cannot tell that they may come from a local browser.
 const noOtherHosts = "!*"
 
 func overLoopback(ctx context.Context) bool {

@@ -41,7 +41,8 @@ func (w *recorder) Write(p []byte) (int, error) {
 	n, err := w.ResponseWriter.Write(p)
 	w.bytes += int64(n)
 	if err == nil {
-		perPart{write: w.perPart.write}.renew(w, w.bytes, n) // a read deadline would end a watch
+		// Set no read deadline: when it expires, net/http cancels the request, which would end a watch.
+		perPart{write: w.perPart.write}.renew(w, w.bytes, n)
 	}
 	return n, err
 }

@@ -29,7 +29,7 @@ type Limits struct {
 	// By default, the client has 30 s for each 64 KiB.
 	ReadTimeout time.Duration
 	// WriteTimeout is how long it may take to handle a request and send the response.
-	// The default is 30 s, which begin again after each 64 KiB of the request or the response.
+	// The default is 30 s, and restarts after each 64 KiB of the request or the response.
 	WriteTimeout time.Duration
 	// IdleTimeout is how long an idle connection stays open. Default 2 min.
 	IdleTimeout time.Duration

@@ -54,15 +54,15 @@ func cancelAt(t time.Time, cancel context.CancelFunc) context.CancelFunc {
 	}
 }
 
-// partTimeout is how long a client may take to send or receive partSize bytes. A limit for the whole
-// body would make a large one impossible on a slow network.
+// partTimeout is how long a client may take to send or receive partSize bytes. With one
+// timeout for the whole body, a large body could never cross a slow network.
 const partTimeout = 30 * time.Second
 
-// perPart records which timeouts of a connection apply to each part of a body: those that [Limits] does
-// not set.
+// perPart records which of a connection's timeouts restart after every partSize bytes of a
+// body. A timeout that is set in [Limits] never restarts.
 type perPart struct{ read, write bool }
 
-// renew restarts these timeouts if the last n of total bytes have completed a part.
+// renew restarts the timeouts in p if the last n bytes brought total to or past a multiple of partSize.
 func (p perPart) renew(w http.ResponseWriter, total int64, n int) {
 	if total%partSize >= int64(n) {
 		return

@@ -12,7 +12,7 @@ import (
 	"balsa/api"
 )
 
-// Only a whole part earns more time, so single bytes cannot keep a request alive.
+// The timeout restarts only after each 64 KiB of the body, so single bytes cannot keep a request alive.
 func TestTricklingBodyTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()

@@ -47,7 +47,7 @@ func (v *view) encodeLogs() (texts []string) {
 }
 
 // compareLogs compares the log of a copy with that of this run. The texts are those that the copy has sent.
-// ok is false if they have no summary for this run yet. It releases v.mu while it asks for its own summary.
+// ok is false if the texts have no summary for this run yet. compareLogs releases v.mu while it calls v.log.
 func (v *view) compareLogs(r *record, texts []string) (order int, ok bool) {
 	if r.ownLog == nil {
 		v.mu.Unlock() // the summary comes from Raft's loop, which may be waiting in Addresses

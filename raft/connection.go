@@ -18,8 +18,8 @@ func (c *Core) ConnectionLost(id NodeID) {
 	}
 }
 
-// turnTicks returns how long a follower waits for each follower whose turn is earlier. That one
-// needs a head start of up to a round trip, and an election timeout lasts about ten (§5.6).
+// turnTicks returns the time between two followers' turns. The earlier follower needs a head
+// start of up to one round trip, and an election timeout lasts about ten round trips (§5.6).
 func (c *Core) turnTicks() int { return max(2, c.cfg.ElectionTicks/8) }
 
 // turn returns the number of followers that start an election before this one when all

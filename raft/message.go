@@ -3,8 +3,8 @@ package raft
 import "fmt"
 
 // The paper's messages come first: RequestVote and AppendEntries with their replies (Figure 2),
-// and InstallSnapshot (Figure 13). Its arguments term, candidateId and leaderId are Term and From
-// in Message. A field that belongs to an extension names that extension's file.
+// and InstallSnapshot (Figure 13). The paper's term is Message.Term, and its candidateId and
+// leaderId are Message.From. If a field belongs to an extension, its comment names the file.
 
 // Message is a message from one server to another. Every message carries its sender's
 // term (§5.1): terms act as a logical clock, and [Core.Step] compares them before it
@@ -69,8 +69,9 @@ type AppendEntries struct {
 	Match EntryID
 }
 
-// AppendEntriesReply answers AppendEntries. The paper's reply has only Success, because the caller
-// of an RPC knows what it has sent. Here, MatchIndex or RejectedPrev tells the leader.
+// AppendEntriesReply answers AppendEntries. The paper's reply has only Success, because
+// the caller of an RPC knows what it has sent. Here, a reply is a separate message, so
+// MatchIndex or RejectedPrev tells the leader which entries the reply is about.
 type AppendEntriesReply struct {
 	// Success means that the receiver has the entry Prev. Its log is then equal to the
 	// leader's, and durable, up to MatchIndex.

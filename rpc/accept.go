@@ -153,8 +153,8 @@ func (t *Transport) rejectPeer(nc net.Conn, h hello, refusal *Refusal) {
 	}
 }
 
-// httpRefusal is the answer to a process that is not a node, and so is most likely a client with the
-// wrong port. The API's problem type tells it that nothing was written, so it tries its other addresses.
+// httpRefusal is the answer to a process that is not a node, and so is most likely a client with the wrong port.
+// The problem type not-ready tells the client that nothing was written, so it can try its other addresses.
 func httpRefusal(message string) []byte {
 	const header = "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/problem+json\r\nConnection: close\r\n"
 	body := fmt.Sprintf(`{"type":"/problems/not-ready","title":"Not ready","status":503,"detail":%q}`+"\n", message)

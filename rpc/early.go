@@ -21,9 +21,9 @@ func (f *forwarder) connectEarly() {
 	}
 }
 
-// closeUnused closes the connections to a peer that have not carried a call yet. The peer has replaced a
-// connection that still looked open here, so its machine has probably restarted or moved. The others are
-// then dead, too, and their first calls would be lost.
+// closeUnused closes the connections to a peer that have not carried a call yet. It runs when the
+// peer replaces a connection that still looked open here, which suggests that the peer's machine has
+// restarted or moved. The unused connections are then dead, too, and their first calls would be lost.
 func (t *Transport) closeUnused(id raft.NodeID) {
 	for _, c := range t.outbound.list() {
 		if c.peer.Node == id && c.unused.Load() {

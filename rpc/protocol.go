@@ -52,8 +52,8 @@ const (
 
 // These limits apply to the calls of Raft.Deliver on one connection: see openCalls.
 const (
-	// callWindow is how many calls may wait for a reply. It must cover all the calls of a long
-	// round trip. Raft's own window limits their size, and they wait in the kernel's buffers.
+	// callWindow is how many calls may wait for a reply. It must cover all the calls made during a long
+	// round trip. Raft's flow control limits the calls' size, and their data waits in the kernel's buffers.
 	callWindow = 512
 	// maxOpenCalls is how many of them the receiver may keep open. It is less than
 	// callWindow, so that the sender can always make another call.

@@ -19,9 +19,10 @@ const (
 	// roundTripSamples is how many measurements are kept for each peer. The shortest one counts,
 	// because a busy machine can only make a round trip look longer.
 	roundTripSamples = 3
-	// maxRoundTrip is more than any distance explains. A peer that takes longer was suspended.
+	// maxRoundTrip is the longest plausible network delay. A peer that takes longer was probably suspended.
 	maxRoundTrip = time.Second
-	// forgetAfter is how long a peer counts once only others are measured. It may have been removed.
+	// forgetAfter is how long a peer's samples are kept without a new one, because the peer
+	// may have left the cluster. Old samples are dropped only when another peer is measured.
 	forgetAfter = time.Minute
 )
 

@@ -165,7 +165,7 @@ func (s *sender) serve(c *conn) {
 		t.log.Debug("connection to peer lost", "peer", s.peer.id, "error", c.cause())
 	}
 	t.connectionLost(s.peer.id, c.cause())
-	if replied || c.unused.Load() && s.isEmpty() { // an early connection had nothing to reply to
+	if replied || c.unused.Load() && s.isEmpty() { // Transport.Connect may open a connection that gets no calls
 		s.pause.reset()
 	} else {
 		// The peer accepted the connection but replied to nothing. Without a pause,

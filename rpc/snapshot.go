@@ -13,10 +13,9 @@ import (
 )
 
 // snapshotWindow is how many chunks may wait for an acknowledgement. At the usual chunk size,
-// it sustains the default rate over a round trip of 500 ms. So in practice TCP sets the limit,
-// from what the connection delivers. The chunks wait in the network and in the two kernels: the
-// sending process holds one, both as data and as an encoded frame, and the receiving process
-// holds one.
+// it sustains the default rate over a round trip of 500 ms. So in practice TCP's window, not this
+// one, limits the data in flight. The chunks wait in the network and in the two kernels: the sending
+// process holds one, both as data and as an encoded frame, and the receiving process holds one.
 const snapshotWindow = 128
 
 // SendSnapshot implements node.Transport. Each call opens its own connection: compared
@@ -134,7 +133,7 @@ func (s *transfer) send(o node.SnapshotOffer, source node.SnapshotSource, sent f
 // chunks sends all chunks of the source, and returns those that the receiver has yet to acknowledge.
 func (s *transfer) chunks(id node.SnapshotID, source node.SnapshotSource, sent func(uint64)) (waiting []pendingCall, _ error) {
 	for last := false; ; {
-		// A call that could not be sent is done before the earlier ones.
+		// Check every call, not only the oldest: a call that could not be sent is done before the earlier ones.
 		for len(waiting) == snapshotWindow || slices.ContainsFunc(waiting, pendingCall.isDone) {
 			if err := s.awaitChunk(waiting[0], sent); err != nil {
 				return nil, err

@@ -33,7 +33,7 @@ jobs:
         with:
           go-version: "1.26" # go.mod names the oldest patch that works
           check-latest: true
-      # It installs the linters and Kubernetes.
+      # The scripts in .ci use micromamba to install the linters and Kubernetes.
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

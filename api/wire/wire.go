@@ -15,7 +15,7 @@ const HeaderIdempotencyKey = "Idempotency-Key"
 // HeaderTimeout is the request header with the time, in milliseconds, after which the
 // client no longer waits for the cluster. The node then answers with the reason for the
 // delay. Without the header, or with a longer time, the node waits for --request-timeout.
-// With a body of 64 KiB or more, the time begins when the body has arrived.
+// If the body is 64 KiB or more, the timeout starts once the whole body has arrived.
 const HeaderTimeout = "Balsa-Timeout"
 
 // HeaderCluster is the ID of a cluster. A node that belongs to one sends it in every response. In

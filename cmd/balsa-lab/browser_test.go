@@ -27,7 +27,7 @@ func openLab(t *testing.T, dir string) *browser.Page {
 // testPage uses the lab as a reader would who has only a keyboard.
 func testPage(t *testing.T, dir string) {
 	page := openLab(t, dir)
-	click(page, "#details") // testCalm covers the lessons without them
+	click(page, "#details") // testCalm covers the lessons with the details hidden
 
 	runs := browser.Evaluate[[]struct{ Name, Group string }](page,
 		`fetch('index.json').then(r => r.json()).then(i => i.groups.flatMap(g => g.runs.map(r => ({Name: r.name, Group: g.title}))))`)

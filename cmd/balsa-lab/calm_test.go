@@ -15,7 +15,7 @@ import (
 // details are the parts of the page that a lesson hides at first.
 var details = []string{"source", "legend", "message", "next", "guarantees", "step", "why"}
 
-// testCalm takes the lessons as they first appear, and then brings up the details.
+// testCalm steps through the lessons with the details hidden, and then turns the details on.
 func testCalm(t *testing.T, dir string) {
 	page := openLab(t, dir)
 	lessons := browser.Evaluate[[]string](page, "fetch('index.json').then(r => r.json()).then(i => i.groups[0].runs.map(r => r.name))")
@@ -68,8 +68,8 @@ func expectDetails(t *testing.T, page *browser.Page, want ...string) {
 	}
 }
 
-// clickThrough takes a lesson. Each step has either answers or one main button, and they fit on the
-// screen together with all servers.
+// clickThrough steps through a lesson. Each step must offer either answer buttons or one
+// main button, and the buttons and all servers must fit on the screen.
 func clickThrough(t *testing.T, page *browser.Page) {
 	t.Helper()
 	for {
@@ -94,12 +94,12 @@ func clickThrough(t *testing.T, page *browser.Page) {
 	}
 }
 
-// answerWithKeyboard relies on the focus to stay with the buttons, which each step replaces.
+// answerWithKeyboard checks that the focus stays in the button row, although each step replaces the buttons.
 func answerWithKeyboard(t *testing.T, page *browser.Page) {
 	t.Helper()
 	follow(page, "07-figure-8/30", 30)
 	browser.Evaluate[bool](page, "document.querySelector('#offers button').focus(), true")
-	page.Press(kb.Enter + kb.Enter + kb.Enter) // one too many
+	page.Press(kb.Enter + kb.Enter + kb.Enter) // the third Enter must not choose an answer
 	expectText(page, "#count", "35 of 40")
 	page.Press(kb.Tab + kb.Enter)
 	expectText(page, "#above", "Not quite. The answer is: no, the entry is from an earlier term.")

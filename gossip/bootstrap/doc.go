@@ -45,8 +45,8 @@
 // and its log is as empty as if it had bootstrapped in time.
 //
 // If the node returns at another address before any node has bootstrapped, the plan is
-// outdated. Between two attempts, each of the others then moves its agreement to the plan
-// with the new address. That is as safe as if it had restarted.
+// outdated. Each of the other nodes then agrees to the plan with the new address instead,
+// between two of its own attempts. That is as safe as dropping the agreement by a restart.
 //
 // If the plan names its ID with another data directory, the disk was lost or replaced.
 // The node then never bootstraps: it may have voted with the old disk.

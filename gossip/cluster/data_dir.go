@@ -49,7 +49,7 @@ func openState(dir string, log *logstore.Store, m node.Machine) (*node.InMemory,
 	file := filepath.Join(dir, "snapshot")
 	needed := stored.Start.Index
 	if !log.Empty() && hasSharedState(dir) {
-		needed = max(needed, 1) // the initial state
+		needed = max(needed, 1) // only a snapshot has the initial state: see sharedFile
 	}
 	state, err := node.OpenInMemory(file, m)
 	if err == nil {

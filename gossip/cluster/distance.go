@@ -17,11 +17,11 @@ import (
 const (
 	// distanceInterval is the pause between two measurements of all members.
 	distanceInterval = 10 * time.Second
-	// pings is how many round trips in a row must be too long.
+	// pings is how many round trips in a row must be too long before a member counts as too far away.
 	pings = 9
 	// nearby is the longest round trip that never causes a warning.
 	nearby = 30 * time.Millisecond
-	// syncTime is assumed for a disk in the advice.
+	// syncTime is the time that TimeoutAdvice allows for a disk sync.
 	syncTime = 10 * time.Millisecond
 )
 

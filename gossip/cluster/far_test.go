@@ -33,7 +33,7 @@ func newFarCluster(t *testing.T, roundTrip time.Duration) *farCluster {
 	return c
 }
 
-// atEachDistance runs a test in virtual time, within one room, one continent and the world.
+// atEachDistance runs a test in virtual time, with local, continental and worldwide round-trip times.
 func atEachDistance(t *testing.T, test func(*testing.T, *farCluster)) {
 	for _, roundTrip := range []time.Duration{2 * time.Millisecond, 60 * time.Millisecond, 300 * time.Millisecond} {
 		t.Run(roundTrip.String(), func(t *testing.T) {
@@ -75,7 +75,7 @@ func (c *farCluster) settled(n int) (leader testReplica, followers []testReplica
 	return c.nodes[i], slices.Concat(c.nodes[:i], c.nodes[i+1:])
 }
 
-// within checks that f takes at most so many round trips, and a time for timers that do not depend on them.
+// within checks that f takes at most the given number of round trips, plus a fixed allowance for timers.
 func (c *farCluster) within(what string, roundTrips float64, timers time.Duration, f func()) {
 	c.t.Helper()
 	began := time.Now()

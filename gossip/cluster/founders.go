@@ -37,7 +37,7 @@ type sizeAnswer struct {
 	// Question tells it from the answer of an older node.
 	Question [16]byte
 	Cluster  gossip.UUID
-	// Size is that of the initial state, chosenSize, or -1 if the node has none to offer.
+	// Size is the initial state's size, chosenSize if the node has been chosen, or -1 if it has no state to offer.
 	Size int64
 }
 
@@ -61,7 +61,7 @@ func (s *Server) askSize(ctx context.Context, other bootstrap.Server) (a sizeAns
 // bootstrapWithOthers makes this server a member of the cluster on which all its founders have agreed.
 func (s *Server) bootstrapWithOthers(ctx context.Context, plan bootstrap.Plan) error {
 	size := s.initialSize.Load()
-	if size < 0 || size == chosenSize { // it has no initial state, or was chosen in an earlier attempt
+	if size < 0 || size == chosenSize { // this server has no initial state, or was chosen in an earlier attempt
 		return s.bootstrap(plan)
 	}
 	exists, err := s.askFounders(ctx, plan, size)
@@ -78,8 +78,8 @@ func (s *Server) bootstrapWithOthers(ctx context.Context, plan bootstrap.Plan) e
 	return err
 }
 
-// askFounders reports whether another founder has bootstrapped the cluster. If not, wait is nil only if all have
-// answered, and none takes precedence over this server, whose state has the given size.
+// askFounders reports whether another founder has bootstrapped the cluster. If not, wait is the reason why
+// this server, whose state has the given size, must wait: a founder has not answered, or takes precedence.
 func (s *Server) askFounders(ctx context.Context, plan bootstrap.Plan, size int64) (exists bool, wait error) {
 	cluster, self := plan.ClusterID(), uint64(s.cfg.ID)
 	if slices.ContainsFunc(s.Gossip.Members(), func(m gossip.Member) bool { return m.ClusterID == cluster }) {
@@ -110,8 +110,8 @@ func (s *Server) joinAsFounder(cluster gossip.UUID) error {
 	return s.join()
 }
 
-// explainMissingState replaces the text of an error for lack of a leader, if this founder has not received
-// the initial state. A running majority does not help then, because only the chosen founder can lead.
+// explainMissingState rewords a "no leader" or "no quorum" error if this founder has not received the
+// initial state. A running majority does not help then, because only the chosen founder can lead.
 func (r *Replica) explainMissingState(err error) error {
 	_, configuration := r.node.Configuration()
 	lacksLeader := errors.Is(err, raft.ErrNoLeader) || errors.Is(err, node.ErrNoQuorum)

@@ -182,7 +182,7 @@ func TestFoundingSurvivesRestart(t *testing.T) {
 	}
 }
 
-// Node 2 was chosen after it had answered the first question of node 1.
+// Node 2 is chosen between node 1's first and second question.
 func TestFounderBacksOffIfAnotherWasChosenMeanwhile(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		f := newFounders(t)
@@ -205,8 +205,8 @@ func TestFounderBacksOffIfAnotherWasChosenMeanwhile(t *testing.T) {
 	})
 }
 
-// Node 3 has agreed, but stops before the cluster exists. When it returns, node 1 is down, and node 2 has
-// restarted, so it knows the plan only from the snapshot.
+// Node 3 has agreed, but stops before the cluster exists. When it returns, node 1 is down.
+// Node 2 has restarted in the meantime, and so knows the plan only from the snapshot.
 func TestLateFounderGetsStateOfCluster(t *testing.T) {
 	for _, late := range []string{"", "IMPORTED", "something larger"} {
 		inBubble(t, func(t *testing.T) {

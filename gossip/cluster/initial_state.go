@@ -43,8 +43,8 @@ func (r *Replica) marshalInitialState(ctx context.Context, cfg *Config) (*initia
 	}}, nil
 }
 
-// sharedFile exists once a node has sent its state to another one. If it loses its snapshot afterwards, it
-// must not apply its log to whatever its constructor returns then, because that could differ.
+// sharedFile records that this node has sent its state to another node. If this node later loses its snapshot, it
+// must not replay its log on a newly constructed machine, whose initial state could differ from the cluster's.
 const sharedFile = "state-shared"
 
 // sharedState creates sharedFile.
@@ -55,7 +55,8 @@ type sharedState struct {
 
 func (s sharedState) Snapshot() (node.SnapshotSource, error) {
 	if flushed, _ := s.FlushedIndex(); flushed > 0 && !hasSharedState(s.dir) {
-		_ = s.disk.changeSnapshot(func() error { // if the disk fails, the follower needs the state all the more
+		// Send the snapshot even after an error: if this disk is failing, the follower's copy matters all the more.
+		_ = s.disk.changeSnapshot(func() error {
 			return errors.Join(os.WriteFile(filepath.Join(s.dir, sharedFile), nil, 0o600), platform.SyncDirectory(s.dir))
 		})
 	}

@@ -50,7 +50,8 @@ func (c Config) LoopbackProblem(ctx context.Context, setting func(field string) 
 		_, onLoopback := resolveLoopback(ctx, resolver, hostOf(seed))
 		return !onLoopback
 	})
-	// The first node of a cluster may have no other seed. Then its use of the machine's name shows the intention.
+	// A cluster's first node may have no seed but itself. If it uses the machine's name rather
+	// than localhost, assume that other machines are meant to reach it.
 	if spansMachines := hasRemoteSeed || usesNetwork || namesMachine && len(others) == 0; !spansMachines {
 		return ""
 	}

@@ -2,8 +2,8 @@ package cluster
 
 import "github.com/cockroachdb/pebble/v2/vfs"
 
-// withoutSyncs returns a file system whose syncs do nothing. These tests cut no power, so they cannot tell
-// the difference. With syncs, they would wait for the disk of a Mac for six minutes.
+// withoutSyncs returns a file system whose syncs do nothing. These tests simulate no power
+// failure, so they cannot tell the difference. Real syncs would add six minutes on a Mac.
 func withoutSyncs(files vfs.FS) vfs.FS { return noSyncFS{files} }
 
 type noSyncFS struct{ vfs.FS }

@@ -48,10 +48,10 @@ var errClosed = errors.New("the replica was closed")
 // Replicate starts a node, which runs until Close. From now on, only the function that is passed to
 // [Replica.Read] may use m.
 //
-// The content of m is the initial state of the cluster if this node creates one. If several nodes do so
-// together, the largest of their states is used, and among those the one with the lowest node ID. On all other
-// nodes a snapshot replaces it: that in the data directory, or the leader's. The initial state is on disk before
-// the cluster exists: for a single node when Replicate returns, and for several at the latest when a Read succeeds.
+// The content of m is the initial state of the cluster if this node creates one. If several nodes do so together,
+// the largest state is used, and the lowest node ID breaks a tie. On all other nodes, a snapshot from the data
+// directory or from the leader replaces the content of m. The initial state is on disk before the cluster exists.
+// With one founder, it is there when Replicate returns; with several, by the time a Read succeeds.
 //
 // Replicate does not wait for other nodes, and ctx applies only to this call. An error loses no data.
 // If ctx ends during a method of m, that method continues, so do not use m again.

@@ -90,7 +90,7 @@ func TestSecondRestoreStops(t *testing.T) {
 func TestSurvivorContinuesWithItsWholeLog(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		all := startCluster(t, 2, nil)
-		survivor := all[0] // only its log begins with entry 1
+		survivor := all[0] // its log begins with entry 1, whereas the other founder started from a snapshot
 		survivor.append("a", "a")
 		survivor.expect("a")
 		check(t, survivor.state.Flush())

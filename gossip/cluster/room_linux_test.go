@@ -107,7 +107,7 @@ func startGrowing(t *testing.T, cfg Config, size int) (*Replica, *growing) {
 	return r, m
 }
 
-// No virtual time passes between the commands, so no timer can save the log.
+// No virtual time passes between the commands, so the periodic disk check cannot stop the log from filling the disk.
 func TestReplicaThatOutgrowsItsDiskWaitsForRoom(t *testing.T) {
 	level.CI(t)
 	inBubble(t, func(t *testing.T) {

@@ -7,9 +7,8 @@ import (
 	"balsa/raft"
 )
 
-// messageFields returns the kind and the fields of a message. They have the names that the book and
-// the code use, with the paper's in parentheses if it uses other words. Fields that the paper lacks
-// follow after a semicolon.
+// messageFields returns a message's kind and fields. Each field is named as in the book and the code, with
+// the paper's name in parentheses where that differs. Fields that the paper lacks come after a semicolon.
 func messageFields(m raft.Message) string {
 	fields := func(kind, format string, args ...any) string {
 		return fmt.Sprintf("%s: Term %d", kind, m.Term) + fmt.Sprintf(format, args...)

@@ -81,8 +81,8 @@ func (s *Store) committedStart() (raft.Index, bool) {
 // noteFlush records up to which index the entries are in table files. Pebble calls it
 // after a flush.
 //
-// The index must not go back, or reclaim would skip the tables after it until the next flush, which never
-// comes on a full disk. Pebble may carry out an excision as a flush, whose output is the rest of an old table.
+// Pebble may carry out an excision as a flush, whose output is the rest of an old table. That must not lower
+// the index, or reclaim would skip the newer tables until the next flush, which never comes on a full disk.
 func (s *Store) noteFlush(info pebble.FlushInfo) {
 	for _, table := range info.Output {
 		if key := table.Largest.UserKey; len(key) == indexKeySize && key[0] == entryPrefix {

@@ -276,8 +276,8 @@ func openWithSlowFlush(t *testing.T, fs vfs.FS) (_ *Store, begin func() (end fun
 	}
 }
 
-// A compaction during a flush leaves a range deletion in the next memtable. An excision of that range then
-// takes its turn behind the memtable, and Pebble reports it as the last flush.
+// Compacting the log during a flush leaves a range deletion in the next memtable. Pebble then queues
+// an excision of that range behind the memtable, and reports the excision as the latest flush.
 func TestSpaceIsFreedAfterExcisionThatWasFlushed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMem()

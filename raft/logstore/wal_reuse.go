@@ -39,16 +39,16 @@ func (w walFS) ReuseForWrite(old, name string, category vfs.DiskWriteCategory) (
 	return file, err
 }
 
-// removeOversizedWALs deletes the oversized files that wait to be reused. On a full disk, no further
-// writes would get to them. After an error, a file stays until the next call.
+// removeOversizedWALs deletes the oversized files that are waiting to be reused. On a full disk, writes
+// stop, so ReuseForWrite would never delete them. After an error, a file stays until the next call.
 func (s *Store) removeOversizedWALs() {
 	files := walFS{s.files, s.memTableBytes}
 	names := s.listWALs()
 	if !slices.ContainsFunc(names, files.isOversized) {
 		return
 	}
-	// The WALs in use are the newest ones. Pebble counts a new one only after it has created the file, so
-	// wait for the commit that may be doing that. A later one only makes the loop end earlier.
+	// The WALs in use are the newest ones. A commit in progress may have created a WAL that is in names but not yet
+	// in Pebble's count, so wait for that commit. A WAL that is created later only raises inUse, which is safe.
 	if _, usable := s.committedStart(); !usable {
 		return
 	}
@@ -64,7 +64,7 @@ func (s *Store) removeOversizedWALs() {
 func (s *Store) listWALs() (paths []string) {
 	logs, _ := wal.Scan(wal.Dir{FS: s.files, Dirname: s.dir})
 	for _, log := range logs {
-		_, path := log.SegmentLocation(0) // there are more only with a second directory
+		_, path := log.SegmentLocation(0) // a WAL has several segments only if Pebble has a failover directory
 		paths = append(paths, path)
 	}
 	return paths

@@ -20,8 +20,8 @@ var (
 	turn    = flag.Int("turn", -1, "with -effort=nightly: explore only half of the nightly scopes, and no others; an even and an odd number together cover them all")
 )
 
-// maxDepth limits the scopes that do not fit into memory to all runs of this many actions. four-servers has
-// 35 million states by then, and each further action adds about half as many again.
+// maxDepth limits the number of actions per run, for scopes whose states do not all fit into
+// memory. At its limit, four-servers has 35 million states, and each further action adds about 50%.
 var maxDepth = map[string]int{"four-servers": 23}
 
 // TestScope explores every scope up to the given effort. Reaching the time limit or maxDepth is not a

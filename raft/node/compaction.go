@@ -65,8 +65,8 @@ type compactor struct {
 	// sinceFlush counts the bytes that were applied since a check last asked for a flush.
 	sinceFlush atomic.Int64
 
-	// failedAt is when a flush last failed, and waitsForSpace whether the last one was refused because it
-	// would not fit. Only the checks use them.
+	// failedAt is when a flush last failed. waitsForSpace is set if the latest flush was
+	// refused for lack of disk space. Only the goroutine that runs check uses these fields.
 	failedAt      time.Time
 	waitsForSpace bool
 

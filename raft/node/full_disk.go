@@ -6,9 +6,10 @@ import (
 	"balsa/raft"
 )
 
-// Compaction on a full disk. Clients are waiting for the log's space, so the node deletes the long tail if
-// it is of no use. But it keeps the entries from which a member can still catch up, even if that member
-// is down. All disks hold the same data, so a snapshot would probably not fit beside the member's old state.
+// Compaction on a full disk. Clients cannot write until space is freed, so the node deletes the long
+// tail (see compaction.go) if no member can use it. But it keeps the entries from which a member can
+// still catch up, even if that member is down. The member would otherwise need a snapshot, which
+// would probably not fit beside its old state, because all disks hold the same data.
 
 const (
 	// fullDiskInterval is the time between two checks while the disk is full. If the flush fails, the next
@@ -35,8 +36,8 @@ func (l *loop) checkFullDisk() {
 	l.nextFullDiskCheck = l.now + l.ticks(fullDiskInterval)
 }
 
-// slowestMember tells whether the member that is furthest behind needs a snapshot. StoredByAll alone
-// cannot: it is 0 after a restart, and on a new leader that has not heard from every member.
+// slowestMember tracks whether the member that is furthest behind needs a snapshot. StoredByAll is not enough
+// for that, because it is 0 after a restart, and on a new leader that has not heard from every member.
 type slowestMember struct {
 	// stored is the highest StoredByAll so far. At the start, the node does not know where the other members
 	// are, and assumes that they have its whole log.

@@ -73,7 +73,8 @@ func TestFullNodesKeepTailOnlyIfNodeThatIsDownCanUseIt(t *testing.T) {
 					c.propose(leader, missed, "x")
 					meanwhile(c, c.others(down))
 					fillDisks(c.others(down)...)
-					// After a restart, the nodes do not know how far behind it is.
+					// After a restart, the nodes do not know how far behind the isolated follower is, so they
+					// keep their logs.
 					if snapshots > 0 && name != "they restart" || missed < shortTailEntries && name == "nothing happens" {
 						c.wantShortLogs(c.others(down)...)
 					}
@@ -127,7 +128,7 @@ func TestFullNodesKeepTailOnlyIfFullFollowerCanUseIt(t *testing.T) {
 	}
 }
 
-// No further write arrives, after which the new leader would announce what all members have stored.
+// A leader normally announces StoredByAll only after writes. Here the new leader must do so without any.
 func TestFormerLeaderWithFullDiskCompactsItsLog(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 3).start(longTail)

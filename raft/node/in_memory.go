@@ -213,7 +213,8 @@ func (s *InMemory) Flush() error {
 	if err != nil || uint64(applied.Last.Index) == s.flushed.Load() {
 		return err
 	}
-	if applied.Last.Index == s.refused.last { // its size is known, so reads need not wait for MarshalBinary
+	// If this same state was refused before, its size is known. Check for space before MarshalBinary blocks reads.
+	if applied.Last.Index == s.refused.last {
 		if err := s.claimSpace(s.refused.bytes); err != nil {
 			return err
 		}

@@ -6,9 +6,9 @@ import (
 	"balsa/raft"
 )
 
-// An [InMemory] writes its whole state at once, usually to the disk of the log. If it found out by
-// trying that the state does not fit, the disk would be full for a moment, and a write of the log
-// in that moment would stop the node. So it asks first.
+// An [InMemory] writes its whole state at once, usually to the same disk as the log. Trying
+// to write a state that does not fit would fill the disk for a moment, and a log write in
+// that moment would stop the node. So an InMemory claims the space before it writes.
 
 // ClaimSpaceWith makes s call claim before it writes each part of a snapshot, with the number of bytes
 // that remain. If claim returns an error, s deletes the incomplete file. At the end, s claims zero
@@ -19,7 +19,7 @@ func (s *InMemory) ClaimSpaceWith(claim func(bytes int) error) {
 	s.claim = claim
 }
 
-// spaceError is the refusal of a claim. Unlike after other errors, it costs nothing to try again.
+// spaceError means that a claim was refused. Unlike a failed write, a claim costs nothing to retry.
 type spaceError struct{ error }
 
 func (e spaceError) Unwrap() error { return e.error }

@@ -96,7 +96,7 @@ type measuredLog interface {
 	Size(first, last raft.Index) (uint64, error)
 }
 
-// minMeasuredBytes limits the number of estimates, which are not more exact than this anyway.
+// minMeasuredBytes is the size at which measure stops splitting a range. The estimates are no more precise anyway.
 const minMeasuredBytes = 128 << 10
 
 // measure counts the entries up to last, which were saved before this process started. Otherwise a node that

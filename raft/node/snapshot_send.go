@@ -162,7 +162,7 @@ func (s *senders) forgetStored(peers []raft.PeerStatus) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range peers {
-		if x, ok := s.current[p.ID]; ok { // it stays current during the pause after its transfer
+		if x, ok := s.current[p.ID]; ok { // a finished transfer stays in current during the pause that follows it
 			x.keepAfter = max(x.keepAfter, p.MatchIndex)
 		}
 		if r, ok := s.recentInstalls[p.ID]; ok {

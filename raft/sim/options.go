@@ -207,7 +207,7 @@ func (o Options) withDefaults() (Options, error) {
 	o.announces = likeServer || host.IntN(4) == 0
 	faults := randomFaults(r, o.Seed, core, o.Kinds)
 	if _, isForced := o.Kinds[formerLeaderKind]; isCalm(o.Seed) && !isForced {
-		nodes = max(nodes, 5) // so that a minority can have a follower
+		nodes = max(nodes, 5) // so that the deposed leader and one follower are still a minority
 	}
 	if o.Nodes == 0 {
 		o.Nodes = nodes

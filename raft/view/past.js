@@ -62,7 +62,8 @@ function messages(view, at) {
       from[1] += (to[1] - from[1]) * Math.min(part, 1)
     }
     const kind = m.lost ? 'lost' : !m.arrived ? `flight ${termClass(m.term)}` : chain.has(m) ? 'cause' : 'arrived'
-    // A lost message ends about halfway, but between two servers: on a server's line, it would seem meant for that one.
+    // A lost message ends about halfway, between two servers' lines. Otherwise it could seem
+    // addressed to the server on whose line it ends.
     const rows = Math.max(1, Math.round(Math.abs(to[1] - from[1]) / (at.lane + at.gap))), way = (Math.ceil(rows / 2) - 0.5) / rows
     return {from, to: m.lost ? from.map((start, i) => start + way * (to[i] - start)) : to, kind, label: m.text}
   })

@@ -14,7 +14,7 @@ export function guarantees(all, step) {
   return innerWidth < 640 ? `✓ All ${all.length} guarantees hold` : all.map(g => `<span title="${escape(g.text)}">✓ ${escape(g.title)}</span>`).join('')
 }
 
-// firstTrouble is the row during a lesson: only the first guarantee that is violated, or else at risk.
+// firstTrouble returns a lesson's guarantee row: the first violated guarantee, or else the first one at risk.
 export function firstTrouble(all, {violations = [], risks = []}) {
   const first = violations[0] ?? risks[0], guarantee = all.find(g => g.name === first?.guarantee)
   if (!guarantee) return ''

@@ -123,10 +123,11 @@ const oldest = () => run.name && !run.challenge ? '' : choices(run.steps[at].vie
 // without the rule.
 const asked = () => mutant && run.steps[at].heading ? undefined : run.steps[at + 1]?.question
 
-// answered has the questions that no longer hide the code of their step, if the reader goes back.
+// A question hides its step's code until it is answered. If the reader goes back later, the code stays visible.
 const answered = new Set()
 
-// answer goes on with a verdict. Without a rule there is none, because the author's answer may not hold.
+// answer moves to the next step, and tells the reader whether the choice was right. If a rule
+// is switched off, the lesson's answer may not hold, so the page only repeats the choice.
 function answer({question, answers}, chosen) {
   answered.add(question)
   if (mutant) return move(1, `You predicted: ${chosen.text}.`)

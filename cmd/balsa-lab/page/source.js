@@ -11,8 +11,8 @@ const whole = 14, around = 5
 const beside = 16
 
 // source returns the panel. It describes the rule that the mutant switches off, or that of the
-// decision if there is no mutant. During a question, both would be a distraction or the answer, so
-// only the switch of a rule that is off remains.
+// decision if there is no mutant. During a question, the code and the rule could distract the
+// reader or give the answer away, so the panel shows only the switch of a rule that is off.
 export function source({decision, server}, rules, mutant, off, question) {
   const name = ruleOf(rules, mutant) ?? decision?.rule
   if (question) return '<h2>The code appears once you have answered.</h2>' + (off ? `<div class="rule"><div class="name">A rule is off.${control(name, off, off)}</div></div>` : '')
@@ -50,7 +50,7 @@ function line(l, hit) {
   return hit && l.values ? row + `<p class="values" ${indent}>${explain(l)}</p>` : row
 }
 
-// explain words a line's values as a note. The whole statement would look like a second line of code.
+// explain turns a line's values into a note. Repeating the whole statement would look like a second line of code.
 function explain({values, result}) {
   const expression = values.trim().replace(/^(} )?((else|if|elif|for|while|switch|case|return) )+|\s*[{:;]$/g, '')
   const passed = !result && expression.match(/^[\w.]+\(((?:[^()]|\([^()]*\))+)\)$/)?.[1]

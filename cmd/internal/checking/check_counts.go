@@ -8,8 +8,7 @@ import (
 	"balsa/kv/history"
 )
 
-// counts are the reasons why the file, the verdict and the coverage have different numbers of
-// operations.
+// counts tallies the operations that make the totals in the file, the verdict and the coverage differ.
 type counts struct {
 	failed, unanswered, stale int // these are not among the checked operations
 	conflicts                 int // checked, but neither successful nor unknown

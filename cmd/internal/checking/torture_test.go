@@ -118,7 +118,7 @@ func TestSeedFromVariableIsUsed(t *testing.T) {
 	output, cmd := outputJSON, &cobra.Command{}
 	run := Torture{Output: &output}
 	run.AddFlags(cmd.Flags())
-	_ = cmd.Flags().Lookup("seed").Value.Set("7") // a variable does not mark its flag as changed
+	_ = cmd.Flags().Lookup("seed").Value.Set("7") // like an environment variable, this leaves Changed false
 	if _ = run.Run(cmd); run.Config.Seed != 7 {
 		t.Errorf("the seed is %d", run.Config.Seed)
 	}

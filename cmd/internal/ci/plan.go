@@ -18,9 +18,9 @@ import (
 
 var testName = regexp.MustCompile(`^(Test|Fuzz|Example)`)
 
-// printPlan prints a line for each package with tests that use package level. Its other tests would only
-// repeat what "go test ./..." has done. A line has three fields, separated by tabs: "alone" if the package
-// needs the machine alone and "shared" otherwise, its directory, and a pattern for these tests.
+// printPlan prints a line for each package whose tests use the "level" package. Tests that do not use it would
+// only repeat what "go test ./..." has done. A line has three tab-separated fields: "alone" if the package
+// needs the machine to itself and "shared" otherwise, its directory, and a pattern for the tests to run.
 func printPlan(out io.Writer, dirs []string) error {
 	for _, dir := range dirs {
 		users, err := readUsers(dir)

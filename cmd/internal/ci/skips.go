@@ -49,8 +49,9 @@ func reportSkips(out io.Writer, in io.Reader, level string, installed []string) 
 	return err
 }
 
-// lacksOneOf reports whether a reason names one of the programs before its first colon. That includes "the git
-// history". After the colon, a program that exists may explain why it has failed, so the name alone is not enough.
+// lacksOneOf reports whether a test was skipped because one of the programs is missing. Before the
+// reason's first colon, any mention of a program counts, even "the git history". The text after
+// the colon may be an error from an installed program, so only two fixed phrases count there.
 func lacksOneOf(reason string, programs []string) bool {
 	lacking, _, _ := strings.Cut(reason, ":")
 	return slices.ContainsFunc(programs, func(program string) bool {
@@ -89,7 +90,8 @@ func readSkips(in io.Reader) (map[string]string, error) {
 	return skips, nil
 }
 
-// rank orders reasons by how far the test has come, so that a run at a lower level does not hide what it lacks.
+// rank orders skip reasons by how far the test got. A missing requirement ranks highest,
+// so that it is reported even if another run skipped the test because of its level.
 func rank(reason string) int {
 	if m := levelSkip.FindStringSubmatch(reason); m != nil {
 		return slices.Index(levels, m[1])

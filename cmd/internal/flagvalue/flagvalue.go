@@ -31,7 +31,7 @@ func explain(f *pflag.Flag, text string, err error) error {
 		return errors.New("want items that are separated by commas, without quotes or brackets")
 	}
 	_, fromStrconv := errors.AsType[*strconv.NumError](err)
-	fromPflag := err != nil && strings.HasPrefix(err.Error(), "must be ") // these have no type
+	fromPflag := err != nil && strings.HasPrefix(err.Error(), "must be ") // pflag has no error type for these
 	if !fromStrconv && !fromPflag {
 		return err
 	}

@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// TrimLists removes the spaces around the items of lists, and empty items, as in "a, b,". A list
-// with only empty items stays invalid: without seeds, a node would start a new cluster.
+// TrimLists trims spaces and drops empty items in list flags, as in "a, b,". A list with only empty
+// items stays invalid: if the seed list "," became empty, the node would start a new cluster.
 func TrimLists(flags []*pflag.Flag) error {
 	for _, f := range flags {
 		list, ok := f.Value.(pflag.SliceValue)

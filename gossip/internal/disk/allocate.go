@@ -51,8 +51,8 @@ func (d *Disk) countReserve() (files int) {
 	return files
 }
 
-// isAllocated reports whether the result of Stat describes a complete file of the reserve. A preallocated
-// file has size 0, so only its blocks tell it from a copy, which holds no space.
+// isAllocated reports whether the result of Stat describes a complete reserve file. A preallocated file has
+// size 0, so copying the data directory turns it into an empty file. Only the block count tells the two apart.
 func isAllocated(info fs.FileInfo, err error) bool {
 	return err == nil && (info.Size() == part || allocatedBytes(info) >= part)
 }

@@ -144,9 +144,9 @@ func (d *Disk) use(bytes int) {
 	}
 }
 
-// Claim announces that a snapshot needs this many more bytes, which are written without this Disk. Until the
-// next call, Check counts them as used, so that the log does not grow into them. Claim returns an error if
-// they must not be written now, because too little would be left for the log.
+// Claim announces that a snapshot, whose writes bypass this Disk, needs this many more bytes.
+// Until the next Claim, Check counts that space as used, so that the log does not take it.
+// Claim returns an error if writing the snapshot now would leave too little space for the log.
 func (d *Disk) Claim(bytes int) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -157,8 +157,8 @@ func (d *Disk) Claim(bytes int) error {
 	if err != nil {
 		return nil // the write will show whether they fit
 	}
-	// Only a snapshot lets the log shrink. So it may leave less than the reserve if it is small, or if
-	// the log has stopped growing.
+	// The log can shrink only after a snapshot. So a snapshot may leave less free space than
+	// the reserve, provided that the snapshot is small or the log has stopped growing.
 	forLog := min(size, reserveFor(usage))
 	if d.room != raft.RoomForAll && time.Since(d.hadRoom) >= settleTime {
 		forLog /= 4

@@ -55,7 +55,7 @@ func (n *Network) carry(from, to string, source, destination net.Conn) {
 			case s.data == nil:
 				_ = destination.Close()
 			default:
-				_, _ = destination.Write(s.data) // if it was closed, the other direction reports that
+				_, _ = destination.Write(s.data) // if destination is closed, the opposite direction tells the sender
 			}
 		}
 	}()

@@ -47,7 +47,7 @@ func Watch(method func(), importance func() int) {
 			strongest, cause = math.MaxInt, s
 			p = fmt.Sprintf("%v (%s:%d)", p, s.describe().inFolder(), s.describe().Lines[s.line].Number)
 		} else {
-			cause = statement{} // it would be mistaken for the line of the panic
+			cause = statement{} // an earlier cause would be mistaken for the line that panicked
 		}
 		panic(p)
 	}()
@@ -100,7 +100,8 @@ func eventsAround(file string, number int) iter.Seq2[event, int] {
 // the statements of a student again at their end.
 func attribute(e event) {
 	s, did := statement{Call: e.Call, condition: e.value != nil}, 0
-	// Entering a function has no effect. A program in another language reports it only after its first statement.
+	// Attribute no effects to entering a function. A program that is not in Go reports the entry
+	// only after the function's first statement has run, and the effects belong to that statement.
 	if e.point != entered {
 		lines := source().Functions[e.function].Points[e.point].Lines
 		if len(lines) == 0 {
@@ -114,8 +115,8 @@ func attribute(e event) {
 	}
 }
 
-// decideByEffect returns the decision of a step in which a student's code has run. A line such as
-// server.go:57 takes the place of the cause, if it has run.
+// decideByEffect returns the decision of a step in which a student's code has run. If the given
+// line, such as "server.go:57", ran in this step, it is highlighted instead of the recorded cause.
 func decideByEffect(line string) *Decision {
 	file, digits, _ := strings.Cut(line, ":")
 	number, _ := strconv.Atoi(digits) // no function has a line 0

@@ -33,8 +33,8 @@ func (codeRenderer) RegisterFuncs(r renderer.NodeRendererFuncRegisterer) {
 	r.Register(ast.KindFencedCodeBlock, write)
 }
 
-// excerptsOf returns the excerpts of a page, by their code. If the reader has edited the source, that
-// differs from the code in the page, which then gets no links and no folds.
+// excerptsOf returns a page's excerpts, keyed by their code. If the reader has edited the quoted
+// source file, the page's code block may match no key, and then gets no links and no folds.
 func excerptsOf(repository fs.FS, source []byte) map[string]quoted {
 	all := map[string]quoted{}
 	for _, m := range quotation.FindAllStringSubmatch(string(source), -1) {

@@ -10,12 +10,12 @@ import (
 
 const paperAddress = "https://raft.github.io/raft.pdf"
 
-// reference matches the words of a comment that may lead somewhere. A plain word counts only in
-// brackets or after "see", because many names are also English.
+// reference matches the words of a comment that may become links. A plain word counts only
+// in brackets or after "see", because many identifiers are also ordinary English words.
 var reference = regexp.MustCompile(`rule:[a-z]+\.[a-z-]+|§\d+(?:\.\d+)*|Pitfall \d+[a-z]?|` +
 	`(?:\[|\b[Ss]ee )\w[\w-]*(?:[./][\w-]+)*|\w[\w-]*(?:[./][\w-]+)+`)
 
-// linkComment returns the HTML of a comment in a file, or in code without a file if that is "".
+// linkComment returns a comment as HTML, with links. If file is "", it adds no links.
 func (p *page) linkComment(comment, file string) string {
 	if file == "" {
 		return html.EscapeString(comment)

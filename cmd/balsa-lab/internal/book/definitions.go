@@ -37,8 +37,8 @@ type definitions struct {
 // checkedFile is a Go file whose names are resolved.
 type checkedFile struct {
 	pkg *types.Package
-	// names has an element for each identifier of a line, from left to right. Columns would not
-	// do, because an excerpt is formatted again.
+	// names maps a line number to the definitions of that line's identifiers, from left to
+	// right. Identifiers cannot be looked up by column, because excerpts are reformatted.
 	names map[int][]definition
 }
 
@@ -71,7 +71,7 @@ func newDefinitions(repository fs.FS) *definitions {
 	return d
 }
 
-// of returns the names of a file. It has none if it is a test, or is not built on Linux.
+// of returns a file's resolved names. The result is empty for tests, and for files that are not built on Linux.
 func (d *definitions) of(file string) checkedFile {
 	d.load(d.module + "/" + path.Dir(file))
 	return d.files[file]
@@ -128,7 +128,7 @@ func (d *definitions) check(importPath string, files []*ast.File) *types.Package
 // resolve returns checkedFile.names.
 func (d *definitions) resolve(file *ast.File, info *types.Info) map[int][]definition {
 	names, inLibrary := map[int][]definition{}, map[*ast.Ident]definition{}
-	for node := range ast.Preorder(file) { // which has the identifiers in the order of the text
+	for node := range ast.Preorder(file) { // visits the identifiers in source order
 		switch node := node.(type) {
 		case *ast.SelectorExpr:
 			qualifier, _ := node.X.(*ast.Ident)

@@ -36,7 +36,7 @@ type fold struct {
 	chapters []int
 }
 
-// quoted is an excerpt. Its origin has 0 for the comment of a fold.
+// quoted is an excerpt. In origin.lines, a comment that replaces folded lines has line number 0.
 type quoted struct {
 	code string
 	origin

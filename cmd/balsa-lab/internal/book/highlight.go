@@ -11,11 +11,11 @@ import (
 // origin is the place in the repository that some Go code comes from. It is zero if there is none.
 type origin struct {
 	file string
-	// lines has the number in the file of each line of the code that is not empty.
+	// lines holds, for each non-empty line of the code, its line number in file.
 	lines []int
 }
 
-// span returns the origin of text that stands in a file from line first on.
+// span returns the origin of text, which starts at the given line of file.
 func span(file string, first int, text string) origin {
 	from := origin{file: file}
 	for i, line := range strings.Split(text, "\n") {
@@ -58,7 +58,8 @@ func (p *page) highlight(code string, from origin) string {
 // namesIn is checkedFile.names with the line numbers of the code.
 func (p *page) namesIn(code string, from origin) map[int][]definition {
 	lines := span("", 1, code).lines
-	if from.file == "" || len(lines) != len(from.lines) { // formatting splits lines that a reader has joined
+	// The line counts differ if the reader has joined lines in the file, and formatting has split them again.
+	if from.file == "" || len(lines) != len(from.lines) {
 		return nil
 	}
 	names, inFile := map[int][]definition{}, p.definitions.of(from.file).names

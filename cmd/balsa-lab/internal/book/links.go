@@ -25,7 +25,7 @@ func (p *page) linkTo(file, anchor string) string {
 		p.links[file] = true
 	}
 	if !p.isInBook() && path.Dir(address(file)) == path.Dir(address(p.file)) {
-		return path.Base(address(file)) + anchor // a page of source has hundreds of these
+		return path.Base(address(file)) + anchor // keep it short: a source page has hundreds of links
 	}
 	return p.Root() + address(file) + anchor
 }
@@ -43,8 +43,8 @@ func (p *page) follow(link string) []byte {
 	return []byte(link)
 }
 
-// anchorInSource returns the anchor that takes a link to the right line of a Go file, or "". The link
-// names that line as in [`Core.Step`](core.go), or another cell in its row of a table does.
+// anchorInSource returns the anchor that takes a link to the right line of a Go file, or "". It looks for a
+// name in the link's text, as in [`Core.Step`](core.go), and then in the earlier cells of the same table row.
 func (p *page) anchorInSource(link *ast.Link, source []byte) string {
 	file := path.Join(path.Dir(p.file), string(link.Destination))
 	if path.Ext(file) != ".go" {

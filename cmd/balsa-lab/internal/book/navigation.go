@@ -74,7 +74,7 @@ func (f frame) IsIn(p part) bool {
 // Neighbour returns the entry before (-1) or after (1) this page, or nil.
 func (f frame) Neighbour(distance int) *entry {
 	entries := entriesOf(f.Parts)
-	i := slices.IndexFunc(entries, f.Is) // -1 is also the place of the contents
+	i := slices.IndexFunc(entries, f.Is) // -1 for the contents page, which comes before entry 0
 	if i < 0 && f.file != contents || i+distance < 0 || i+distance >= len(entries) {
 		return nil
 	}

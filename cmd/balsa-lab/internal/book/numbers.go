@@ -27,7 +27,7 @@ func (p *page) number() string {
 	return ""
 }
 
-// manySections is how many sections a page without a number must have for them to be listed.
+// manySections is how many sections an unnumbered page needs to get a table of contents.
 const manySections = 9
 
 // numberSections makes each heading a link to itself. In a chapter, it also numbers the headings, and

@@ -23,7 +23,7 @@ var (
 	namedRow = regexp.MustCompile(`<tr>(\n<td>(?:<code>)?([\w.-]+)<)`)
 )
 
-// rule has the two files that link to each other. In both, the anchor is ruleAnchor.
+// rule names the files that implement and explain a rule. They link to each other at ruleAnchor.
 type rule struct {
 	code string
 	// passage is rulesFile if no page explains the rule.

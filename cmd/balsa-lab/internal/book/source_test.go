@@ -165,7 +165,7 @@ func TestNamesInBookLeadToTheirLines(t *testing.T) {
 	}
 }
 
-// The site does without the types of libraries. A check that has them must find the same definitions.
+// The site resolves names without loading libraries. A full type check must find the same definitions.
 func TestNamesLeadWhereCompilerSays(t *testing.T) {
 	level.CI(t)
 	d := newDefinitions(os.DirFS(root))

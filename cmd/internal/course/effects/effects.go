@@ -96,8 +96,8 @@ func (w *watcher) run(method func()) {
 	probe.Watch(method, importance)
 }
 
-// Skip attributes the effects since the last statement to no line. They come from code that a
-// program has not reported, and would otherwise be blamed on the next line that it reports.
+// Skip discards the effects since the last reported statement. They come from lines that the student's
+// program has not reported, and would otherwise be blamed on the next line that it does report.
 func Skip() {
 	if onSkip != nil {
 		onSkip()

@@ -21,8 +21,8 @@ type blame struct {
 	// of these lists. If there is none, another one has decided the step, unless only is set.
 	about []string
 	only  bool
-	// except is a field whose conditions are never selected. A helper that compares both Prev and the
-	// Entries with the log seems to depend on both in every call.
+	// except keeps about from selecting conditions that depend on this field. For example, if one helper
+	// compares both Prev and Entries with the log, even the check of Prev seems to depend on Entries.
 	except string
 	// first prefers the first condition to the last: the check belongs at the top of a function.
 	first bool

@@ -30,7 +30,8 @@ func TryFour(exercise string) (advice []string) {
 	return []string{fmt.Sprintf("In a cluster of four, something goes wrong. %s.%s", c.failure.detail, onlyAdvice)}
 }
 
-// actsWithHalf lets n1 hear from n2 before n3, in an election, a write and a read. It returns what n1 does too early, or "".
+// actsWithHalf runs an election, a write and a read, in each of which n1 at first hears only from
+// n2. It returns the first thing that n1 does with just these two of the four servers, or "".
 func (c *cluster) actsWithHalf() string {
 	if c.elect(n1, n2, n3); c.failure != nil && c.failure.rule == needsMajority {
 		return "counts votes"

@@ -10,8 +10,8 @@ import (
 )
 
 // A message that contradicts its sender's state can be harmless: after a wrong Prev, the leader may
-// just back up. So it fails no run by itself. But if the run fails later, the student is shown the
-// message, because the receiver that seems to break a rule has only believed it.
+// just back up. So such a message alone does not fail a run. But if the receiver later seems to break a
+// rule because it trusted the message, the fault is the sender's, so the student is shown the message.
 
 // wrongMessage is a message that contradicts the state of its sender.
 type wrongMessage struct {
@@ -21,7 +21,7 @@ type wrongMessage struct {
 	step int
 }
 
-// consequences are the rules that can seem broken, by the rule that a message breaks.
+// consequences maps a rule that a message breaks to the rules that can seem broken later as a result.
 var consequences = map[*rule][]*rule{
 	sendsTerm:     {campaigns, grantsVote, wins, heartbeats, needsMajority, oneVote, saves, quiet, replicates, commits, learnsCommit},
 	sendsOwnLog:   {quiet, replicates, commits, learnsCommit, answersReads, nextInRange, appendOnly, appendsOnce, reportsMatch, commitsKnown},
@@ -80,7 +80,7 @@ func (s step) ownEntry(i raft.Index) string {
 // checkCommit checks that a message lets the follower commit neither too much nor too little.
 func (s step) checkCommit(m raft.Message, request *raft.AppendEntries) *failure {
 	now, r := s.now, limitsCommit
-	// A leader may leave out what the follower could not commit anyway, as etcd does.
+	// A leader may cap LeaderCommit at what the follower is able to commit, as etcd does.
 	switch least := min(s.before.CommitIndex, s.before.MatchIndex[m.To], now.MatchIndex[m.To]); {
 	case request.LeaderCommit > now.CommitIndex:
 	case len(request.Entries) == 0 && request.Prev.Index < least:
@@ -95,7 +95,7 @@ func (s step) checkCommit(m raft.Message, request *raft.AppendEntries) *failure 
 	return s.here(f, blame{values: []value{hasSent(m)}, field: "LeaderCommit"})
 }
 
-// hasSent tells one message of a step from the others.
+// hasSent returns a value that becomes true when a step sends m, and ignores the step's other messages.
 func hasSent(m raft.Message) value {
 	return func(s step) any {
 		return slices.ContainsFunc(s.outbox, func(other raft.Message) bool {
@@ -126,7 +126,9 @@ func (c *cluster) isExplainedBy(wrong wrongMessage) bool {
 	switch {
 	case !slices.Contains(consequences[wrong.rule], c.failure.rule):
 		return false
-	case c.failure.expected: // a correct heartbeat would have ended the stall
+	case c.failure.expected:
+		// The run has stalled. If time has passed since this message, a correct heartbeat would
+		// have ended the stall, so the message is not the cause.
 		return !slices.ContainsFunc(later, func(m move) bool { return m.verb == sim.Ticks })
 	}
 	return len(later) == 0 || slices.ContainsFunc(later, func(m move) bool {

@@ -121,7 +121,7 @@ func (t *trace) passed(do action) {
 		return
 	}
 	if do.Do == "Line" {
-		// In a program that adds a line to each action, this line is the action's.
+		// If the program reports a Line after every action, this Line made the preceding call, so it has completed.
 		t.completed, t.afterAction = do.Result != nil || t.afterAction && !t.source.omitsLines, false
 		return
 	}
@@ -154,7 +154,8 @@ func (t *trace) record(l line, result any) {
 		return
 	}
 	if isCondition {
-		effects.Evaluated(fmt.Sprint(path.Clean(l.File), ":", l.Line), l.Fields, holds) // the program has inverted it
+		// Ignore the result: if this condition was to be inverted, the student's program has already done so.
+		effects.Evaluated(fmt.Sprint(path.Clean(l.File), ":", l.Line), l.Fields, holds)
 	}
 	if l.Line == 0 {
 		panic(invalid("the number of a Line is missing, null or 0"))
@@ -205,8 +206,8 @@ func (t *trace) blame(p any, actions []action) any {
 	return t.panicOf(fmt.Sprint(p))
 }
 
-// exception returns the panic for an answer with Panic. Its last line should be the one that has thrown,
-// but the program may have left that line out.
+// exception returns the panic value for an answer with Panic. It blames the last reported line,
+// unless that line has completed: then the program has left out the line that threw the exception.
 func (t *trace) exception(text string) any {
 	t.recorded = t.recorded && !t.completed
 	return t.panicOf(text)
