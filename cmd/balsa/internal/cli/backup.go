@@ -275,6 +275,11 @@ func inspectedBackup(c kv.BackupContents) inspected {
 	return result
 }
 
+const replaceWithBackupAdvice = `To replace the old cluster, stop all its nodes. Restore on this node only, and start it with its
+usual settings, such as certificates, tokens and seeds. Then rename the other nodes' data
+directories, which may have writes that the backup lacks, and start those nodes with this
+node's gossip address as --seed-gossip-addrs.`
+
 func newRestore() *cobra.Command {
 	var node offlineNode
 	cmd := &cobra.Command{
@@ -282,9 +287,9 @@ func newRestore() *cobra.Command {
 		Short:   "Create a new cluster from a backup",
 		GroupID: groupServer,
 		Long: `Create the data directory of a node that forms a new single-node cluster with the contents of
-a backup. Start the node with balsa serve, then others with new data directories and the
-gossip address of the first one as --seed-gossip-addrs. Keep their old directories, which may
-have writes that the backup lacks.
+a backup.
+
+` + replaceWithBackupAdvice + "\n\n" + inspectAdvice + `
 
 The keys keep their revisions. Sessions end.
 
@@ -309,11 +314,8 @@ The keys keep their revisions. Sessions end.
 				return fmt.Errorf("restoring %s: %w", in.name, err)
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "RESTORED: node %d now forms the new cluster %s,\nwith all keys as of revision %d. "+
-				"Start it with: balsa serve --id %d --data-dir %s --rpc-addr ADDRESS\n"+
-				"Add its usual settings, such as certificates, tokens and seeds.\n"+
-				"Restore on this node only. On the others, set the old data directories aside by renaming them,\n"+
-				"and start them with --seed-gossip-addrs.\n",
-				cfg.ID, cluster, contents.Revision, cfg.ID, shell.Command(cfg.DataDir))
+				"Start it with: balsa serve --id %d --data-dir %s --rpc-addr ADDRESS\n\n%s\n\n%s\n",
+				cfg.ID, cluster, contents.Revision, cfg.ID, shell.Command(cfg.DataDir), replaceWithBackupAdvice, inspectAdvice)
 			return err
 		},
 	}

@@ -143,15 +143,16 @@ exit with 0.
 If this process loses the lead, balsa elect ends the command and exits, like consul lock and
 etcdctl elect. To take part in the next election, let a service manager such as systemd restart it.
 
-The leader writes VALUE to KEY, such as its address: balsa get KEY prints the current leader, and
-balsa watch KEY every change. Do not confuse it with the leader of the cluster.
+The leader writes VALUE to KEY, such as its address: balsa get KEY prints the current leader, which is
+unrelated to the cluster's own leader. balsa watch KEY reports every change, but treats KEY as a
+prefix, so choose a name that no other key begins with.
 
 This is a lock with a value, so what balsa lock --help says about balsa put --if-held and
 $` + lockVariable + ` applies here, too.
 
 ` + lockHelp,
-		Example: `  balsa elect leaders/web 10.0.0.5:8080 -- ./web --leader
-  balsa get leaders/web`,
+		Example: `  balsa elect web/leader 10.0.0.5:8080 -- ./web --leader
+  balsa get web/leader`,
 		Args: wordsBeforeCommand(false, "a key", "a value"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return l.run(cmd, args[0], args[1], args[2:])

@@ -25,6 +25,16 @@ const revisionsHelp = `New revisions, and so the tokens of locks, continue from 
 are higher than all earlier ones only if no clock was wrong. To be certain, set --min-revision
 to the highest revision that a client may have seen.`
 
+const replaceWithSurvivorAdvice = `To replace the old cluster, KEEP ALL OTHER NODES STOPPED, even those that seem lost: with their
+old data, a majority of them would accept writes beside the new cluster. Start this node, and
+check its data. Then rename the other nodes' data directories, which may have the only copy of
+the lost writes, and start those nodes with this node's gossip address as --seed-gossip-addrs.`
+
+// inspectAdvice is for an operator who tests a backup, or rescues a diverged node's writes. restore and
+// recover cannot tell that from replacing the cluster, so they print the advice for both cases.
+const inspectAdvice = `If you are not replacing the cluster, and only need this copy of the data, start this node on
+other ports and without seeds, and leave the old cluster running.`
+
 // offlineNode contains the flags that select the data directory of a node that is not running.
 type offlineNode struct {
 	id          uint64
@@ -91,10 +101,7 @@ nodes remain, first run this command on each without --` + recoverFlag + `:
 it then changes nothing, prints the last log entry, and exits with 1. Recover from the node
 whose last entry has the highest term and, among equal terms, the highest index.
 
-Keep all other nodes stopped, even those that seem lost: if a majority of them starts again
-with its old data, the old cluster accepts writes beside the new one. When the recovered node
-works, set their data directories aside by renaming them, and start them with its gossip
-address as --seed-gossip-addrs.
+` + replaceWithSurvivorAdvice + "\n\n" + inspectAdvice + `
 
 If the log of the node is lost, the command continues from its state, which may lack the
 last minute of writes before a crash.
@@ -128,11 +135,8 @@ last minute of writes before a crash.
 				return errNotConfirmed
 			}
 			fmt.Fprintf(out, "\nRECOVERED: node %d now forms the new cluster %s.\n"+
-				"Writes after entry %d are lost. Start this node, and check its data.\n"+
-				"KEEP ALL OTHER NODES STOPPED: with their old data, a majority of them would continue\n"+
-				"the old cluster beside this one. Set their data directories aside by renaming them:\n"+
-				"they may have the only copy of the lost writes. Then start these nodes with the\n"+
-				"gossip address of this node as --seed-gossip-addrs.\n", cfg.ID, r.NewCluster, r.Last.Index)
+				"Writes after entry %d are lost.\n\n%s\n\n%s\n",
+				cfg.ID, r.NewCluster, r.Last.Index, replaceWithSurvivorAdvice, inspectAdvice)
 			return nil
 		},
 	}

@@ -151,10 +151,10 @@ all goroutines for a bug report, and exits.`,
 	flags.Var(&rate, "snapshot-rate", "maximum amount of snapshot data to send per second; 0 means unlimited")
 	flags.DurationVar(&cfg.RequestTimeout, "request-timeout", cfg.RequestTimeout, "how long a request may wait for the cluster before it fails")
 	flags.DurationVar(&cfg.ShutdownTimeout, "shutdown-timeout", cfg.ShutdownTimeout, "how long running requests may take to finish when the node is stopped")
-	flags.Var(&memory, "memory", "resident memory that the node stays within, at least 128MiB; caches and the limits for clients follow from it (default 512MiB: more if other flags need it, less in a smaller container)")
+	flags.Var(&memory, "memory", "resident memory that the node aims to stay within, at least 128MiB; caches and the limits for clients follow from it (default 512MiB: more if other flags need it, less in a smaller container)")
 	flags.Var(&maxValue, "max-value-size", "maximum size of a value")
 	flags.IntVar(&cfg.MaxInFlight, "max-in-flight", cfg.MaxInFlight, "maximum number of pending `requests`; further ones fail with status 429")
-	flags.IntVar(&cfg.MaxConnections, "max-connections", 0, "maximum number of client `connections`; watches may use half of them (default 4096, or 9 for each MiB of --memory if that is less)")
+	flags.IntVar(&cfg.MaxConnections, "max-connections", 0, "maximum number of client `connections`; if it is set, watches may use half of them (default 4096, or 9 for each MiB of --memory if that is less)")
 	flags.Var(&watched, "watch-history", "memory for recent changes, from which a watch continues after it has lost its connection (default 1/32 of --memory, and more than the largest write)")
 	for _, name := range []string{"memory", "max-connections", "watch-history"} {
 		flags.Lookup(name).Value = notZero{flags.Lookup(name).Value}

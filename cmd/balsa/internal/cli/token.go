@@ -25,11 +25,11 @@ command creates or extends, contains only its hash.
 RIGHT is one of these, and includes the ones before it:
   read   read and watch keys, see the state of the cluster, make backups
   write  write and delete keys
-  admin  add and remove nodes, and change their settings
+  admin  change the membership, the leader and the log level, and take profiles
 
 With --prefix or --read-prefix, the client may use only the keys that begin with these bytes, and
 only its own sessions. It can make no backups and read no metrics. End a prefix with a slash: "shop"
-also includes "shopping". Upgrade all nodes first, because older ones reject such a file.
+also includes "shopping".
 
 Copy the file to each node, and start the nodes with --token-file. After a change, copy it again.
 To revoke a token, delete the line with the name of its client. To replace

@@ -136,8 +136,12 @@ func TestDivergedNodeStopsAndItsRemedySavesBothHistories(t *testing.T) {
 			steps = append(steps, "mv")
 			continue
 		}
-		if out, code := runBalsa(t, words[1:]...); code != exitOK {
+		out, code := runBalsa(t, words[1:]...)
+		if code != exitOK {
 			t.Fatalf("%s: exit code %d: %s", match[1], code, out)
+		}
+		if words[1] == "recover" {
+			wantAdviceForLiveCluster(t, out)
 		}
 		steps = append(steps, words[1])
 	}
@@ -149,8 +153,18 @@ func TestDivergedNodeStopsAndItsRemedySavesBothHistories(t *testing.T) {
 	old.ready(t)
 	wantValue(t, clientOf(t, old), "k", "new")
 	wantValue(t, clientOf(t, startNode(t, old.id, old.dir+".diverged")), "k", "old")
-	if out, code := runBalsa(t, "restore", "without-node-1.backup", "--id", "1", "--data-dir", "restored"); code != exitOK {
+	out, code := runBalsa(t, "restore", "without-node-1.backup", "--id", "1", "--data-dir", "restored")
+	if code != exitOK {
 		t.Fatalf("balsa restore: %s", out)
 	}
+	wantAdviceForLiveCluster(t, out)
 	wantValue(t, clientOf(t, startNode(t, 1, "restored")), "k", "new")
+}
+
+// wantAdviceForLiveCluster checks that the output of restore or recover is also right if the old cluster stays in use.
+func wantAdviceForLiveCluster(t *testing.T, out string) {
+	t.Helper()
+	if !strings.Contains(out, "To replace the old cluster") || !strings.Contains(out, "leave the old cluster running") {
+		t.Errorf("the advice assumes that the old cluster is being replaced:\n%s", out)
+	}
 }

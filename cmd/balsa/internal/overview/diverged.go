@@ -24,7 +24,7 @@ func DivergedAdvice(id uint64, dataDir, savedDir, endpoints, seeds string) []wir
 		Command: shell.Command("balsa", "remove", fmt.Sprint(id), "--endpoints", endpoints),
 	}, {
 		Title: "Turn the saved directory into a separate cluster",
-		Text: "Ignore what the command prints about other nodes: keep them running, with their data. " +
+		Text: "Keep the other nodes running, with their data. " +
 			"Start the new cluster with other ports and no seeds, compare the keys of the two, and repeat the writes that are missing.",
 		Command: shell.Command("balsa", "recover", "--id", fmt.Sprint(id), "--data-dir", savedDir,
 			"--i-know-data-may-be-lost"),
