@@ -59,7 +59,8 @@ func TestNodeThatHasAnsweredNeedsNoStart(t *testing.T) {
 	check(syscall.ETIMEDOUT, false)
 }
 
-// The time that the node is told to wait shows whether an upload may outlast the timeout.
+// An upload may outlast the default timeout, but not one that the user has set. The test reads the
+// request's limit from its timeout header.
 func TestOnlyChosenTimeoutLimitsTransfer(t *testing.T) {
 	waits := make(chan time.Duration, 1)
 	node := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

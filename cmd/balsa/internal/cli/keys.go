@@ -227,7 +227,7 @@ clients see some of them deleted before the others.
 	return cmd
 }
 
-// revisionFlag adds the flag --if-revision. A revision below the lowest one is invalid.
+// revisionFlag adds the flag --if-revision. The flag rejects a revision that is less than lowest.
 func revisionFlag(flags *pflag.FlagSet, expected **uint64, lowest uint64, usage string) {
 	flags.Func("if-revision", usage, func(text string) error {
 		revision, err := strconv.ParseUint(text, 10, 64)

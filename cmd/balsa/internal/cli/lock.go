@@ -252,7 +252,7 @@ func (l *lockCommand) acquire(ctx context.Context, c *longLivedClient, key, valu
 			if lock, err = l.acquireIn(ctx, waiting, c, session, key, value); err == nil {
 				return session, lock, nil
 			}
-			_ = c.endSession(session) // otherwise, the cluster ends it
+			_ = c.endSession(session) // if this fails, the session expires
 		}
 		// With --wait, the user has said how long the cluster may take to start.
 		if !opened && (l.wait == nil || !isStarting(err)) || waiting.Err() != nil || !c.waitsAfter(waiting, err) {
@@ -295,8 +295,8 @@ type lockError struct {
 func (e *lockError) Error() string { return e.text }
 func (e *lockError) Unwrap() error { return e.err }
 
-// openSession opens a session, and measures the latency. It caps that, because the request may have
-// waited for an election.
+// openSession opens a session, and stores the time that it took in l.latency. The value is capped,
+// because the request may have waited for an election.
 func (l *longLivedClient) openSession(ctx context.Context, ttl time.Duration) (*client.Session, error) {
 	began := time.Now()
 	defer func() { l.latency = min(time.Since(began), 3*time.Second) }()

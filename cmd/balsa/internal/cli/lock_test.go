@@ -12,7 +12,7 @@ import (
 	"balsa/api/wire"
 )
 
-// The time that the node is told to wait shows each request's timeout.
+// The test reads each request's timeout from the header that the client sends to the node.
 func TestLastRequestsAllowForLatency(t *testing.T) {
 	const opening = 10 * time.Millisecond
 	for _, latency := range []time.Duration{0, time.Minute} {
@@ -40,7 +40,7 @@ func TestLastRequestsAllowForLatency(t *testing.T) {
 		_ = c.endSession(session)
 		for method, usual := range map[string]time.Duration{http.MethodGet: time.Second, http.MethodDelete: 2 * time.Second} {
 			stored, _ := waits.Load(method)
-			wait, _ := stored.(time.Duration) // 0 if a busy machine has used up the usual time
+			wait, _ := stored.(time.Duration) // 0 if the request timed out before it arrived, as on a busy machine
 			if wait < latency*3/2 || wait > usual+2*latency {
 				t.Errorf("with a latency of %v, the node may wait %v for %s", latency, wait, method)
 			}

@@ -20,8 +20,8 @@ type longLivedClient struct {
 	// notices goes to stderr. It never blocks, so a reader that hangs delays no job.
 	notices *logqueue.Queue
 	timeout time.Duration
-	// latency is how long a write has taken. The short timeouts at the end of a command grow by
-	// twice that, because an attempt may use only half of the time.
+	// latency is how long it took to open the session. checkHeld and endSession add twice the latency
+	// to their timeouts, because the client may try another node when half of a timeout has passed.
 	latency time.Duration
 	files   *credentials // nil if there are none
 	// unavailable and refused belong to the goroutine that calls waitsAfter.

@@ -63,7 +63,7 @@ func TestInterruptedWaitDoesNotClaimThatItsTimeIsOver(t *testing.T) {
 	}
 }
 
-// For a second, a node repeats what the others have reported before the command began.
+// A node caches the other nodes' reports for a second, so it may still list a voter that was just removed.
 func TestWaitIgnoresOldReports(t *testing.T) {
 	t.Parallel()
 	status, removed := learner(""), time.Now()

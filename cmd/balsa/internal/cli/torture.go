@@ -102,7 +102,7 @@ func (t *tortureRun) run() (err error) {
 	case len(t.Config.Nodes) > 0:
 		// Without --endpoints, the addresses are those of {api}.
 		if t.cmd.Flags().Changed(endpointsFlag) {
-			if t.connection.clusterID != "" { // the nodes have not started yet
+			if t.connection.clusterID != "" { // only a running node can report the ID, and --node starts them later
 				return usageErrorf(t.cmd, "--cluster-id cannot be checked if there are both --node and --endpoints: remove one of them")
 			}
 			t.Config.Addresses = t.connection.endpoints

@@ -22,7 +22,8 @@ import (
 type watchCommand struct {
 	keyCommand
 	after uint64
-	// existing asks for all keys first. lost is set while they have to be read, for the first time or again.
+	// existing is the flag --existing. lost means that the watch must read all keys, because it has
+	// just started or has missed changes.
 	existing, lost bool
 	// program is the command to run for each revision, or empty.
 	program []string
@@ -87,7 +88,7 @@ func (w *watchCommand) run(cmd *cobra.Command, prefix []byte) error {
 	defer c.Close() // first: the supervisor keeps a closed stderr from ending the process
 	for served := false; ctx.Err() == nil; {
 		serving := false
-		updates := c.Watch(ctx, prefix, w.after) // after an outage, it continues where Follow has ended
+		updates := c.Watch(ctx, prefix, w.after) // after an outage, resume from the last revision handled
 		if w.lost {
 			updates = c.Follow(ctx, prefix)
 		}

@@ -160,7 +160,7 @@ func TestExpiringKeysAreOmitted(t *testing.T) {
 		`{"Key":"b","Flags":0,"Value":null,"Session":"adf4238a"}`,
 		fmt.Sprintf(`{"key":"b","flags":%d,"value":""}`, uint64(consulLock)),
 		fmt.Sprintf(`{"key":"b","flags":%d,"value":""}`, uint64(consulSemaphore)),
-		`{"key":"b","flags":3304740253564472300,"value":""}`, // the same two after jq 1.6
+		`{"key":"b","flags":3304740253564472300,"value":""}`, // consulLock and consulSemaphore, rounded by jq 1.6
 		`{"key":"b","flags":16210313421097357000,"value":""}`,
 		`{"key":"b","flags":3.3047402535644723e+18,"value":""}`,
 	} {

@@ -153,7 +153,8 @@ func TestAdviceReturnsNodeFromNewCluster(t *testing.T) {
 	if err := os.RemoveAll(first.dir); err != nil {
 		t.Fatal(err)
 	}
-	elsewhere := startNode(t, 1, first.dir) // a cluster without data would stop when the others call it
+	// A new cluster without keys stops when the old members call it, so first write a key on other ports.
+	elsewhere := startNode(t, 1, first.dir)
 	put(t, clientOf(t, elsewhere), "other key", "value")
 	elsewhere.kill()
 	first.restart(t)

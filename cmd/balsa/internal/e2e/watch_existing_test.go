@@ -36,7 +36,8 @@ func TestWatchDeliversExistingKeys(t *testing.T) {
 	n.write(t, "", "put", "app/a", "one")
 	wantOutput(t, job, empty+`{"revision":N,"changes":[{"key":"app/a","value":"one"}]}`+"\n")
 
-	// The first watch is still in Follow when it finds that changes were lost. The second has given up by then.
+	// With the long timeout, Follow outlasts the outage, and rereads the keys itself. With the short one,
+	// Follow fails, and the command must notice that changes were lost.
 	for _, timeout := range []string{"1m", "1s"} {
 		n.write(t, "", "put", "app/gone", "soon")
 		watch := start(t, "watch", "app/", "--existing", "--endpoints", n.api, "--timeout", timeout)

@@ -92,8 +92,8 @@ func cut(runs []view.Run, last uint64) []view.Run {
 	return kept
 }
 
-// past returns the past of a node since start. For the time after its last report, the past of another
-// node shows at least when it was the leader.
+// past returns n's periods since start. For the time after n's last report, it uses another node's
+// report, which shows at least when n was the leader.
 func (c *cluster) past(n *node, start int64) []view.Period {
 	var past []view.Period
 	add := func(p view.Period) {
@@ -152,7 +152,7 @@ func (c *cluster) status(n *node) (status, detail string) {
 	case !known:
 		detail = "last entry unknown"
 	case !n.responds || n.condition == unreachable:
-		detail = "last known entry " + index(last) // it may have more
+		detail = "last known entry " + index(last) // the node's log may have grown since
 	default:
 		detail = "last entry " + index(last)
 	}

@@ -23,8 +23,8 @@ func (c *cluster) members() []wire.MemberReport {
 	return all
 }
 
-// lag returns how many of the leader's entries a member lacks. An earlier report of either node
-// cannot tell, because its log may have grown since.
+// lag returns how many of the leader's entries a member lacks. It does not use an outdated report
+// from the leader or the member, because that node's log may have grown since.
 func (c *cluster) lag(n *node) (entries uint64, known bool) {
 	if c.leader == nil || !c.leader.responds || !n.isMember() || n.condition == diverged || !n.responds && !n.hasAcknowledged() {
 		return 0, false

@@ -100,7 +100,7 @@ func newCluster(in Input) *cluster {
 	for _, n := range c.nodes {
 		n.condition, n.since = c.diagnose(n)
 		if (n.condition == unreachable || n.condition == separated) && !n.hasAcknowledged() && n.Snapshot == nil {
-			// A new leader begins with a matchIndex of 0, and counts the time from its election.
+			// These are only a new leader's initial values: a matchIndex of 0, and the time since its election.
 			n.MatchIndex, n.LastContactMS, n.CaughtUp = nil, nil, nil
 		}
 		for _, other := range c.nodes {

@@ -7,16 +7,16 @@ import (
 	"balsa/api/wire"
 )
 
-// TimeoutAdvice is a node's finding that a voter is too far away for its timeouts.
+// TimeoutAdvice reports that a node's timeouts are too short for its round-trip time to a voter.
 type TimeoutAdvice struct {
 	Problem string `json:"problem"`
-	// Flags are those of balsa serve that solve the problem, and ElectionMS is their election timeout.
+	// Flags are the suggested flags for balsa serve. ElectionMS is the election timeout that they set.
 	Flags      string `json:"flags"`
 	ElectionMS int64  `json:"election_ms"`
 }
 
 // withTimeoutAdvice adds the advice of the node that needs the longest timeouts. It applies to every
-// conclusion, because such a cluster may or may not have a leader.
+// conclusion, because a cluster whose timeouts are too short may or may not have a leader.
 func (c *cluster) withTimeoutAdvice(r conclusion) conclusion {
 	var longest TimeoutAdvice
 	for _, report := range c.currentReports() {

@@ -55,7 +55,7 @@ func (s clusterView) Ready(ctx context.Context) error {
 	if m == nil {
 		return errors.New(s.describeWaiting())
 	}
-	ctx, cancel := context.WithTimeout(ctx, readyTimeout+3*s.transport.RoundTrip()) // a follower's read takes up to three
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout+3*s.transport.RoundTrip()) // a follower's read takes up to three round trips
 	defer cancel()
 	_, readErr := m.node.ReadIndex(ctx)
 	status, err := s.Status(context.WithoutCancel(ctx))
@@ -191,7 +191,7 @@ func addCatchUp(members []wire.Member, status raft.Status, election time.Duratio
 		case m.Snapshot != nil:
 			m.CaughtUp = new(m.Snapshot.Percent())
 		case m.MatchIndex == nil, *m.MatchIndex == 0 && *m.LastContactMS >= overview.Silence(election).Milliseconds():
-			// Its log is unknown: a new leader begins with a matchIndex of 0.
+			// The member's progress is unknown. If it is silent, a matchIndex of 0 is only the leader's initial value.
 		case *m.MatchIndex+overview.CatchUpThreshold < uint64(status.LastIndex):
 			m.CaughtUp = new(int(100 * *m.MatchIndex / uint64(status.LastIndex)))
 		}

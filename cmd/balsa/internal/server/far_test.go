@@ -16,10 +16,10 @@ import (
 	"balsa/raft"
 )
 
-// farRoundTrip makes a question take longer than a second, even without TLS.
+// farRoundTrip makes a request for a report take longer than a second, even without TLS.
 const farRoundTrip = 400 * time.Millisecond
 
-// farConn puts the whole round trip into the direction of the requests.
+// farConn delays each write by a whole round trip, so reads need no delay.
 type farConn struct{ net.Conn }
 
 func (c farConn) Write(b []byte) (int, error) {

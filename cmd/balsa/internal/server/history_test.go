@@ -48,7 +48,8 @@ func TestWritesAreUnknownWhileBehind(t *testing.T) {
 	}
 }
 
-// The node applies its log again, sees only entries of the clock, is cut off, and catches up.
+// The node replays its log, applies only clock entries, is cut off, and catches up. None of that counts
+// as client writes; only the last interval has any.
 func TestOldAndInternalEntriesAreNoWrites(t *testing.T) {
 	now := time.Now()
 	h := newHistory(1, now)

@@ -52,7 +52,7 @@ func (s *server) checkNotReplica() error {
 func (s *server) checkLogExists() error {
 	files, err := os.ReadDir(s.stateDir())
 	files = slices.DeleteFunc(files, func(f fs.DirEntry) bool {
-		return f.Name() == "lost+found" || platform.IsStray(f.Name()) // the former is on every mounted disk
+		return f.Name() == "lost+found" || platform.IsStray(f.Name()) // a file system's root may have lost+found
 	})
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(files) == 0 {
 		return nil

@@ -242,7 +242,7 @@ func (r *reports) otherMembers(configuration raft.Configuration) []raft.NodeID {
 	return append(voters, learners...)
 }
 
-// askOne gives a node the given time to answer, and four round trips for the connection and the question.
+// askOne requests a node's report. It waits for timeout, plus four round trips to connect and send the request.
 func (r *reports) askOne(ctx context.Context, timeout time.Duration, id raft.NodeID, addrs ...string) (overview.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout+4*r.transport.RoundTrip())
 	defer cancel()

@@ -50,7 +50,7 @@ func runNode(t *testing.T, cfg Config) (a Addresses, stop func()) {
 	return a, stop
 }
 
-// startNode does the same, but does not wait until the node is ready.
+// startNode is like runNode, but does not wait until the node is ready.
 func startNode(t *testing.T, cfg Config) (a Addresses, stop func()) {
 	t.Helper()
 	listening, ended := make(chan Addresses, 1), make(chan error, 1)

@@ -20,8 +20,8 @@ const NoAnswer = "the leader gets no answer"
 // versionInterval is the time between two attempts to raise the state version.
 const versionInterval = time.Second
 
-// versionTimeout is how long a node may take to report its version, in addition to the round trips. The distance
-// of a node that wants to join is unknown until the first handshake, so this time must be enough for one.
+// versionTimeout is how long a node may take to report its version, in addition to the round trips. A joining
+// node's round-trip time is unknown until the first handshake, so versionTimeout alone must cover that handshake.
 const versionTimeout = 2 * time.Second
 
 // raiseVersion raises the state version to the highest one that all members know, while this node

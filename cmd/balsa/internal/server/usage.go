@@ -41,8 +41,8 @@ func (s *server) watchDisk(ctx context.Context) {
 	}
 }
 
-// measureDisk measures the data directory. The log or the state may be linked to another disk, or have one
-// mounted, and then the disk with the least free space counts.
+// measureDisk measures the data directory. The log and the state may be on other disks, through a link or
+// a mount point, so it reports the disk with the least free space.
 func (s *server) measureDisk() (*diskUsage, error) {
 	disk, err := vfs.Default.GetDiskUsage(s.cfg.DataDir)
 	if err != nil {

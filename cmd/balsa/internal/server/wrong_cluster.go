@@ -11,9 +11,9 @@ import (
 	"balsa/raft/platform"
 )
 
-// stopIfWrongCluster stops this node if it has probably created its cluster by mistake. It would tell
-// clients that their keys do not exist, and accept writes that their cluster never sees. Refusing clients
-// is not enough, because other nodes would join it, and serve them.
+// stopIfWrongCluster stops this node if it has probably created its cluster by mistake. Otherwise the node would
+// tell clients that their keys do not exist, and accept writes that the real cluster never sees. Refusing clients
+// is not enough, because other nodes would join the new cluster and serve those clients.
 func (s *server) stopIfWrongCluster(ctx context.Context, m *member) {
 	select {
 	case <-s.otherClusterCalled:
@@ -24,13 +24,14 @@ func (s *server) stopIfWrongCluster(ctx context.Context, m *member) {
 	if !called || m.state.HasChanged() {
 		return
 	}
-	_ = m.node.Stop() // at once, because Run first lets running requests finish; watch reports an error
+	// Stop Raft now, because Run would first let pending requests finish in the wrong cluster.
+	_ = m.node.Stop() // server.watch reports any error
 	s.fail(errors.Join(s.wrongClusterError(fmt.Sprintf("node %d", caller.Node)),
 		os.WriteFile(s.wrongClusterFile(), nil, 0o600), platform.SyncDirectory(s.cfg.DataDir)))
 }
 
-// wrongClusterFile keeps the node stopped. Without it, a supervisor would restart the node, which would
-// then take the new cluster for its own.
+// wrongClusterFile returns the path of the file that keeps the node stopped. Without the file, a node that
+// a supervisor restarts would find the new cluster in its data directory, and assume that it belongs there.
 func (s *server) wrongClusterFile() string {
 	return filepath.Join(s.cfg.DataDir, "wrong-cluster-"+gossip.UUID(s.logStore.Identity().ClusterID).String())
 }

@@ -267,7 +267,7 @@ func TestJobDoesNotContinueAfterItsLease(t *testing.T) {
 }
 
 func TestJobThatIsNotReportedAsStoppedNeedNotHaveEnded(t *testing.T) {
-	// The methods of this status give the same answers as those on macOS after SIGSTOP.
+	// On macOS, Stopped, Exited and Signaled are all false after SIGSTOP. This status imitates that on Linux.
 	const continued syscall.WaitStatus = 0xffff
 	if continued.Stopped() || hasEnded(continued) {
 		t.Error("balsa lock would kill a job that is suspended on macOS")
