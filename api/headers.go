@@ -21,7 +21,8 @@ const (
 	// fieldSize is the memory for a field in addition to its text.
 	fieldSize = 128
 	// ordinaryHeader is the memory that a header may use without space in the budget, so that large
-	// headers never keep out ordinary ones. It is enough for 7 KiB in 40 fields.
+	// headers never keep out ordinary ones. It is enough for 7 KiB in 40 fields. A larger header gets
+	// 429 if the budget has no space for the excess.
 	ordinaryHeader = 12 << 10
 	// The budget for larger headers is headerMemoryPerConnection for each possible connection, and at
 	// least minHeaderMemory.

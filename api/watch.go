@@ -129,8 +129,8 @@ func (response *watchResponse) serve(in *watchInput, wait time.Duration) {
 	}
 }
 
-// watchWeight returns how many ordinary watches a watch counts as. It keeps its header and its selection
-// in memory for as long as the client likes.
+// watchWeight returns how many ordinary watches a watch counts as. A watch keeps its header and its selection
+// in memory for as long as the client likes, so each full ordinaryHeader of that memory counts as one more watch.
 func watchWeight(header int, selection changes.Selection) int {
 	size := header
 	for _, key := range slices.Concat(selection.Keys, selection.Prefixes) {
