@@ -30,8 +30,8 @@ type queue struct {
 	waiting []*operation
 	// last is the number of operations in the last request.
 	last int
-	// fastest is the latency of the fastest recent small request, and overlapping counts those that let the
-	// next one follow early: see overlap.go.
+	// fastest is the latency of this queue's fastest recent small request: reads can be much faster than
+	// writes. overlapping counts the requests that let the next one begin early: see overlap.go.
 	fastest     time.Duration
 	overlapping int
 	// alarm is closed at alarmAt. It is nil if that has passed.

@@ -18,7 +18,7 @@
 // # Retries
 //
 // The client retries an operation, on another node if there is one, until it succeeds,
-// the cluster rejects it, or the time is up.
+// the cluster rejects it, or the time is up. The top of progress.go explains when that is.
 //
 // Retries of writes are safe even if an earlier attempt got no response and may have
 // happened. The client sends writes in sessions of the cluster: each request of a

@@ -80,8 +80,20 @@ func TestBurstLeavesSilentNodeTogether(t *testing.T) {
 }
 
 func TestBurstWithoutLeaderFailsInTimeWithReason(t *testing.T) {
-	n := &network{roundTrip: time.Millisecond, handler: answerProblem(wire.NoLeader)}
+	n := &network{roundTrip: time.Millisecond, handler: func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet {
+			answerProblem(wire.NoLeader)(w, r)
+		}
+	}}
 	n.run(t, "writes", func(t *testing.T, c *client.Client) {
+		var reading sync.WaitGroup
+		defer reading.Wait()
+		reading.Go(func() { // successful reads must not postpone the writes' deadlines
+			for range 20 {
+				_, _ = c.Metrics(t.Context())
+				time.Sleep(time.Second)
+			}
+		})
 		began := time.Now()
 		burst(t, 300, func() error {
 			_, err := c.Put(t.Context(), []byte("k"), nil)

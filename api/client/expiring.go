@@ -21,7 +21,7 @@ type Session struct {
 	client *Client
 	id     uint64
 	ttl    lifetime
-	// openedIn is how long the opening took, which is a write like any other.
+	// openedIn estimates the latency of a write. Unlike dialer.roundTrip, it includes replication and proxies.
 	openedIn time.Duration
 	// ctx ends when the session may be gone.
 	ctx context.Context

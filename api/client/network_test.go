@@ -21,6 +21,8 @@ import (
 // network connects a client to a real server in virtual time. All addresses lead to that server.
 type network struct {
 	roundTrip time.Duration
+	// commit is the further time that a write takes, as when the node is far from the other nodes.
+	commit time.Duration
 	// perByte is the time that each connection needs for a byte.
 	perByte time.Duration
 	config  client.Config
@@ -55,6 +57,9 @@ func (n *network) start(t *testing.T) *client.Client {
 	}
 	delayed := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		time.Sleep(n.roundTrip)
+		if r.Method != http.MethodGet {
+			time.Sleep(n.commit)
+		}
 		n.handler(w, r)
 	})
 	listener := apitest.NewListener()

@@ -60,6 +60,22 @@ func becomeOverlapping(t *testing.T, c *client.Client) {
 	}
 }
 
+func TestSlowWritesOverlapAfterFastRead(t *testing.T) {
+	n := &network{commit: 160 * time.Millisecond, addresses: 1}
+	n.run(t, "put", func(t *testing.T, c *client.Client) {
+		becomeOverlapping(t, c)
+		_, _ = c.Get(t.Context(), []byte("k"))
+		var first sync.WaitGroup
+		defer first.Wait()
+		first.Go(func() { _, _ = c.Put(t.Context(), []byte("k"), nil) })
+		synctest.Wait()
+		began := time.Now()
+		if _, err := c.Put(t.Context(), []byte("k"), nil); err != nil || time.Since(began) > n.commit*11/10 {
+			t.Errorf("%v after %v", err, time.Since(began))
+		}
+	})
+}
+
 func TestOverlappingBatchesApplyEachWriteOnce(t *testing.T) {
 	const writers, writes = 20, 15
 	var batches, inFlight, overlapped atomic.Int64

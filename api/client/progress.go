@@ -7,10 +7,20 @@ import (
 	"time"
 )
 
-// A timeout should detect a node that has failed, not a slow network or a long queue. So the time up to
-// a request's last progress is credited to it: its timeouts end that much later. A request makes
-// progress when it gets a connection, when a part of a body is transferred, and when a request that it
-// waits behind is served. No credit moves a deadline that the caller has set.
+// When an operation ends
+//
+// An operation that has no result ends at its deadline. If the caller has set one, with a context or
+// Config.Timeout, nothing moves it. Otherwise, the deadline is Config.StallTimeout away, and is postponed by
+// the operation's credit: the time up to its last progress. A slow link or a long queue thus causes no timeout.
+//
+// Until it is sent, an operation makes progress whenever those ahead of it do. It may wait for a session
+// (sessionPool.served), for a batch (queue.served and queue.inFlight) and for a connection (node.served).
+// Each wait has its own clock, or else successful reads would keep writes waiting in a cluster without a
+// leader. Once the request is sent, only the transfer of its own bytes counts (connection.progress), plus
+// an allowance for an upload that buffers hide (uploadTime).
+//
+// The other timeouts end only an attempt, so that the operation can try the next node: see connectTimeout,
+// attemptDeadline and leaveIfSilent.
 
 // progress records when something last advanced. It is safe for concurrent use.
 type progress struct{ last atomic.Pointer[time.Time] }

@@ -154,15 +154,17 @@ func TestDistantNodeIsNotTakenForSilent(t *testing.T) {
 }
 
 func TestDistantWaiterThatGivesUpLearnsOutcome(t *testing.T) {
-	n := &network{roundTrip: 1200 * time.Millisecond, addresses: 1}
-	n.run(t, "lock", func(t *testing.T, c *client.Client) {
-		s := openSession(t, c, time.Minute)
-		ctx, cancel := context.WithTimeout(t.Context(), n.roundTrip+time.Millisecond) // just after the write is sent
-		defer cancel()
-		if _, err := s.Lock(ctx, []byte("lock"), nil); err != nil {
-			t.Error(err)
-		}
-	})
+	const delay = 1200 * time.Millisecond
+	for name, n := range map[string]*network{"distant node": {roundTrip: delay, addresses: 1}, "slow commit": {commit: delay, addresses: 1}} {
+		n.run(t, name, func(t *testing.T, c *client.Client) {
+			s := openSession(t, c, time.Minute)
+			ctx, cancel := context.WithTimeout(t.Context(), n.roundTrip+time.Millisecond) // just after the write is sent
+			defer cancel()
+			if _, err := s.Lock(ctx, []byte("lock"), nil); err != nil {
+				t.Error(err)
+			}
+		})
+	}
 }
 
 // The kernel accepts all bodies at once. Together, they then need 12 s on a link of 8 Mbit/s.

@@ -34,8 +34,7 @@ type sessionPool struct {
 	handover chan *session
 	// served is when a successful opening or write last gave the waiting writes a session.
 	served progress
-	// failed is when a node was last unable to open one, and failure is its reason.
-	failed  progress
+	// failure is the latest reason that a node has given for not opening a session.
 	failure atomic.Pointer[Error]
 }
 
@@ -109,7 +108,7 @@ func (c *Client) writeInSession(ctx context.Context, r request) (*answer, error)
 
 // awaitSession returns the session of a write that has ended, or a new one for r.
 func (c *Client) awaitSession(ctx context.Context, r request) (*session, error) {
-	p, began := &c.sessions, time.Now()
+	p, began, earlier := &c.sessions, time.Now(), c.sessions.failure.Load()
 	credit := func() time.Duration { return p.served.credit(began) }
 	waiting, cancel := c.untilClosed(ctx)
 	defer cancel(nil)
@@ -124,26 +123,25 @@ func (c *Client) awaitSession(ctx context.Context, r request) (*session, error) 
 		if c.isClosed() {
 			return nil, closedError(err)
 		}
-		return nil, p.explain(err, began)
+		return nil, p.explain(err, earlier)
 	}
 	if s := p.take(); s != nil {
 		return s, nil
 	}
 	s, err := c.openSession(ctx, r.cluster, r.deadline.postponed(credit()))
 	if failed, ok := errors.AsType[*Error](err); ok {
-		return nil, p.explain(failed, began)
+		return nil, p.explain(failed, earlier)
 	}
 	p.served.mark()
 	return s, err
 }
 
-// explain returns the error of a write that got no session. Most writes of a burst never reach a
-// node, so it replaces their timeout with the reason that another write has been given.
-func (p *sessionPool) explain(err *Error, began time.Time) *Error {
+// explain returns the error for a write that got no session. Most writes of a burst never reach a node, so
+// a bare timeout is replaced by p.failure, if that has changed from earlier while the write waited.
+func (p *sessionPool) explain(err, earlier *Error) *Error {
 	if err.Problem != nil && err.Kind == ErrUnavailable && !err.cancelled {
 		p.failure.Store(new(*err))
-		p.failed.mark()
-	} else if errors.Is(err, context.DeadlineExceeded) && p.failed.credit(began) > 0 {
+	} else if errors.Is(err, context.DeadlineExceeded) && p.failure.Load() != earlier {
 		return new(*p.failure.Load())
 	}
 	return err
