@@ -59,10 +59,12 @@ func startSolved(t *testing.T, rule string) folder {
 // Package compat does the same for one exercise, with the programs of the releases.
 func TestSolutionsOfReleasesAreCarriedOver(t *testing.T) {
 	level.CI(t)
+	releases := []string{"ce76c38", "fe347baa", "e68a2cf2", "8c431278", "16fe39fd"}
+	releases = level.Pick(nil, []string{releases[0], releases[len(releases)-1]}, releases)
 	for _, e := range exercises {
 		f := startSolved(t, e.Rule)
 		today := newListing([]byte(readFile(t, filepath.Join(root, f.Mutant.File))))
-		for _, commit := range []string{"ce76c38", "fe347baa", "e68a2cf2", "8c431278", "16fe39fd"} {
+		for _, commit := range releases {
 			solution, err := exec.Command("git", "show", commit+":"+f.Mutant.File).Output()
 			if err != nil {
 				t.Skipf("needs commit %s in the git history: %v", commit, err)

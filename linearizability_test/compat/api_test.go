@@ -16,7 +16,7 @@ func TestExportedNamesRemain(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	today := exportData(t, repository)
-	forEachRelease(t, func(t *testing.T, r release) {
+	forEachRelease(t, releases, func(t *testing.T, r release) {
 		compareWithAccepted(t, incompatible(t, exportData(t, r.source(t)), today), r.file("accepted-api.txt"))
 	})
 }

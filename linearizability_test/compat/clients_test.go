@@ -28,7 +28,7 @@ func TestProgramOfUserWorks(t *testing.T) {
 func TestClientWorksWithReleasedNodes(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
-	forEachRelease(t, func(t *testing.T, r release) {
+	forEachRelease(t, releases, func(t *testing.T, r release) {
 		n := startCluster(t, r.program(t), 1)[0]
 		if r == releases[0] {
 			runUserProgram(t, r.source(t), n) // shows that its expectations are those of the release
@@ -41,7 +41,7 @@ func TestClientWorksWithReleasedNodes(t *testing.T) {
 
 func TestReleasedCommandsWorkWithNode(t *testing.T) {
 	level.CI(t)
-	forEachRelease(t, func(t *testing.T, r release) {
+	forEachRelease(t, releases, func(t *testing.T, r release) {
 		program, n := r.program(t), startCluster(t, "", 1)[0]
 		useKey(t, program, n)
 		for _, line := range []string{"status", "members", "bench --requests 200 --warmup 0s"} {

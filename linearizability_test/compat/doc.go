@@ -3,7 +3,8 @@
 // later version.
 //
 // Plain go test uses the files in testdata/COMMIT, which the released programs wrote. With
-// TEST_LEVEL=ci, further tests build each release from the git history.
+// TEST_LEVEL=ci, further tests build the newest release and ce76c38 from the git history. With
+// TEST_LEVEL=night, they build every release.
 //
 // The files accepted-*.txt list the incompatible changes that docs/reference/upgrading.md describes. Any other
 // one fails a test. An exported Go name stays for good, so testdata/added-api.txt must give the

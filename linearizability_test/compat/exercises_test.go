@@ -50,22 +50,20 @@ func TestSolvedExercisesStillPass(t *testing.T) {
 	check := func(t *testing.T, dir string, arguments ...string) {
 		mustRun(t, repository, "go", append([]string{"run", "./cmd/balsa-exercise", "check", "--dir", dir}, arguments...)...)
 	}
-	for _, r := range releases[1:] {
-		t.Run(r.String(), func(t *testing.T) {
-			dir, source := t.TempDir(), r.source(t)
-			started := filepath.Join(source, "exercises") // the first of them has no --dir
-			_ = os.RemoveAll(started)                     // of an earlier run
-			mustRun(t, source, r.program(t), "exercise", "start", "vote.once")
-			if err := os.CopyFS(dir, os.DirFS(started)); err != nil {
-				t.Fatal(err)
-			}
-			writeFile(t, filepath.Join(dir, "vote.once/raft/election.go"), readFile(t, filepath.Join(source, "raft/election.go")))
-			writeFile(t, filepath.Join(dir, "vote.once/progress.json"), `{"Solved":true}`)
-			check(t, dir, "vote.once")
-		})
-	}
+	forEachRelease(t, releases[1:], func(t *testing.T, r release) {
+		dir, source := t.TempDir(), r.source(t)
+		started := filepath.Join(source, "exercises") // the first of them has no --dir
+		_ = os.RemoveAll(started)                     // of an earlier run
+		mustRun(t, source, r.program(t), "exercise", "start", "vote.once")
+		if err := os.CopyFS(dir, os.DirFS(started)); err != nil {
+			t.Fatal(err)
+		}
+		writeFile(t, filepath.Join(dir, "vote.once/raft/election.go"), readFile(t, filepath.Join(source, "raft/election.go")))
+		writeFile(t, filepath.Join(dir, "vote.once/progress.json"), `{"Solved":true}`)
+		check(t, dir, "vote.once")
+	})
 	forEachArchive(t, exercisesArchive, func(t *testing.T, dir string) { check(t, dir, "your-raft", "--seeds", "1-5") })
-	for _, r := range releases[3:] {
+	forEachRelease(t, releases[3:], func(t *testing.T, r release) {
 		dir, source := t.TempDir(), r.source(t)
 		// By name, because its folder differs between the releases.
 		solution := filepath.Join(source, strings.TrimSpace(mustRun(t, source, "find", ".", "-path", "*/testdata/frugal")))
@@ -73,7 +71,7 @@ func TestSolvedExercisesStillPass(t *testing.T) {
 			t.Fatal(err)
 		}
 		check(t, dir, "your-store", "--seeds", "1-5")
-	}
+	})
 }
 
 // pythonArchive has the folder of a student whose server is in Python. It has the data of
@@ -137,7 +135,7 @@ func TestProtocolOfCourseRemains(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	needPython(t)
-	for _, r := range releases[3:] {
+	forEachRelease(t, releases[3:], func(t *testing.T, r release) {
 		dir := t.TempDir()
 		unzip(t, r.file(pythonArchive), dir)
 		// By name, because its folder differs between the releases.
@@ -146,7 +144,7 @@ func TestProtocolOfCourseRemains(t *testing.T) {
 			writeFile(t, filepath.Join(dir, exercise, "program.json"), fmt.Sprintf(`{"command": ["python3", "-B", %q, %q]}`, host, exercise))
 			mustRun(t, repository, "go", "run", "./cmd/balsa-exercise", "check", exercise, "--seeds", "1", "--dir", dir)
 		}
-	}
+	})
 }
 
 // partsOfCourse returns the exercises in an extracted pythonArchive. e68a2cf2 has no store in Python.

@@ -21,13 +21,18 @@ const (
 	modulePrefix = "balsa/"
 )
 
-// apidiff cannot do this: it reports a new type or package, but not the names in it.
-func TestNewExportedNamesAreListed(t *testing.T) {
+// Unlike apidiff, this test builds no release, and also sees the names inside a new type or package.
+func TestExportedNamesMatchTheLists(t *testing.T) {
 	t.Parallel()
-	released := lines(readFile(t, newestRelease().file(exportedFile)))
-	for _, problem := range compareWithAdded(exportedNames(t, repository), released, readFile(t, addedFile)) {
+	today, released := exportedNames(t, repository), lines(readFile(t, newestRelease().file(exportedFile)))
+	for _, problem := range compareWithAdded(today, released, readFile(t, addedFile)) {
 		t.Errorf("%s: %s", addedFile, problem)
 	}
+	// The first two releases have no list, but the later lists include all of their names that remain.
+	forEachRelease(t, releases[2:], func(t *testing.T, r release) {
+		gone := slices.DeleteFunc(lines(readFile(t, r.file(exportedFile))), func(name string) bool { return today[name] })
+		compareWithAccepted(t, gone, r.file("accepted-exported.txt"))
+	})
 }
 
 func TestUnlistedExportedNameIsNoticed(t *testing.T) {

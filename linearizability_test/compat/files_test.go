@@ -15,7 +15,7 @@ import (
 
 func TestDataDirectoriesOpen(t *testing.T) {
 	t.Parallel()
-	forEachRelease(t, func(t *testing.T, r release) {
+	forEachRelease(t, releases, func(t *testing.T, r release) {
 		for _, name := range []string{"stopped", "killed"} {
 			t.Run(name, func(t *testing.T) {
 				if r != newestRelease() {

@@ -22,7 +22,7 @@ func TestNamesOfReleasesRemain(t *testing.T) {
 	missing := func(t *testing.T, released []string) []string {
 		return slices.DeleteFunc(released, func(name string) bool { return today[name] || isAlias(t, program, today, name) })
 	}
-	forEachRelease(t, func(t *testing.T, r release) {
+	forEachRelease(t, releases, func(t *testing.T, r release) {
 		compareWithAccepted(t, missing(t, lines(readFile(t, r.file(namesFile)))), r.file("accepted-names.txt"))
 	})
 	t.Run("a loss is noticed", func(t *testing.T) {

@@ -8,9 +8,11 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
-// releases lists all releases, oldest first. Every test in this package covers each of them.
+// releases lists all releases, oldest first.
 var releases = []release{
 	{commit: "743903b13127fc8a23a9fbf0af0d17cb18e96173", stopAll: true},
 	{commit: "ce76c3820348d71674f90552895e8acc0298ebe5"},
@@ -42,8 +44,8 @@ func (r release) String() string { return r.commit[:7] }
 // file returns the path of a file that belongs to the release.
 func (r release) file(name string) string { return filepath.Join("testdata", r.String(), name) }
 
-func forEachRelease(t *testing.T, test func(*testing.T, release)) {
-	for _, r := range releases {
+func forEachRelease(t *testing.T, list []release, test func(*testing.T, release)) {
+	for _, r := range list {
 		t.Run(r.String(), func(t *testing.T) { test(t, r) })
 	}
 }
@@ -65,8 +67,14 @@ func forEachArchive(t *testing.T, name string, test func(t *testing.T, dir strin
 
 // source returns a directory with the source code of the release. It is the same in every run, so
 // that Go's build cache applies.
+//
+// To keep CI from growing with each release, source skips the test until the night, except for the newest
+// release and the oldest one that can share a cluster with today's nodes. So give each release a subtest.
 func (r release) source(t *testing.T) string {
 	t.Helper()
+	if r != newestRelease() && r != withVersion2 && *record == "" {
+		level.Night(t)
+	}
 	if err := exec.Command("git", "cat-file", "-e", r.commit+"^{commit}").Run(); err != nil {
 		t.Skipf("commit %s is not in the git history (%v): use a full clone, or run git fetch --unshallow", r, err)
 	}

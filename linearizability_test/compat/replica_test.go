@@ -130,16 +130,9 @@ func TestDirectoriesOfReplicasAreRestored(t *testing.T) {
 	})
 }
 
-// forEachReleaseWithReplicas runs a long test with the source of each such release. CI tests only the newest.
+// forEachReleaseWithReplicas runs a test with the source of each such release.
 func forEachReleaseWithReplicas(t *testing.T, test func(t *testing.T, source string)) {
-	for _, r := range releases[2:] {
-		t.Run(r.String(), func(t *testing.T) {
-			if r != newestRelease() {
-				level.Night(t)
-			}
-			test(t, r.source(t))
-		})
-	}
+	forEachRelease(t, releases[2:], func(t *testing.T, r release) { test(t, r.source(t)) })
 }
 
 // Today's replicas replace those of the release. The first one finds only old voters, so it cannot lead.

@@ -100,7 +100,7 @@ func blockAndWrite(ctx context.Context, r *cluster.Replica) {
 
 // Node 2 is of fe347baa, the first release with replicas. It does not report what it has applied.
 func TestSlowMachinesInClusterWithOldReplica(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()

@@ -76,7 +76,7 @@ func (r release) testRollingUpgrade(t *testing.T) {
 func TestUpgradeOfStoppedCluster(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
-	forEachRelease(t, func(t *testing.T, r release) {
+	forEachRelease(t, releases, func(t *testing.T, r release) {
 		program := r.program(t)
 		nodes := startCluster(t, program, 3, shortLog(t, program)...)
 		var c contents
