@@ -14,7 +14,8 @@ type exercise struct {
 	Title, Report string
 	// Outcome is what the run shows at its end, if it violates no guarantee.
 	Outcome string
-	// How is the last hint. It describes the missing condition or step.
+	// How is the last hint. It describes the missing condition or step. A test checks the identifiers
+	// in it, so put backquotes around those that look like ordinary words.
 	How string
 	// Doc replaces the comment above the changed function, which would explain the bug.
 	Doc string
@@ -111,7 +112,7 @@ var exercises = []exercise{
 		Title: "Two servers, two leaders",
 		Report: "The connection between the two servers of a small cluster is lost. Both become leader. " +
 			"The number of votes that a candidate needs should make this impossible, because any two majorities have a server in common.",
-		How:     "More than half is not the same as at least half. Calculate need for 2, 3 and 4 voters: it must be 2, 2 and 3.",
+		How:     "More than half is not the same as at least half. Calculate `need` for 2, 3 and 4 voters: it must be 2, 2 and 3.",
 		Spoiler: "decides with more than half",
 	},
 	{
@@ -120,7 +121,7 @@ var exercises = []exercise{
 		Title: "A server votes for two candidates",
 		Report: "There are three votes and two candidates, and both of them win. One server has voted twice in the same term. " +
 			"Two leaders in one term put different entries into the same place of the log.",
-		How: "A server that has already voted for another candidate must refuse, whether or not it knows a leader. Read the condition canVote as a table: what is the result if votedFor is another server, and leader is None?",
+		How: "A server that has already voted for another candidate must refuse, whether or not it knows a leader. Read the condition canVote as a table: what is the result if votedFor is another server, and `leader` is None?",
 	},
 	{
 		Rule: "elect.yield", Mutant: "vote-cleared-on-step-down",
@@ -207,7 +208,7 @@ var exercises = []exercise{
 		Outcome: "n3 is back, but it still lacks the entries after number 2.",
 		Report: "A server returns after a while. The leader sends it the newest entries, and it refuses them, because it lacks those before. " +
 			"The leader sends the same entries again, and again.",
-		How:     "After a rejection, nextIndex has to move back to the position that the caller has calculated. It may be lower than the current one, but not below the entries that are known to match.",
+		How:     "After a rejection, nextIndex (p.next) has to move back to the position that the caller has calculated. It may be lower than the current one, but not below the entries that are known to match.",
 		Spoiler: "and sets nextIndex to next",
 	},
 	{
@@ -219,7 +220,7 @@ var exercises = []exercise{
 		Title: "The leader forgets what a follower has",
 		Report: "Two replies of a follower overtake each other on the way. After the second one, the leader believes that the follower has fewer entries than it has acknowledged. " +
 			"What is stored stays stored.",
-		How:     "A reply may be older than the one before it. matchIndex may only increase.",
+		How:     "A reply may be older than the one before it. matchIndex (p.match) may only increase.",
 		Doc:     "acknowledged records that the follower's log matches up to index i. The leader's log\nbegins after logStart.",
 		Spoiler: "It decreases only if the follower reports",
 	},
@@ -233,7 +234,7 @@ var exercises = []exercise{
 		Title: "After a power failure, an acknowledged entry is gone",
 		Report: "The leader counts the servers that have stored an entry. One of them loses power, and after the restart the entry is missing. " +
 			"The leader has already told the client that the write is safe.",
-		How:     "A reply that acknowledges new entries must wait until they are on disk. The last parameter of answer decides about that.",
+		How:     "A reply that acknowledges new entries must wait until they are on disk. The last parameter of `answer` decides about that.",
 		Spoiler: "The reply waits for the disk if it acknowledges",
 	},
 	{
@@ -290,7 +291,7 @@ var exercises = []exercise{
 		Title: "On three of five servers, and still lost",
 		Report: "This is Figure 8 of the paper. An entry of an earlier term is on a majority of the servers, the leader commits it, and another server replaces it. " +
 			"This is the most famous pitfall of Raft.",
-		How: "A leader must not commit an entry of an earlier term because a majority has it. If the term of entry n is not the current one, it has to wait until an entry of its own term is on a majority. That commits all entries before it.",
+		How: "A leader must not commit an entry of an earlier term because a majority has it. If the term of entry `n` is not the current one, it has to wait until an entry of its own term is on a majority. That commits all entries before it.",
 		Doc: "maybeCommit advances commitIndex to the highest entry that a quorum of servers has\nstored.",
 	},
 	{
@@ -358,7 +359,7 @@ var exercises = []exercise{
 		Read:    []string{"docs/book/09-snapshots.md#installing-takes-time"},
 		Title:   "A crash during an installation costs all data",
 		Report:  "A server receives a snapshot, and crashes while it is being installed. Now it has neither the snapshot nor its old log, and does not start any more.",
-		How:     "While the snapshot is being installed, the log must stay as it is. Installed replaces it when the state machine has the snapshot on disk.",
+		How:     "While the snapshot is being installed, the log must stay as it is. `Installed` replaces it when the state machine has the snapshot on disk.",
 		Spoiler: "Only now is the log replaced",
 	},
 	{

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -64,10 +65,11 @@ func decisions(run Run) []string {
 
 func TestDecisionShowsRuleAndValues(t *testing.T) {
 	instrumented(t)
+	// The patterns have * in place of local variables, so that those can be renamed.
 	for _, test := range []struct{ file, mutant, want string }{
-		{"scripts/figure-8", "", "commit.ownterm maybeCommit: if term, _ := c.log.term(n); term != c.currentTerm { | if 2 != 4 { yes"},
-		{"scripts/figure-8", "figure-8", "commit.ownterm maybeCommit: - if term, _ := c.log.term(n); term != c.currentTerm { |"},
-		{"lessons/03-forgotten-vote", "", "vote.once handleRequestVote: c.votedFor == None | canVote = n1 == n3 || n1 == None no"},
+		{"scripts/figure-8", "", "commit.ownterm maybeCommit: if * != c.currentTerm { | if 2 != 4 { yes"},
+		{"scripts/figure-8", "figure-8", "commit.ownterm maybeCommit: - if * != c.currentTerm { |"},
+		{"lessons/03-forgotten-vote", "", "vote.once handleRequestVote: c.votedFor == None | * = n1 == n3 || n1 == None no"},
 		{"lessons/09-deposed-leader", "", "finishReads: if len(c.reads.confirming) == 0 || c.confirmedRound() < c.reads.round { | if 1 == 0 || 2 < 3 { yes"},
 		{"lessons/09-deposed-leader", "no-heartbeats", "append.heartbeat tickLeader: - c.beginRound() |"},
 	} {
@@ -75,7 +77,8 @@ func TestDecisionShowsRuleAndValues(t *testing.T) {
 		if test.mutant != "" {
 			run = replay(t, run, test.mutant)
 		}
-		if got := decisions(run); !slices.Contains(got, test.want) {
+		want := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(test.want), `\*`, ".+") + "$")
+		if got := decisions(run); !slices.ContainsFunc(got, want.MatchString) {
 			t.Errorf("%s with mutant %q: the decisions are\n%s\nwithout\n%s", test.file, test.mutant, strings.Join(got, "\n"), test.want)
 		}
 	}
