@@ -161,8 +161,8 @@ func testBookInBrowser(t *testing.T, dir string) {
 			t.Errorf("the links to the next page lead through %q, and miss %s", read, file)
 		}
 	}
-	if order := strings.Join(read, " "); !strings.HasPrefix(order, "book 00-") || !strings.Contains(order, "summary one-file in-one-piece small-server") {
-		t.Errorf("the links to the next page lead through %q", read)
+	if numbered := slices.DeleteFunc(read, func(name string) bool { return name[0] > '9' }); !slices.IsSorted(numbered) {
+		t.Errorf("the numbered chapters are out of order: %q", numbered)
 	}
 	// The figures get their buttons, and the drawings their size, after the browser has found the anchor.
 	page.Do(chromedp.Navigate(server.URL + "/site/book/whole.html#05-safety/the-argument"))
