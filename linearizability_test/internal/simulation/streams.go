@@ -71,7 +71,7 @@ func (n *network) stream(c *connection, from *process, to raft.NodeID, source, d
 			if !n.awaitArrival(c, link{from.id, to}, s) || s.data == nil {
 				n.resetIf(func(other *connection) bool { return other == c })
 			} else {
-				_, _ = destination.Write(s.data) // if it was closed, the other direction reports that
+				_, _ = destination.Write(s.data) // if the receiver has closed its end, the opposite direction tells the sender
 			}
 		}
 	})
