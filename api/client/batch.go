@@ -30,15 +30,16 @@ type queue struct {
 	waiting []*operation
 	// last is the number of operations in the last request.
 	last int
-	// fastest is the latency of this queue's fastest recent small request: reads can be much faster than
-	// writes. overlapping counts the requests that let the next one begin early: see overlap.go.
+	// fastest is the latency of the fastest recent small request. Each queue measures its own, because reads can be
+	// much faster than writes. overlapping is the total weight of the requests in flight that let the next request
+	// begin early: see overlap.go.
 	fastest     time.Duration
 	overlapping int
 	// alarm is closed at alarmAt. It is nil if that has passed.
 	alarm   chan struct{}
 	alarmAt time.Time
-	// served is when the node last served a request of this queue, and inFlight belongs to the
-	// current one. Their progress counts for the waiting operations.
+	// served is when the node last served a request from this queue, and inFlight tracks the current request. Progress
+	// on either postpones the deadlines of the waiting operations.
 	served   progress
 	inFlight atomic.Pointer[connection]
 }
@@ -126,7 +127,7 @@ func (c *Client) attemptTogether(ctx context.Context, at int, r request) (*answe
 // deadlineOf returns the deadline of an operation, postponed by the queue's progress. The caller must
 // hold queue.mu.
 func (q *queue) deadlineOf(o *operation) deadline {
-	if o.sentIn != nil { // later batches may be served although this one is lost
+	if o.sentIn != nil { // ignore the queue's later progress: this batch may be lost while others are served
 		return o.deadline.postponed(o.queueCredit + o.sentIn.conn.creditWithUpload(o.deadline))
 	}
 	credit := q.served.credit(o.began)
@@ -356,7 +357,7 @@ func (c *Client) sendBatch(at int, q *queue, b *batch) (served bool) {
 		c.reconnectAfter(result.err, b.conn, b.conn.began)
 		if !served && isServed(result.err) {
 			served = true
-			q.served.mark() // first, because an operation that is sent again needs the credit
+			q.served.mark() // before delivering the result, because its receiver reads the credit at once
 		}
 		o.result <- result
 	}

@@ -56,7 +56,7 @@ func startBatchNode(t *testing.T, store *apitest.Store, handleBatch func(w http.
 		t.Fatal(err)
 	}
 	t.Cleanup(n.client.Close)
-	// On a slow machine, the next request would not wait for the one that the node holds.
+	// Disable overlapping. A slow machine would trigger it, and operations would not queue behind the held request.
 	n.client.nodes[0].reads.overlapping, n.client.nodes[0].writes.overlapping = maxOverlapping, maxOverlapping
 	return n
 }

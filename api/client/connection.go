@@ -27,9 +27,9 @@ type connection struct {
 
 	// wanted is set while the request waits for a connection, and closed when it gets one.
 	wanted atomic.Pointer[chan struct{}]
-	// ended is closed when the request ends. net/http hides that from a dial.
+	// ended is closed when the request ends. A dial needs it because net/http does not cancel the dial's context then.
 	ended <-chan struct{}
-	// slot is that of the request's dial.
+	// slot is the dialer slot that this request's dial has taken, if any.
 	slot atomic.Pointer[slot]
 }
 
@@ -66,7 +66,8 @@ func (conn *connection) trace(ctx context.Context, r request, beforeSending func
 	})
 }
 
-// credit returns the time until the request's last progress.
+// credit returns the time from the request's start to its last progress. Until the request has a connection, any
+// request that the node serves counts as progress.
 func (conn *connection) credit() time.Duration {
 	if !conn.established.Load() {
 		return conn.node.served.credit(conn.began)
@@ -74,8 +75,8 @@ func (conn *connection) credit() time.Duration {
 	return conn.progress.credit(conn.began)
 }
 
-// creditWithUpload adds the time in which an upload may advance unseen. It shares the link with the
-// other uploads, so it may take as long as all of them together.
+// creditWithUpload returns the credit, plus extra time if the request's body may still sit in buffers. All uploads to a
+// node share the link, so the extra time depends on their total size.
 func (conn *connection) creditWithUpload(d deadline) time.Duration {
 	if !conn.buffered.Load() {
 		return conn.credit()

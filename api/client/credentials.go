@@ -37,7 +37,7 @@ func (t *refreshingTransport) RoundTrip(r *http.Request) (*http.Response, error)
 			}
 			return nil, fmt.Errorf("the token was not sent to %s, because the address does not use TLS", r.URL.Host)
 		}
-		// A clone of r would miss the timeout that exchange sets once there is a connection.
+		// Modify r in place: exchange updates r's timeout header once it has a connection, and a clone would miss that.
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
 	return t.transportFor(config).RoundTrip(r)

@@ -20,11 +20,11 @@ import (
 // to a node that is 160 ms away carry only 400 requests per second.
 
 const (
-	// maxDials limits the dials and handshakes in progress, for each node and lane. A node performs
-	// twice as many handshakes at a time.
+	// maxDials limits the dials and handshakes in progress, for each node and lane. It is half the number of handshakes
+	// that a node performs at a time.
 	maxDials = 64
-	// dialPause is the least time until a new connection's slot is free again. On a fast network, most
-	// bursts are over by then.
+	// dialPause is the minimum time that a dial keeps its slot after connecting. On a fast network, the open
+	// connections finish most bursts within that time, so no further dials are needed.
 	dialPause = 100 * time.Millisecond
 )
 
@@ -61,10 +61,11 @@ func newDialer() *dialer {
 // roundTrip returns the network's round-trip time to the node, or 0 before the first connection.
 func (d *dialer) roundTrip() time.Duration { return time.Duration(d.fastest.Load()) }
 
-// sendAdmitted sends a request, whose context must come from conn.trace, and which leave cancels.
+// sendAdmitted waits until the dialer admits httpRequest, and sends it. The request's context must come from
+// conn.trace, and leave must cancel that context.
 //
-// Most requests of a burst wait here, because each needs further goroutines and timers afterwards. If
-// the node fails meanwhile, they all leave it at once.
+// Most requests of a burst wait here, which is cheaper than inside net/http, where each needs extra goroutines and
+// timers. If the node fails meanwhile, all waiting requests return that failure without dialing.
 func (c *Client) sendAdmitted(at int, r request, httpRequest *http.Request, conn *connection, leave context.CancelCauseFunc) (*http.Response, error) {
 	ctx, d := httpRequest.Context(), conn.node.dialer
 	earlier := d.failure.Load()
@@ -125,7 +126,8 @@ func paced(dial dialFunc) dialFunc {
 		if took := time.Since(began); d.roundTrip() == 0 || took < d.roundTrip() {
 			d.fastest.Store(int64(took))
 		}
-		// net/http reports no end of the handshake if a proxy refuses the tunnel.
+		// Free the slot after connectTimeout at the latest: if a proxy refuses the tunnel, net/http never calls
+		// TLSHandshakeDone.
 		conn.slot.Store(&slot{began, time.AfterFunc(connectTimeout, free)})
 		if !strings.HasPrefix(conn.node.base, "https:") {
 			conn.dialed()
@@ -160,7 +162,7 @@ type slot struct {
 // dialed frees the slot of a request's dial after the handshake, or after a further pause.
 func (conn *connection) dialed() {
 	s := conn.slot.Load()
-	if conn.lane == streamLane || conn.lane == urgentLane { // these do not wait to share a connection
+	if conn.lane == streamLane || conn.lane == urgentLane { // no pause: these lanes should not wait for an idle connection
 		s.free.Reset(0)
 		return
 	}

@@ -230,7 +230,7 @@ func (c *Client) exchange(ctx context.Context, at int, r request, conn *connecti
 	credit := func() time.Duration { return conn.creditWithUpload(r.deadline) }
 	defer r.deadline.afterFunc(credit, func() { leave(context.DeadlineExceeded) })()
 	var httpRequest *http.Request
-	setTimeout := func() { // again with a connection: only then are the wait for it and the round trip known
+	setTimeout := func() { // runs again on GotConn, when the wait and the round-trip time are known
 		left := r.deadline.postponed(conn.credit() + r.deadline.uploadTime(len(r.body))).left()
 		left -= reserve(left, conn.node.dialer.roundTrip())
 		httpRequest.Header.Set(wire.HeaderTimeout, strconv.FormatInt(max(1, left.Milliseconds()), 10))
@@ -240,7 +240,7 @@ func (c *Client) exchange(ctx context.Context, at int, r request, conn *connecti
 		return nil, &Error{Kind: ErrRejected, Address: base, Cause: err}
 	}
 	setTimeout()
-	if uploadTime(len(r.body)) > 0 { // net/http needs another system call for a wrapped body
+	if uploadTime(len(r.body)) > 0 { // wrap only large bodies: the wrapper costs net/http an extra system call
 		httpRequest.Body = progressReader{httpRequest.Body, &conn.progress}
 		conn.node.uploading.Add(int64(len(r.body)))
 		defer conn.node.uploading.Add(-int64(len(r.body)))

@@ -55,7 +55,7 @@ type Error struct {
 	cancelled bool
 	// found is the ID of the cluster of the node, if Kind is ErrOtherCluster.
 	found string
-	// credit is the time until the attempt's last progress: see progress.go.
+	// credit is the time from the attempt's start to its last progress: see progress.go.
 	credit time.Duration
 }
 

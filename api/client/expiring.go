@@ -21,7 +21,8 @@ type Session struct {
 	client *Client
 	id     uint64
 	ttl    lifetime
-	// openedIn estimates the latency of a write. Unlike dialer.roundTrip, it includes replication and proxies.
+	// openedIn is how long OpenSession took. It estimates a write's latency better than dialer.roundTrip, because it
+	// includes replication and proxies.
 	openedIn time.Duration
 	// ctx ends when the session may be gone.
 	ctx context.Context

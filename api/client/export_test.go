@@ -9,8 +9,8 @@ import (
 // SetTransport replaces the network.
 func (c *Client) SetTransport(t http.RoundTripper) { c.http.Transport = t }
 
-// SetDial replaces only the connections, for a test in virtual time that is not parallel. Such a test
-// cannot share the channels in operationPool with others.
+// SetDial replaces the transport's dial function, for a test in virtual time. It also empties operationPool, because
+// channels cannot be shared across synctest bubbles. So the test must not be parallel.
 func (c *Client) SetDial(t *testing.T, dial dialFunc) {
 	c.http.Transport.(*http.Transport).DialContext = paced(dial)
 	empty := func() { operationPool = sync.Pool{New: operationPool.New} }

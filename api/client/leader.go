@@ -24,7 +24,7 @@ type node struct {
 	dialer         *dialer
 	// served is when the node last served a request.
 	served progress
-	// uploading is the total size of the bodies that have an uploadTime, in the requests in progress.
+	// uploading is the total body size of the requests in progress. Bodies under slowUpload bytes do not count.
 	uploading atomic.Int64
 }
 

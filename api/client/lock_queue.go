@@ -146,8 +146,8 @@ func (c *Client) followHandover(ctx context.Context, lock []byte, left uint64) (
 	return taken, released
 }
 
-// giveUpWait returns how long a caller that gives up still waits for a write. That is longer in a
-// distant cluster, but bounded, because the opening may have waited for an election.
+// giveUpWait returns how long a cancelled caller still waits for its write's response. It adds openedIn to allow for a
+// distant cluster, but caps it, because OpenSession may have waited for an election.
 func (s *Session) giveUpWait() time.Duration { return time.Second + min(s.openedIn, 2*time.Second) }
 
 // write sends a transaction that may take the lock. It continues for a moment after ctx has ended:

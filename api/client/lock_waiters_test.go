@@ -28,7 +28,8 @@ func TestWaiterFindsItsPredecessorWithoutListingQueue(t *testing.T) {
 	var listings, rejections atomic.Int32
 	var beforeArrival atomic.Pointer[func()]
 	watched := make(chan string, 100)
-	// Only the newest waiter is observed. The others watch again if large writes push them out of the history.
+	// Record only the newest waiter's requests. Older waiters restart their watches if large writes push their
+	// revisions out of the history.
 	var newest atomic.Pointer[string]
 	front := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch query := r.URL.Query(); {

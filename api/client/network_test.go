@@ -27,7 +27,7 @@ type network struct {
 	perByte time.Duration
 	config  client.Config
 	limits  api.Limits
-	// addresses is their number, by default 3. refused is one that accepts no connections.
+	// addresses is the address count, by default 3. refused is an address that refuses connections.
 	addresses int
 	refused   string
 	// silent is an address whose dials hang.
@@ -67,7 +67,7 @@ func (n *network) start(t *testing.T) *client.Client {
 	serving.Go(func() { _ = api.Serve(t.Context(), listener, nil, delayed, n.limits, slog.New(slog.DiscardHandler)) })
 	t.Cleanup(func() {
 		serving.Wait()
-		time.Sleep(time.Minute) // for the dials that net/http continues
+		time.Sleep(time.Minute) // lets dials finish that have outlived their requests
 	})
 	if n.addresses == 0 {
 		n.addresses = 3

@@ -32,7 +32,7 @@ func (c *Client) begin(at int, q *queue, operations, bytes int) (ended func(serv
 	return func(served bool) {
 		q.mu.Lock()
 		if took := time.Since(began); served && weight == 1 {
-			// It rises in steps: the leader may have moved away, but one or two slow requests mean nothing.
+			// Raise the estimate gradually. It must adapt to a more distant leader, but not to one or two outliers.
 			q.fastest = min(took, 2*q.fastest+slowRequest/4)
 		}
 		if early != nil {

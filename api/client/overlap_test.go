@@ -159,7 +159,8 @@ func TestOverlappingBatchesApplyEachWriteOnce(t *testing.T) {
 	})
 }
 
-// A batch lasts as long as its most patient caller waits, so the others depend on their own timeouts.
+// A lost batch stays in flight until the latest deadline among its callers. A write with an earlier deadline must time
+// out of the batch by itself, and retry.
 func TestWriteLeavesLostBatchWhileLaterOnesAreServed(t *testing.T) {
 	var loseBatch atomic.Bool
 	n := &network{roundTrip: 160 * time.Millisecond}

@@ -9,18 +9,19 @@ import (
 
 // When an operation ends
 //
-// An operation that has no result ends at its deadline. If the caller has set one, with a context or
-// Config.Timeout, nothing moves it. Otherwise, the deadline is Config.StallTimeout away, and is postponed by
-// the operation's credit: the time up to its last progress. A slow link or a long queue thus causes no timeout.
+// The client retries an operation until it has a final result, the caller cancels it or calls Close, or its deadline is
+// reached. A deadline from the context or Config.Timeout is fixed. Otherwise, the deadline starts Config.StallTimeout
+// away, and each wait or transfer postpones it by a credit: the time from its start to its last progress. For example,
+// with the default of 10 s, a download that stalls after 30 s times out at 40 s.
 //
-// Until it is sent, an operation makes progress whenever those ahead of it do. It may wait for a session
-// (sessionPool.served), for a batch (queue.served and queue.inFlight) and for a connection (node.served).
-// Each wait has its own clock, or else successful reads would keep writes waiting in a cluster without a
-// leader. Once the request is sent, only the transfer of its own bytes counts (connection.progress), plus
-// an allowance for an upload that buffers hide (uploadTime).
+// Before an operation is sent, it may wait for a session (sessionPool.served), a batch (queue.served, queue.inFlight)
+// and a connection (node.served). It then earns credit from the requests that use the same pool, queue or node. With
+// one clock for all three, successful stale reads could keep writes waiting forever in a leaderless cluster. After
+// sending, only the request's own transfer counts (connection.progress), plus an estimate for uploads that may still
+// sit in buffers (creditWithUpload).
 //
-// The other timeouts end only an attempt, so that the operation can try the next node: see connectTimeout,
-// attemptDeadline and leaveIfSilent.
+// connectTimeout, attemptDeadline and leaveIfSilent end only one attempt. With n nodes, only the first n failed
+// attempts pass their credit on to the operation, so the retries always end: see Client.send.
 
 // progress records when something last advanced. It is safe for concurrent use.
 type progress struct{ last atomic.Pointer[time.Time] }
@@ -35,8 +36,8 @@ func (p *progress) credit(began time.Time) time.Duration {
 	return 0
 }
 
-// maxRead limits each read of a body. net/http may return from a chunked one only when the buffer is
-// full, which would hide the progress.
+// maxRead limits each Read of a body. On a chunked body, net/http's Read may block until the buffer is full, so a large
+// buffer would hide a slow transfer's progress.
 const maxRead = 32 << 10
 
 // progressReader marks progress whenever it has read something.
@@ -90,8 +91,8 @@ func (d deadline) orLater(other deadline) deadline {
 	return d
 }
 
-// uploadTime returns how long bodies of this size may advance unseen. Under the caller's deadline, that time
-// is not granted: a silent node would use up what the other nodes need.
+// uploadTime returns the extra time that an attempt gets for uploading size bytes. It is 0 if the deadline is fixed,
+// because an attempt on a silent node would otherwise use up the time for trying the other nodes.
 func (d deadline) uploadTime(size int) time.Duration {
 	if !d.movable {
 		return 0
@@ -101,10 +102,10 @@ func (d deadline) uploadTime(size int) time.Duration {
 
 func (d deadline) left() time.Duration { return time.Until(d.at) }
 
-// afterFunc calls f when the deadline has passed in spite of the credit, unless stop is called first.
+// afterFunc calls f once the deadline, postponed by credit(), has passed, unless stop is called first.
 func (d deadline) afterFunc(credit func() time.Duration, f func()) (stop func()) {
 	if d.left() <= 0 {
-		f() // a timer would let a request begin first
+		f() // synchronously, or the caller could send a request before the timer fires
 		return func() {}
 	}
 	var mu sync.Mutex

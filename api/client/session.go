@@ -22,8 +22,8 @@ type session struct {
 // own, which costs more than a write in a batch.
 const maxOpening = maxDials
 
-// sessionPool has the idle sessions. It grows as long as writes wait for one, so a short burst
-// shares a few sessions, and lasting concurrency gets one for each write.
+// sessionPool holds the idle sessions. New sessions are opened only while writes are waiting, so a short burst shares a
+// few sessions, and a sustained load ends up with one per concurrent write.
 type sessionPool struct {
 	mu   sync.Mutex
 	idle []*session // in the order in which they were last used
@@ -106,7 +106,7 @@ func (c *Client) writeInSession(ctx context.Context, r request) (*answer, error)
 	}
 }
 
-// awaitSession returns the session of a write that has ended, or a new one for r.
+// awaitSession returns a session for r: either one that another write has released, or a newly opened one.
 func (c *Client) awaitSession(ctx context.Context, r request) (*session, error) {
 	p, began, earlier := &c.sessions, time.Now(), c.sessions.failure.Load()
 	credit := func() time.Duration { return p.served.credit(began) }
@@ -136,8 +136,9 @@ func (c *Client) awaitSession(ctx context.Context, r request) (*session, error) 
 	return s, err
 }
 
-// explain returns the error for a write that got no session. Most writes of a burst never reach a node, so
-// a bare timeout is replaced by p.failure, if that has changed from earlier while the write waited.
+// explain returns the error for a write that got no session. Most writes of a burst time out without reaching a node,
+// so explain records a node's reason in p.failure, and reports it instead of such a timeout. earlier is the value of
+// p.failure when the write began to wait, which is too old to report.
 func (p *sessionPool) explain(err, earlier *Error) *Error {
 	if err.Problem != nil && err.Kind == ErrUnavailable && !err.cancelled {
 		p.failure.Store(new(*err))

@@ -56,7 +56,7 @@ func (c *Client) leaveIfSilent(ctx context.Context, at int, r request, conn *con
 // role is what a node has last said about itself. All waiting requests share it, so a node is
 // asked at the same rate however many there are.
 type role struct {
-	// asking has an element during a question, and during the pause after it.
+	// asking is a semaphore that is held during askRole and the pause after it.
 	asking chan struct{}
 	// next is completed when the node next reports that it leads. Requests sleep until then: if
 	// thousands polled, they would leave no CPU time for their responses.
@@ -96,8 +96,8 @@ func (c *Client) awaitLead(ctx context.Context, at int, in *cluster) uint64 {
 	return 0
 }
 
-// askRole asks a node whether it leads. The question briefly outlasts the waiting request:
-// cancelling it would close its connection, and each slow request would cost a handshake.
+// askRole asks a node whether it leads. The query may continue for connectTimeout after waiting has ended. Cancelling
+// it at once would close its connection, so each slow request would cost a new handshake.
 func (c *Client) askRole(waiting context.Context, at int, in *cluster) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
