@@ -12,7 +12,8 @@ import (
 	"balsa/linearizability_test/level"
 )
 
-// checkJavaScript checks a correct server after replacing pairs of texts. It also returns the code of each line, by its place.
+// checkJavaScript applies edits (pairs of old and new text) to a correct server, and checks the result. code maps each
+// source position to the text of that line.
 func checkJavaScript(t *testing.T, edits ...string) (r result, out string, code map[string]string) {
 	t.Helper()
 	if _, err := exec.LookPath("node"); err != nil {
@@ -58,7 +59,7 @@ func TestOnlyReportedLinesAreShown(t *testing.T) {
 	reported := regexp.MustCompile(`this\.(send|save|resetTimer|answer)\(|s\.missing|// reported`)
 	for name, test := range map[string]struct {
 		edits []string
-		// faulty is in the line of the mistake, and shown in the line of the last step.
+		// faulty is text expected in the line blamed for the mistake. shown is text expected in the last step's line.
 		faulty, shown string
 	}{
 		"an action":               {[]string{replies, resets}, "// always", "// always"},

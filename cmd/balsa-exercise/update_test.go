@@ -85,7 +85,7 @@ func TestSolutionsOfReleasesAreCarriedOver(t *testing.T) {
 	}
 }
 
-// Readers find other repairs than ours, which use other variables.
+// A reader's repair may differ from ours, and use variables of the release that our repair does not need.
 func TestOtherRepairsOfReleasesStillPass(t *testing.T) {
 	level.CI(t)
 	const commit = "c.commitTo(min(request.LeaderCommit, verified))"
@@ -107,7 +107,7 @@ func TestOtherRepairsOfReleasesStillPass(t *testing.T) {
 			t.Errorf("%s: %v\n%s", repair, err, out)
 		}
 	}
-	// A wrong attempt is the reader's mistake, and not a failed update.
+	// A wrong repair must be reported as unsolved, not as a failed update.
 	f := openInTempDir(t, "append.commit")
 	if _, err := output(f, start); err != nil {
 		t.Fatal(err)

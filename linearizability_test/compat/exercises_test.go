@@ -52,8 +52,8 @@ func TestSolvedExercisesStillPass(t *testing.T) {
 	}
 	forEachRelease(t, releases[1:], func(t *testing.T, r release) {
 		dir, source := t.TempDir(), r.source(t)
-		started := filepath.Join(source, "exercises") // the first of them has no --dir
-		_ = os.RemoveAll(started)                     // of an earlier run
+		started := filepath.Join(source, "exercises") // ce76c38 has no --dir
+		_ = os.RemoveAll(started)                     // left over from an earlier run
 		mustRun(t, source, r.program(t), "exercise", "start", "vote.once")
 		if err := os.CopyFS(dir, os.DirFS(started)); err != nil {
 			t.Fatal(err)

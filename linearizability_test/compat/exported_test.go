@@ -28,7 +28,7 @@ func TestExportedNamesMatchTheLists(t *testing.T) {
 	for _, problem := range compareWithAdded(today, released, readFile(t, addedFile)) {
 		t.Errorf("%s: %s", addedFile, problem)
 	}
-	// The first two releases have no list, but the later lists include all of their names that remain.
+	// The first two releases have no exportedFile. Their surviving names are covered by the later releases' files.
 	forEachRelease(t, releases[2:], func(t *testing.T, r release) {
 		gone := slices.DeleteFunc(lines(readFile(t, r.file(exportedFile))), func(name string) bool { return today[name] })
 		compareWithAccepted(t, gone, r.file("accepted-exported.txt"))

@@ -15,7 +15,8 @@ import (
 	"balsa/raft/node"
 )
 
-// The numbers of raft/piggyback.go cross between today's nodes and those of a release, in both directions.
+// These tests check that today's nodes and a release's nodes understand each other's piggybacked values: see
+// raft/piggyback.go.
 
 // Without the leader's announcement, a follower would keep node.DefaultTailBytes of its log.
 func TestFollowersOfOtherVersionCompactEarly(t *testing.T) {
@@ -62,7 +63,8 @@ func TestLeaderKnowsWhatFollowerOfOtherVersionHasApplied(t *testing.T) {
 	c.logs[1].await(t, "transferring leadership")
 	add(t, c.oldAddress, 101)
 
-	// If the old leader knew only the logs, it would prefer the lower ID.
+	// The old leader must hand over to node 3, which has applied more. Judging by the logs alone, it would choose node
+	// 1, which has the lower ID.
 	unblockThird()
 	for range 3 { // so that a reply reports what node 3 has applied
 		_, err := c.third.Propose(ctx, []byte("/b 1"))

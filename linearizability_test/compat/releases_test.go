@@ -68,8 +68,9 @@ func forEachArchive(t *testing.T, name string, test func(t *testing.T, dir strin
 // source returns a directory with the source code of the release. It is the same in every run, so
 // that Go's build cache applies.
 //
-// To keep CI from growing with each release, source skips the test until the night, except for the newest
-// release and the oldest one that can share a cluster with today's nodes. So give each release a subtest.
+// To keep CI from growing with each release, source skips the test below level night, unless r is the newest release or
+// withVersion2, the oldest that can share a cluster with today's nodes. Call it in one subtest per release, or the skip
+// also drops the remaining releases.
 func (r release) source(t *testing.T) string {
 	t.Helper()
 	if r != newestRelease() && r != withVersion2 && *record == "" {

@@ -130,7 +130,7 @@ func TestDirectoriesOfReplicasAreRestored(t *testing.T) {
 	})
 }
 
-// forEachReleaseWithReplicas runs a test with the source of each such release.
+// forEachReleaseWithReplicas runs test with the source directory of each release that supports replicas.
 func forEachReleaseWithReplicas(t *testing.T, test func(t *testing.T, source string)) {
 	forEachRelease(t, releases[2:], func(t *testing.T, r release) { test(t, r.source(t)) })
 }

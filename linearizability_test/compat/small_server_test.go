@@ -13,8 +13,8 @@ import (
 	"balsa/raft/platform"
 )
 
-// smallServerArchive has the directory of balsa-mini, the only server of its cluster. It has written so
-// many keys that the first ones are no longer in the log.
+// smallServerArchive contains the data directory of a single-server balsa-mini cluster. The server wrote
+// smallServerKeys keys, enough that the first ones are no longer in its log.
 const (
 	smallServerArchive = "mini.zip"
 	smallServerKeys    = 250
@@ -24,7 +24,7 @@ const (
 func startSmallServer(t *testing.T, module, dir string) (p *testcluster.Process, api string) {
 	program, a := filepath.Join(t.TempDir(), platform.Program("balsa-mini")), testcluster.FreeAddresses(t, 3)
 	mustRun(t, module, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, "./cmd/balsa-mini")
-	// A member keeps its RPC address. Nobody connects to that of a single server.
+	// The advertised RPC address must stay the same across restarts. A fixed port is safe, because no peer dials it.
 	p = testcluster.Start(t, exec.Command(program, "--id", "1", "--data-dir", dir,
 		"--api-addr", a[0], "--rpc-addr", a[1], "--gossip-addr", a[2], "--advertise-rpc-addr", "127.0.0.1:21001"))
 	eventually(t, "the small server leads", func() error {

@@ -12,8 +12,8 @@ import (
 	"balsa/raft/platform"
 )
 
-// In a sample of the page's rows, the faults that exposed a bug must still expose it, with any seed. The
-// search uses far more seeds than the page, because a cell may record a lucky run.
+// For a sample of rows in fault-matrix.md, each fault combination that exposed the bug must still do so with at least
+// one seed. The test tries far more seeds than the page did, because a cell may record a lucky run.
 func TestFaultsStillExposeTheirBugs(t *testing.T) {
 	level.Night(t)
 	root, _ := filepath.Abs("../../..")
