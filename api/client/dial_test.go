@@ -90,7 +90,9 @@ func TestBurstWithoutLeaderFailsInTimeWithReason(t *testing.T) {
 		defer reading.Wait()
 		reading.Go(func() { // successful reads must not postpone the writes' deadlines
 			for range 20 {
-				_, _ = c.Metrics(t.Context())
+				if _, err := c.Metrics(t.Context()); err != nil {
+					t.Error(err)
+				}
 				time.Sleep(time.Second)
 			}
 		})

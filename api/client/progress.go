@@ -61,20 +61,16 @@ type deadline struct {
 	movable bool
 }
 
-// unlimited is the distance to the limit if the caller has set none.
-const unlimited = 100 * 365 * 24 * time.Hour
-
 // fixedDeadline returns a deadline that nothing postpones.
 func fixedDeadline(at time.Time) deadline { return deadline{at: at, limit: at} }
 
 // movableDeadline returns a deadline that passes after the given time without progress.
 func movableDeadline(after time.Duration) deadline {
-	now := time.Now()
-	return deadline{now.Add(after), now.Add(max(after, unlimited)), true}
+	return deadline{at: time.Now().Add(after), movable: true}
 }
 
 func (d deadline) postponed(credit time.Duration) deadline {
-	if d.at = d.at.Add(credit); d.at.After(d.limit) {
+	if d.at = d.at.Add(credit); !d.movable && d.at.After(d.limit) {
 		d.at = d.limit
 	}
 	return d
@@ -86,8 +82,9 @@ func (d deadline) orLater(other deadline) deadline {
 		d.at = other.at
 	}
 	if other.limit.After(d.limit) {
-		d.limit, d.movable = other.limit, other.movable
+		d.limit = other.limit
 	}
+	d.movable = d.movable || other.movable
 	return d
 }
 
