@@ -59,8 +59,11 @@ func TestNamesInHintsExist(t *testing.T) {
 	for _, stage := range slices.Concat(judge.Stages, judge.StoreStages) {
 		checkNames(t, strings.Join(stage.Hints, " "), "Receive", "cmd/internal/course/yourraft", "raft/course", "raft")
 	}
-	chapter := readFile(t, filepath.Join(root, "docs/book/11-one-write.md"))
-	for _, rest := range strings.Split(chapter, "<summary>Hint</summary>")[1:] {
+	hints := strings.Split(readFile(t, filepath.Join(root, "docs/book/11-one-write.md")), "<summary>Hint</summary>")[1:]
+	if len(hints) == 0 {
+		t.Error("found no hints in chapter 11")
+	}
+	for _, rest := range hints {
 		hint, _, _ := strings.Cut(rest, "</details>")
 		checkNames(t, hint, "apply", "cmd/balsa-mini", "raft")
 	}
