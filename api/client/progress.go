@@ -16,7 +16,7 @@ import (
 //
 // Before an operation is sent, it may wait for a session (sessionPool.served), a batch (queue.served, queue.inFlight)
 // and a connection (node.served). It then earns credit from the requests that use the same pool, queue or node. With
-// one clock for all three, successful stale reads could keep writes waiting forever in a leaderless cluster. After
+// one clock for all three, successful stale reads would keep postponing the writes in a leaderless cluster. After
 // sending, only the request's own transfer counts (connection.progress), plus an estimate for uploads that may still
 // sit in buffers (creditWithUpload).
 //
