@@ -156,7 +156,7 @@ var hostMutants = []Mutant{
 		Old:      `	for _, w := range branch { //`,
 		New:      `	for _, w := range branch[:min(1, len(branch))] { //`,
 		Why:      "Only the first write of a transaction takes effect, although the client is told that all have.",
-		KilledBy: and(tested("kv", "TestTransactionCarriesOutOneBranchCompletely", "the changes after"), tested("linearizability_test/simulated", "TestServers", "the transactions: not linearizable")),
+		KilledBy: and(tested("kv", "TestTransactionCarriesOutOneBranchCompletely", "the changes after"), tested("linearizability_test", "TestRandomFaultsInVirtualTime", "the transactions: not linearizable")),
 	},
 	{
 		Name: "unknown-command-skipped", Rule: "apply.known", Source: "logcabin/logcabin#125",

@@ -123,7 +123,7 @@ var sessionMutants = []Mutant{
 		Old:      `	return s.usedAt + s.lifetime + maxStep //`,
 		New:      `	return s.usedAt + s.lifetime //`,
 		Why:      "A session is charged for time that has passed before its last renewal, and ends although its client renews it in time.",
-		KilledBy: and(tested("kv", "TestReplicatedTimeNeverRunsFast", "FAIL"), tested("linearizability_test/simulated", "TestServers", "expired at least .* too early")),
+		KilledBy: and(tested("kv", "TestReplicatedTimeNeverRunsFast", "FAIL"), tested("linearizability_test", "TestRandomFaultsInVirtualTime", "expired at least .* too early")),
 	},
 	{
 		Name: "sessions-end-in-any-order", Rule: "expiry.order",
