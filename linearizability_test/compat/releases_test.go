@@ -22,6 +22,9 @@ var releases = []release{
 	{commit: "16fe39fd18e5a84502d1a9db2d34831d2d8b30ba"},
 }
 
+// withVersion2 is the release that knows state version 2, and whose locks have no queue.
+var withVersion2 = releases[1]
+
 type release struct {
 	commit string
 	// stopAll means that its nodes cannot be in one cluster with those of later versions.

@@ -21,9 +21,6 @@ import (
 	"balsa/linearizability_test/testcluster"
 )
 
-// withVersion2 is the release that knows state version 2, and whose locks have no queue.
-var withVersion2 = releases[1]
-
 func waitForStateVersion(t *testing.T, n *testcluster.Node, want kv.StateVersion) {
 	t.Helper()
 	eventually(t, fmt.Sprintf("the state version is %d", want), func() error {
