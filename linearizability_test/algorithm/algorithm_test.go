@@ -2,6 +2,8 @@ package algorithm_test
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"flag"
 	"math/rand/v2"
 	"runtime"
@@ -55,6 +57,18 @@ func seen(r sim.Result) history.History {
 	return h
 }
 
+// check checks the history of a run, and reports whether the run passes.
+//
+// In rare runs, the faults destroy too many disks or log entries before any client gets a response.
+// Raft must then stay unavailable, so such a run passes although its history proves nothing.
+func check(ctx context.Context, r sim.Result) (verdict history.Verdict, passes bool) {
+	verdict = history.Check(ctx, seen(r), time.Minute)
+	if errors.Is(verdict.Err, history.ErrNoResponse) {
+		return verdict, r.Recovery.Unrecoverable > 0
+	}
+	return verdict, verdict.Result == history.Linearizable
+}
+
 // The responses to clients must be linearizable, whatever faults occur, and however
 // often clients repeat their requests.
 func TestStoreIsLinearizable(t *testing.T) {
@@ -78,8 +92,8 @@ func TestStoreIsLinearizable(t *testing.T) {
 					t.Error(err)
 					continue
 				}
-				verdict := history.Check(t.Context(), seen(result), time.Minute)
-				if verdict.Result != history.Linearizable {
+				verdict, passes := check(t.Context(), result)
+				if !passes {
 					t.Errorf("seed %d: %v; to see the whole run, use: %s", seed, verdict, sim.Options{Seed: seed}.Repeat())
 				}
 				mu.Lock()
@@ -97,6 +111,28 @@ func TestStoreIsLinearizable(t *testing.T) {
 	t.Logf("%d operations; %d repeated requests got the stored result of an earlier copy", checked, retries)
 	if checked < 50*count || retries == 0 {
 		t.Error("too few operations or retries to prove anything")
+	}
+}
+
+func TestOnlyUnrecoverableClusterMayGiveNoResponse(t *testing.T) {
+	failed := sim.Operation{Kind: sim.Get, Key: "k", Call: 1, Return: 2, Outcome: sim.Failed}
+	wrong := sim.Operation{Kind: sim.Get, Key: "k", Call: 1, Return: 2, Outcome: sim.Done, Value: "never written", Revision: 1}
+	for _, c := range []struct {
+		name          string
+		operation     sim.Operation
+		unrecoverable int
+		result        history.Result
+		passes        bool
+	}{
+		{"no response from an unrecoverable cluster", failed, 1, history.Undecided, true},
+		{"no response from a recoverable cluster", failed, 0, history.Undecided, false},
+		{"wrong response from an unrecoverable cluster", wrong, 1, history.NotLinearizable, false},
+	} {
+		run := sim.Result{History: []sim.Operation{c.operation}}
+		run.Recovery.Unrecoverable = c.unrecoverable
+		if verdict, passes := check(t.Context(), run); verdict.Result != c.result || passes != c.passes {
+			t.Errorf("%s: got %q and passes = %v, want %q and %v", c.name, verdict, passes, c.result, c.passes)
+		}
 	}
 }
 
