@@ -19,6 +19,7 @@
 //
 //	report.go    the input: what each node reports about itself
 //	survey.go    combines the reports: the leader, and the condition of each node
+//	links.go     the connections between voters, and how many failures are tolerated
 //	summary.go   the heading and its reason
 //	advice.go    what to do
 //	facts.go     the facts below the heading; state_version.go finds nodes that need an upgrade

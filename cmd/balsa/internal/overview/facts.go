@@ -13,7 +13,7 @@ func (c *cluster) facts(r conclusion) []wire.Fact {
 		return nil // this node knows nothing about a cluster
 	}
 	last := wire.Fact{Name: "Failures tolerated", Text: "none", Severity: r.severity}
-	if n := c.spare(isHealthy); n > 0 {
+	if n := c.tolerated(); n > 0 {
 		last.Text, last.Severity = fmt.Sprintf("%d of %d voters", n, len(c.voters())), wire.SeverityOK
 	}
 	if r.needed != "" {

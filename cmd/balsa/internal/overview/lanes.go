@@ -76,7 +76,8 @@ func (c *cluster) lane(n *node, start int64) view.Server {
 		}
 	}
 	s.Status, s.Detail = c.status(n)
-	s.Bad = n.condition == unreachable || n.condition == separated || n.condition == diskStalled || n.condition == full || n.condition == diverged
+	s.Bad = n.condition == unreachable || n.condition == separated || n.condition == diskStalled || n.condition == full || n.condition == diverged ||
+		n != c.leader && len(c.withLink(linkBroken, n, c.nodes)) > 0
 	return s
 }
 
@@ -197,10 +198,16 @@ func (c *cluster) status(n *node) (status, detail string) {
 		return "cannot vote", detail
 	case c.leader == nil && n.responds && n.report.Role != wire.RoleFollower:
 		return "requesting votes", detail
-	case c.leader == nil:
+	case c.leader == nil, n.votes() && n.responds && n.report.LeaderID == 0:
 		return "waiting for a leader", detail
 	case n.LastContactMS != nil:
 		detail = fmt.Sprintf("last contact %d ms ago", *n.LastContactMS)
+	}
+	if others := c.withLink(linkBroken, n, c.nodes); len(others) > 0 {
+		return "cut off from " + and(others), detail
+	}
+	if len(c.withLink(linkConnecting, n, c.nodes)) > 0 {
+		return "connecting to voters", detail
 	}
 	return wire.ConditionUpToDate, detail
 }

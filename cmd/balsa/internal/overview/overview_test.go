@@ -154,6 +154,8 @@ func situations() []situation {
 		{"two voters have diverged", leaderless(threeVoters(), minute).reporting(1, hasDiverged).reporting(2, hasDiverged), 3},
 		{"a voter has diverged, and another is dead", threeVoters().fail(2, minute, Refused).reporting(1, hasDiverged), 3},
 		{"a voter does not reach the leader", threeVoters().silent(1, 40*second), 1},
+		{"a firewall between the followers", threeVoters().reporting(1, unconnected(2)).reporting(2, unconnected(1)), 3},
+		{"a one-way firewall between two of five voters", voters(5).reporting(1, unconnected(2)), 3},
 		{"the disk of a follower is stalled", threeVoters().reporting(2, stalled), 1},
 		{"files of a voter are missing", threeVoters().reporting(2, deleted), 1},
 		{"files of two voters are missing", threeVoters().reporting(2, deleted).reporting(3, deleted), 1},

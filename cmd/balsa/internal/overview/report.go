@@ -45,8 +45,11 @@ type Report struct {
 	Terms []view.Run `json:"terms,omitempty"`
 	// SavedDir is an unused name for the data directory of a node that has diverged.
 	SavedDir string `json:"saved_dir,omitempty"`
-	// Unreachable lists the members to which the node tried to connect in vain.
+	// Unreachable lists the members to which the node tried to connect in vain. The attempt may be old.
 	Unreachable []uint64 `json:"unreachable,omitempty"`
+	// UnconnectedVoters lists the other voters to which this voter has no connection. Older releases omit it.
+	// Their Unreachable is no substitute, because some never dial a follower again once it has been down.
+	UnconnectedVoters []uint64 `json:"unconnected_voters,omitempty"`
 	// Conflicts describe problems that only an operator can solve, such as two nodes with the
 	// same ID or a certificate that expires soon.
 	Conflicts []string `json:"conflicts,omitempty"`

@@ -23,7 +23,7 @@ func Build(in Input) wire.Overview {
 		Members: c.members(), View: c.view(),
 	}
 	if c.leader != nil {
-		o.LeaderID, o.FailuresTolerated = c.leader.ID, max(0, c.spare(isHealthy))
+		o.LeaderID, o.FailuresTolerated = c.leader.ID, c.tolerated()
 	}
 	return o
 }
@@ -225,23 +225,12 @@ func (c *cluster) noLeader() conclusion {
 			r.advice = append(r.advice, c.repair(n)...)
 		}
 	}
-	for _, n := range c.voters() {
-		if blocked := c.blocked(n); len(blocked) > 0 {
-			r.reasons = append(r.reasons, fmt.Sprintf("%s cannot connect to %s", name(n.ID), or(blocked)))
-			r.advice = append(r.advice, checkNetwork(n, blocked))
-		}
-	}
+	blocked, unblock := c.blockedVoters()
+	r.reasons, r.advice = append(r.reasons, blocked...), append(r.advice, unblock...)
 	if len(r.reasons) == 0 {
 		r.reasons = []string{"the nodes do not report a reason: see their logs"}
 	}
 	return r
-}
-
-// blocked returns the voters that respond to this node, but to which n cannot connect.
-func (c *cluster) blocked(n *node) []*node {
-	return c.filter(func(v *node) bool {
-		return n.responds && v.responds && v.votes() && slices.Contains(n.report.Unreachable, v.ID)
-	})
 }
 
 // leaderStalled concludes if the disk of the leader is stalled. If another voter could lead, the
@@ -285,7 +274,8 @@ func (c *cluster) noRoom() conclusion {
 func (c *cluster) works() conclusion {
 	voters := c.voters()
 	weak := c.filter(func(n *node) bool { return n.votes() && n.condition != healthy })
-	tolerated := max(0, c.spare(isHealthy))
+	tolerated := c.tolerated()
+	blocked, unblock := c.blockedVoters()
 	r := conclusion{severity: wire.SeverityOK, writes: "working"}
 	switch {
 	case len(voters) == 1:
@@ -294,6 +284,8 @@ func (c *cluster) works() conclusion {
 		r.heading = fmt.Sprintf("Writes work. The cluster tolerates %s more %s.", number(tolerated), english.Plural(tolerated, "failure"))
 	case tolerated > 0:
 		r.heading = fmt.Sprintf("Writes work. The cluster tolerates %s.", count(tolerated, "failure"))
+	case len(blocked) > 0:
+		r.heading = "Writes work. If a voter fails, they may stop."
 	case len(weak) == 0:
 		r.heading = fmt.Sprintf("Writes work. If one of the %s voters fails, they stop.", number(len(voters)))
 	case !slices.ContainsFunc(weak, func(n *node) bool { return !n.isCatchingUp() }):
@@ -301,7 +293,9 @@ func (c *cluster) works() conclusion {
 	default:
 		r.heading = "Writes work. If another voter fails, they stop."
 	}
-	if len(weak) == 0 {
+	if len(blocked) > 0 {
+		r.severity, r.reasons, r.advice = wire.SeverityAttention, blocked, unblock
+	} else if len(weak) == 0 {
 		r.reasons = c.praise(voters)
 	}
 	r.reasons = append(r.reasons, c.changes()...)

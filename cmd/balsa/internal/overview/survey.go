@@ -384,8 +384,6 @@ func (c *cluster) canChange() bool {
 	return c.leader != nil && c.leader.condition != diskStalled && c.spare(canStore) >= 0
 }
 
-func isHealthy(n *node) bool { return n.condition == healthy }
-
 // canStore reports whether the node can acknowledge new log entries now. A full node can if
 // they delete keys.
 func canStore(n *node) bool { return hasRoom(n) || n.condition == full }

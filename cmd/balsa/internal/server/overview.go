@@ -93,7 +93,9 @@ func (s *server) report(ctx context.Context) (overview.Report, error) {
 	if err != nil {
 		return overview.Report{}, err
 	}
-	for id, peer := range s.transport.Stats().Peers {
+	peers := s.transport.Stats().Peers
+	r.UnconnectedVoters = unconnectedVoters(s.cfg.ID, raftStatus.Configuration, peers)
+	for id, peer := range peers {
 		if peer.Unreachable {
 			r.Unreachable = append(r.Unreachable, uint64(id))
 		}
@@ -111,6 +113,21 @@ func (s *server) report(ctx context.Context) (overview.Report, error) {
 	r.LeaderContactMS = (time.Duration(raftStatus.TicksSinceLeader) * tick).Milliseconds()
 	r.Terms = runs(raftStatus.Terms, raftStatus.LastIndex)
 	return r, nil
+}
+
+// unconnectedVoters returns the voters to which a voter has no connection. That includes those that it is
+// dialling for the first time: behind a firewall, the attempt takes seconds to fail.
+func unconnectedVoters(self raft.NodeID, configuration raft.Configuration, peers map[raft.NodeID]rpc.PeerStats) []uint64 {
+	if !configuration.IsVoter(self) {
+		return nil // only voters keep dialling each other
+	}
+	var ids []uint64
+	for _, id := range configuration.Voters() {
+		if id != self && (peers[id].Unreachable || peers[id].Connections == 0) {
+			ids = append(ids, uint64(id))
+		}
+	}
+	return ids
 }
 
 // runs returns the terms of log entries that end with entry end.
