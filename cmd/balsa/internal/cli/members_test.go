@@ -23,6 +23,7 @@ type fakeNode struct {
 
 	mu     sync.Mutex
 	status wire.ClusterStatus
+	others []overview.Answer
 	asked  []string
 	// result and problem are the response to changes. polled is called before each response
 	// with the status.
@@ -51,10 +52,10 @@ func (n *fakeNode) Status(context.Context) (wire.ClusterStatus, error) {
 	return n.status, nil
 }
 
-// View returns what the node concludes if no other node responds.
+// View returns what the node concludes from its status and the answers of the others.
 func (n *fakeNode) View(ctx context.Context) (wire.Overview, error) {
 	status, err := n.Status(ctx)
-	return overview.Build(overview.Input{Self: overview.Report{ClusterStatus: status, Version: "v1.2.0"}}), err
+	return overview.Build(overview.Input{Self: overview.Report{ClusterStatus: status, Version: "v1.2.0"}, Others: n.others}), err
 }
 
 func (n *fakeNode) answer(format string, args ...any) error {

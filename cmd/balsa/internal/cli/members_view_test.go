@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"balsa/api/wire"
+	"balsa/cmd/balsa/internal/overview"
 )
 
 // growing is the status of a leader during a membership change and a leadership transfer.
@@ -94,7 +95,7 @@ func TestStatusWaitsUntilVotersAreUpToDate(t *testing.T) {
 	restarting.Members = append(restarting.Members[:2:2], wire.Member{
 		ID: 3, Role: wire.RoleFollower, Status: wire.StatusDead, MatchIndex: new(uint64(400)), LastContactMS: new(int64(120_000)),
 	})
-	n := startFake(t, &fakeNode{status: restarting})
+	n := startFake(t, &fakeNode{status: restarting, others: []overview.Answer{answerOf(2)}})
 	if _, errs, code := n.run("status"); code != exitOK {
 		t.Errorf("without --wait: exit code %d, %q", code, errs)
 	}
@@ -107,9 +108,30 @@ func TestStatusWaitsUntilVotersAreUpToDate(t *testing.T) {
 		if poll == 3 {
 			s.Members[2].MatchIndex, s.Members[2].LastContactMS = new(uint64(900)), new(int64(12))
 		}
+		if poll == 4 { // until now, only the leader has heard from it
+			n.others = append(n.others, answerOf(3))
+		}
 	}
-	if out, errs, code := n.run("status", "--wait", testTimeout.String()); code != exitOK || n.polls != 3 {
+	if out, errs, code := n.run("status", "--wait", testTimeout.String()); code != exitOK || n.polls != 4 {
 		t.Errorf("after node 3 has returned: exit code %d, %d requests, %q, %q", code, n.polls, out, errs)
+	}
+}
+
+// answerOf returns the answer of a node that follows the leader of growing.
+func answerOf(id uint64) overview.Answer {
+	return overview.Answer{ID: id, Report: &overview.Report{ClusterStatus: wire.ClusterStatus{NodeID: id, LeaderID: 1, Term: 3, LastIndex: 900}}}
+}
+
+// A follower that is not a voter belongs to the old voters of a joint configuration.
+func TestStatusWaitsOnlyForNodesThatVote(t *testing.T) {
+	for role, waits := range map[string]bool{wire.RoleFollower: true, wire.RoleLearner: false, wire.RoleNone: false} {
+		o := wire.Overview{LeaderID: 1, Members: []wire.MemberReport{
+			{Member: wire.Member{ID: 1, Role: wire.RoleLeader}, Voter: true, Condition: wire.ConditionLeader, Responds: true},
+			{Member: wire.Member{ID: 2, Role: role}, Condition: "unreachable"},
+		}}
+		if err := checkVoters(o, true); (err != nil) != waits {
+			t.Errorf("role %s: %v", role, err)
+		}
 	}
 }
 

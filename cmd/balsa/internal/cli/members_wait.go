@@ -22,6 +22,10 @@ func addWaitFlag(cmd *cobra.Command, wait *time.Duration) {
 // waitPause is the time between two requests for the state of a member.
 const waitPause = 200 * time.Millisecond
 
+// maxReportAge is how old a running node's report in an overview can be, because a node reuses the other
+// nodes' answers for a second.
+const maxReportAge = 1500 * time.Millisecond
+
 // changeAndWait makes a change and prints its result. With --wait, it repeats the change until the node
 // is a voter in a committed configuration: the cluster may not know the node yet, and a new leader does
 // not know what the old one was asked to do.

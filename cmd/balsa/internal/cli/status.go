@@ -15,6 +15,7 @@ import (
 
 	"balsa/api/client"
 	"balsa/api/wire"
+	"balsa/cmd/balsa/internal/overview"
 )
 
 func newStatus() *cobra.Command {
@@ -34,8 +35,8 @@ endpoint is enough: that node asks all others.
 The exit code is 5 if no node responds, or if writes fail.
 
 Before you stop a node, for example to upgrade it, add --wait. The command then waits until all
-voters are up to date. If they are not after this time, the exit code is 5, too. It waits for
-at least 1.5 seconds, so that it judges no report from before its start.`,
+voters respond, are up to date and are connected to each other. If that takes too long, the exit
+code is 5, too. It waits for at least 3 seconds, so that it judges no report from before its start.`,
 		Example: `  balsa status
   balsa status --wait 1m`,
 		Args: noArguments,
@@ -62,11 +63,6 @@ at least 1.5 seconds, so that it judges no report from before its start.`,
 	return cmd
 }
 
-// maxReportAge is how old the reports in an overview can be, because a node reuses the other nodes' answers
-// for a second. A command that waits for a state lets that time pass first. Otherwise, it could find a
-// node healthy that was stopped just before the command began.
-const maxReportAge = 1500 * time.Millisecond
-
 // waitUntilUpToDate returns the overview as soon as all voters are up to date, or the last one after
 // that time.
 func (c *connection) waitUntilUpToDate(cmd *cobra.Command, wait time.Duration) (wire.Overview, error) {
@@ -74,7 +70,8 @@ func (c *connection) waitUntilUpToDate(cmd *cobra.Command, wait time.Duration) (
 		return c.overview(cmd.Context(), cmd)
 	}
 	deadline := time.Now().Add(wait)
-	for next := maxReportAge; pause(cmd.Context(), next); next = waitPause {
+	// A voter that failed just before this command began still counts as responding during the first pause.
+	for next := overview.GraceTime; pause(cmd.Context(), next); next = waitPause {
 		overview, err := c.overview(cmd.Context(), cmd)
 		problem := err
 		if err == nil {
@@ -93,8 +90,12 @@ func checkVoters(o wire.Overview, all bool) error {
 		return outageError(o.Heading)
 	}
 	for _, m := range o.Members {
-		if all && m.Voter && m.Condition != wire.ConditionLeader && m.Condition != wire.ConditionUpToDate {
+		switch {
+		case !all || m.Role == wire.RoleLearner || m.Role == wire.RoleNone: // m.Voter omits the old voters of a joint configuration
+		case m.Condition != wire.ConditionLeader && m.Condition != wire.ConditionUpToDate:
 			return outageError(fmt.Sprintf("node %d is not up to date: %s", m.ID, m.Condition))
+		case !m.Responds: // its condition changes only after an election timeout
+			return outageError(fmt.Sprintf("node %d does not answer node %d: check its process and the network", m.ID, o.NodeID))
 		}
 	}
 	return nil

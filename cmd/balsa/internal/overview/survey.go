@@ -61,9 +61,9 @@ const (
 	// stalledWrite is the duration from which a disk write counts as stalled. It is well above
 	// that of a slow write on a busy machine.
 	stalledWrite = 2 * time.Second
-	// graceTime is how long a node may miss requests without being reported: a busy machine may
+	// GraceTime is how long a node may miss requests without being reported: a busy machine may
 	// take longer than the timeout of a request.
-	graceTime = 3 * time.Second
+	GraceTime = 3 * time.Second
 	// detectionTime is how long gossip may take to notice that a node is dead.
 	detectionTime = time.Minute
 )
@@ -150,7 +150,7 @@ func (c *cluster) collect(textsOf func(*Report) []string) []string {
 }
 
 func (a Answer) current(now int64) bool {
-	return a.Report != nil && (a.Failure == "" || a.Failure != Refused && now-a.Report.Time < graceTime.Milliseconds())
+	return a.Report != nil && (a.Failure == "" || a.Failure != Refused && now-a.Report.Time < GraceTime.Milliseconds())
 }
 
 func (c *cluster) currentReport(id uint64) *Report {
