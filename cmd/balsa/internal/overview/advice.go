@@ -19,9 +19,9 @@ func (c *cluster) command(words ...string) string {
 
 // askOthers is the advice for a node that does not know how the cluster is.
 func (c *cluster) askOthers() wire.Advice {
-	others := only(c.otherMembers(), func(n *node) bool { return !n.isStopped() })
+	others := only(c.askedMembers(), func(n *node) bool { return !n.isStopped() })
 	if len(others) == 0 {
-		others = c.otherMembers()
+		others = c.askedMembers()
 	}
 	return wire.Advice{
 		Title:   "Ask " + cmp.Or(or(others), "another node"),
@@ -106,6 +106,7 @@ func (c *cluster) recoverCluster(failed []*node, missing int) []wire.Advice {
 	var others []*node
 	for _, n := range c.nodes {
 		switch {
+		case n.skipped && n.isRunning(): // its log is unknown, but it must stop and rejoin, too
 		case !n.responds || !n.isMember() || n.report.LastIndex == 0:
 			continue
 		case slices.Contains(failed, n):
@@ -322,7 +323,7 @@ func (c *cluster) separate(others []string) []wire.Advice {
 		Title: "If the other cluster was created by mistake, run balsa status on its node",
 		Text:  "It shows how that node joins this cluster. If you need both clusters, give each its own --cluster-name.",
 	}}
-	if len(c.otherMembers()) > 0 {
+	if len(c.askedMembers()) > 0 {
 		return steps
 	}
 	who := name(c.self.ID)

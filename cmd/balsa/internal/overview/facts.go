@@ -33,6 +33,9 @@ func (c *cluster) writesFact(r conclusion) wire.Fact {
 	return f
 }
 
+// maxListed is how many names of nodes fit into the line of a fact.
+const maxListed = 6
+
 func (c *cluster) readsFact(r conclusion) wire.Fact {
 	f := wire.Fact{Name: "Reads", Text: "stale data only", Severity: r.severity}
 	if c.leader == nil || c.leader.condition == diskStalled || c.spare(canStore) < 0 {
@@ -42,6 +45,8 @@ func (c *cluster) readsFact(r conclusion) wire.Fact {
 	members := c.filter((*node).isMember)
 	working := c.filter(func(n *node) bool { return n.isMember() && c.isCurrent(n) })
 	switch {
+	case len(working) < len(members) && len(working) > max(maxListed, len(members)/2):
+		f.Text += " on all nodes except " + and(only(members, func(n *node) bool { return !c.isCurrent(n) }))
 	case len(working) < len(members):
 		f.Text += " on " + and(working)
 	case len(members) > 1:

@@ -196,6 +196,8 @@ func (c *cluster) status(n *node) (status, detail string) {
 		return "not a member", n.Note
 	case c.leader == nil && !n.votes():
 		return "cannot vote", detail
+	case n.skipped && !n.hasAcknowledged():
+		return n.Status, detail
 	case c.leader == nil && n.responds && n.report.Role != wire.RoleFollower:
 		return "requesting votes", detail
 	case c.leader == nil, n.votes() && n.responds && n.report.LeaderID == 0:

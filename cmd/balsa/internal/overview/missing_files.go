@@ -81,9 +81,9 @@ func (c *cluster) replaceAfterLoss(n *node) wire.Advice {
 // rescue returns the steps to a new cluster. A write is acknowledged only after a leader has applied
 // it, so the node that has applied the most has all of them.
 func (c *cluster) rescue() []wire.Advice {
-	running := c.filter(func(n *node) bool { return n.responds })
-	best := slices.MaxFunc(running, func(a, b *node) int { return cmp.Compare(a.report.AppliedIndex, b.report.AppliedIndex) })
-	text := fmt.Sprintf("First stop %s. After the command, start %s with the new directory", and(running), name(best.ID))
+	responding := c.filter(func(n *node) bool { return n.responds })
+	best := slices.MaxFunc(responding, func(a, b *node) int { return cmp.Compare(a.report.AppliedIndex, b.report.AppliedIndex) })
+	text := fmt.Sprintf("First stop %s. After the command, start %s with the new directory", and(c.filter((*node).isRunning)), name(best.ID))
 	if others := c.filter(func(n *node) bool { return n != best && n.isMember() }); len(others) > 0 {
 		text += ". Then " + rejoin(and(others), len(others), best)
 	}

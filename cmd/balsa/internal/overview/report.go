@@ -107,7 +107,7 @@ func (r *Report) AdjustClock(received time.Time) {
 type Input struct {
 	// Self is the current report of the node that makes the overview. Its Time is now.
 	Self Report
-	// Others are the other known nodes of the cluster.
+	// Others are the answers of the other members. In a large cluster, some learners are not asked.
 	Others []Answer
 	// Removed is the reason that a member gave for rejecting this node, if it was removed from
 	// the cluster.

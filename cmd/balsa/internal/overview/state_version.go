@@ -35,15 +35,15 @@ func (c *cluster) heldBack() (reason string, advice []wire.Advice) {
 	for _, n := range c.nodes {
 		switch {
 		case !n.isMember():
-		case !n.responds:
+		case !n.isRunning():
 			reasons = append(reasons, name(n.ID)+" does not answer")
-		case n.report.knownVersion() < newest:
+		case n.responds && n.report.knownVersion() < newest:
 			reasons = append(reasons, fmt.Sprintf("%s knows only %d", name(n.ID), n.report.knownVersion()))
 			old = append(old, n)
 		}
 	}
 	if len(reasons) == 0 {
-		return "", nil // the leader raises it in a moment
+		return "", nil // the leader raises it in a moment, unless a learner that was not asked is old
 	}
 	if len(old) > 0 {
 		advice = []wire.Advice{{

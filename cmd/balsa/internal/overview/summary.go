@@ -104,7 +104,7 @@ func (c *cluster) isOutside() conclusion {
 // isCutOff reports whether this node is the only one that responds, and the others may be
 // running.
 func (c *cluster) isCutOff() bool {
-	others := c.otherMembers()
+	others := c.askedMembers()
 	return len(others) > 0 &&
 		!slices.ContainsFunc(others, func(n *node) bool { return n.responds }) &&
 		slices.ContainsFunc(others, func(n *node) bool { return !n.isStopped() })
@@ -115,7 +115,7 @@ func (c *cluster) isCutOff() bool {
 func (c *cluster) cutOff() conclusion {
 	r := conclusion{
 		severity: wire.SeverityOutage,
-		heading:  fmt.Sprintf("Writes through %s fail: it cannot reach %s.", name(c.self.ID), or(c.otherMembers())),
+		heading:  fmt.Sprintf("Writes through %s fail: it cannot reach %s.", name(c.self.ID), or(c.askedMembers())),
 		reasons:  []string{"the cluster may work without it"},
 		writes:   "failing through " + name(c.self.ID),
 		since:    c.leaderLostAt(),

@@ -34,6 +34,8 @@ type node struct {
 	outdated bool // see Answer
 	failure  Failure
 	refusal  string
+	// skipped is set for a learner that was not asked for its report, as happens in a large cluster.
+	skipped bool
 	// successor is a running node with the ID of this member and another data directory, or nil.
 	successor *node
 
@@ -132,7 +134,7 @@ func (c *cluster) conflicts() []string {
 // one for a while, even if a member has taken its address, as after balsa recover.
 func (c *cluster) otherCluster() []string {
 	return slices.DeleteFunc(c.collect(func(r *Report) []string { return r.OtherCluster }), func(addr string) bool {
-		return slices.ContainsFunc(c.nodes, func(n *node) bool { return n.isMember() && n.responds && n.GossipAddr == addr })
+		return slices.ContainsFunc(c.nodes, func(n *node) bool { return n.isMember() && n.isRunning() && n.GossipAddr == addr })
 	})
 }
 
@@ -194,6 +196,7 @@ func (c *cluster) newNode(m wire.Member) *node {
 		n.report, n.responds = &c.Self, true
 		return n
 	}
+	n.skipped = n.isMember() && !n.votes() && !slices.ContainsFunc(c.Others, func(a Answer) bool { return a.ID == m.ID })
 	for _, a := range c.Others {
 		if a.ID == m.ID && (a.Report == nil || a.Report.InstanceID == m.InstanceID) {
 			n.report, n.responds, n.failure, n.refusal = a.Report, a.current(c.now), a.Failure, a.Refusal
@@ -217,6 +220,9 @@ func (c *cluster) diagnose(n *node) (condition, int64) {
 	}
 	heard := n == c.leader || contact >= 0 && contact < c.silence().Milliseconds() && n.hasAcknowledged()
 	silent := contact >= c.silence().Milliseconds()
+	if n.skipped && !silent && n.Status == wire.StatusAlive {
+		heard = true // without a leader, or before the first reply to a new one, only gossip knows
+	}
 	switch {
 	case n.responds && n.report.State == StateDiverged:
 		return diverged, 0
@@ -331,11 +337,11 @@ func only(nodes []*node, holds func(*node) bool) []*node {
 	return found
 }
 
-// others returns all nodes except this one, and otherMembers those of them that are members.
+// others returns all nodes except this one, and askedMembers those that were asked for a report.
 func (c *cluster) others() []*node { return c.filter(func(n *node) bool { return n != c.self }) }
 
-func (c *cluster) otherMembers() []*node {
-	return c.filter(func(n *node) bool { return n != c.self && n.isMember() })
+func (c *cluster) askedMembers() []*node {
+	return c.filter(func(n *node) bool { return n != c.self && n.isMember() && !n.skipped })
 }
 
 // votes reports whether the node is a voter, in either configuration while the voters change.
@@ -345,6 +351,9 @@ func (n *node) isMember() bool { return n.Role != wire.RoleNone }
 
 // hasAcknowledged reports whether the node has acknowledged an entry to the current leader.
 func (n *node) hasAcknowledged() bool { return n.MatchIndex != nil && *n.MatchIndex > 0 }
+
+// isRunning reports whether the node responds, or probably would if it were asked.
+func (n *node) isRunning() bool { return n.responds || n.skipped && n.condition != unreachable }
 
 // isStopped reports whether a member certainly does not run at its address: no process listens there, or
 // another one does.

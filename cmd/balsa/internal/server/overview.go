@@ -167,7 +167,7 @@ const (
 	reportInterval = time.Second
 	// reportTimeout is how long a node may take to answer, in addition to the round trips.
 	reportTimeout = time.Second
-	// maxAsked limits the number of nodes that are asked.
+	// maxAsked limits the number of nodes that are asked, unless there are more voters.
 	maxAsked = 50
 )
 
@@ -211,10 +211,9 @@ func (r *reports) currentRound() *round {
 	return next
 }
 
-// ask asks all other members at the same time.
+// ask asks the other members at the same time.
 func (r *reports) ask(ctx context.Context, into *round) {
-	ids := r.otherMembers(into.configuration)
-	ids = ids[:min(len(ids), maxAsked)]
+	ids := membersToAsk(r.cfg.ID, into.configuration)
 	into.answers = make([]overview.Answer, len(ids))
 	errs := make([]error, len(ids))
 	var all sync.WaitGroup
@@ -244,19 +243,21 @@ func (r *round) keepReports(previous *round) {
 	}
 }
 
-// otherMembers returns the members except this node, voters first.
-func (r *reports) otherMembers(configuration raft.Configuration) []raft.NodeID {
+// membersToAsk returns all other voters, because balsa status --wait needs their answers, and as many learners
+// as maxAsked allows.
+func membersToAsk(self raft.NodeID, configuration raft.Configuration) []raft.NodeID {
 	var voters, learners []raft.NodeID
 	for _, m := range configuration.Members {
 		switch {
-		case m.ID == r.cfg.ID:
+		case m.ID == self:
 		case configuration.IsVoter(m.ID):
 			voters = append(voters, m.ID)
 		default:
 			learners = append(learners, m.ID)
 		}
 	}
-	return append(voters, learners...)
+	all := slices.Concat(voters, learners)
+	return all[:max(len(voters), min(len(all), maxAsked))]
 }
 
 // askOne requests a node's report. It waits for timeout, plus four round trips to connect and send the request.

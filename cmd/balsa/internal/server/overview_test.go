@@ -24,3 +24,13 @@ func TestOnlyVotersReportUnconnectedVoters(t *testing.T) {
 		}
 	}
 }
+
+func TestAllVotersOfLargeClusterAreAsked(t *testing.T) {
+	for _, voters := range []int{5, maxAsked + 1} {
+		configuration := lastOnesVote(200, voters)
+		asked := membersToAsk(1, configuration)
+		if len(asked) != max(voters, maxAsked) || !slices.Equal(asked[:voters], configuration.Voters()) || slices.Contains(asked, 1) {
+			t.Errorf("with %d voters, node 1 asks %v", voters, asked)
+		}
+	}
+}
