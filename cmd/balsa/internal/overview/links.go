@@ -40,6 +40,8 @@ func (c *cluster) link(from, to *node) link {
 		return linkConnecting
 	case !from.report.seesAlive(to):
 		return linkWorks // voters dial only those that are alive in gossip, so the last attempt may be old
+	case from == c.self && to.responds:
+		return linkConnecting // this node has just connected to get the report, so the voter may have stopped since
 	}
 	return linkBroken
 }

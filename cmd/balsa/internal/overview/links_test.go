@@ -33,14 +33,14 @@ func TestLinksBetweenVoters(t *testing.T) {
 	}{
 		{"one direction", oneWay(3), 0, true, []uint64{1, 2}},
 		{"to the leader", threeVoters().reporting(2, unconnected(3)), 0, true, []uint64{2}},
-		{"from the leader", threeVoters().reporting(3, unconnected(2)), 0, true, []uint64{2}},
-		{"only the request for a report has failed", noAnswer(Unreachable), 0, true, []uint64{1, 2}},
+		{"only the request for a report has failed", noAnswer(Unreachable), 0, true, []uint64{2}},
 		{"two of five", oneWay(5), 1, true, []uint64{1, 2}},
-		{"two of five, and a third is dead", oneWay(5).fail(3, minute, Refused), 0, true, []uint64{1, 2, 3}},
+		{"two of five, and a third is dead", oneWay(5).fail(4, minute, Refused), 0, true, []uint64{1, 2, 4}},
 		{"one of five reaches only the leader", voters(5).reporting(2, unconnected(1, 3, 4)), 1, true, []uint64{1, 2, 3, 4}},
 		{"only the leader joins two pairs", voters(5).reporting(1, unconnected(3, 4)).reporting(2, unconnected(3, 4)), 0, true, []uint64{1, 2, 3, 4}},
 		{"a dead voter counts once", oneWay(5).fail(2, minute, Refused), 1, true, []uint64{2}},
 
+		{"a voter has stopped since its report", threeVoters().reporting(3, unconnected(2)), 1, false, []uint64{2}},
 		{"to a restarted voter", oneWay(3).reporting(2, restarted), 1, false, []uint64{1, 2}},
 		{"from a restarted voter", threeVoters().reporting(1, func(r *Report) { unconnected(2)(r); restarted(r) }), 1, false, []uint64{1, 2}},
 		{"to a promoted voter", oneWay(3).reporting(2, promoted), 1, false, []uint64{1, 2}},
@@ -54,7 +54,7 @@ func TestLinksBetweenVoters(t *testing.T) {
 			r.Members[1].Status = wire.StatusDead
 		}), 1, false, nil},
 	} {
-		o := Build(tt.cluster.input(1))
+		o := Build(tt.cluster.input(3))
 		var awaited []uint64
 		for _, m := range o.Members {
 			if m.Condition != wire.ConditionLeader && m.Condition != wire.ConditionUpToDate {
