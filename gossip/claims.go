@@ -30,7 +30,10 @@ const (
 
 // current returns the runs that represent a node: at most one for each data directory,
 // and none if another run with the same ID is in better contact.
-func (v *view) current() []*record {
+func (v *view) current() []*record { return v.currentOf(func(uint64) bool { return true }) }
+
+// currentOf is like current, but skips the work for IDs that are not wanted.
+func (v *view) currentOf(wanted func(id uint64) bool) []*record {
 	type directory struct {
 		id       uint64
 		instance UUID
@@ -38,7 +41,7 @@ func (v *view) current() []*record {
 	best := make(map[directory]*record)
 	contacts := make(map[uint64]contact) // the best one for each ID
 	for _, r := range v.runs {
-		if v.isOtherCluster(r.meta) {
+		if !wanted(r.id) || v.isOtherCluster(r.meta) {
 			continue
 		}
 		if d := (directory{r.id, r.instance}); best[d] == nil || r.replaces(best[d]) {

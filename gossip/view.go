@@ -55,13 +55,17 @@ func newView(run string, own meta) *view {
 func (v *view) list() []Member {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	var members []Member
-	for _, r := range v.current() {
-		members = append(members, r.member())
-	}
-	slices.SortFunc(members, func(a, b Member) int {
-		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Name, b.Name))
+	current := v.current()
+	slices.SortFunc(current, func(a, b *record) int {
+		if a.id != b.id {
+			return cmp.Compare(a.id, b.id)
+		}
+		return cmp.Compare(a.nodeName(), b.nodeName())
 	})
+	members := make([]Member, len(current))
+	for i, r := range current {
+		members[i] = r.member()
+	}
 	return members
 }
 
@@ -104,8 +108,8 @@ func (v *view) addresses(id uint64, instance UUID) []string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	var found *record
-	for _, r := range v.current() {
-		if r.id != id || instance != (UUID{}) && r.instance != instance {
+	for _, r := range v.currentOf(func(other uint64) bool { return other == id }) {
+		if instance != (UUID{}) && r.instance != instance {
 			continue
 		}
 		if found != nil {
@@ -266,8 +270,14 @@ func (v *view) isPresent(addr string) bool {
 func (v *view) addressesOf(wanted func(r *record) bool) []string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	ids := make(map[uint64]bool)
+	for _, r := range v.runs {
+		if wanted(r) {
+			ids[r.id] = true
+		}
+	}
 	var addrs []string
-	for _, r := range v.current() {
+	for _, r := range v.currentOf(func(id uint64) bool { return ids[id] }) {
 		if wanted(r) {
 			addrs = append(addrs, r.addr)
 		}
@@ -279,9 +289,12 @@ func (v *view) addressesOf(wanted func(r *record) bool) []string {
 func (v *view) removeExpired() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	current := v.current()
+	current := make(map[*record]bool, len(v.runs))
+	for _, r := range v.current() {
+		current[r] = true
+	}
 	for run, r := range v.runs {
-		if !r.alive && run != v.run && (time.Since(r.since) > goneRetention || !slices.Contains(current, r)) {
+		if !r.alive && run != v.run && (time.Since(r.since) > goneRetention || !current[r]) {
 			delete(v.runs, run)
 			v.changed()
 		}
