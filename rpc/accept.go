@@ -74,6 +74,10 @@ func (t *Transport) receive(tcp net.Conn) {
 		return
 	}
 	if err != nil {
+		if errors.Is(err, net.ErrClosed) { // by beginHandshake
+			err = fmt.Errorf("the maximum of %d handshakes are in progress; a node will try again, "+
+				"but if this repeats, check which processes connect to this port", t.limits.Handshakes)
+		}
 		level := slog.LevelWarn
 		if isClosedByPeer(err) {
 			level = slog.LevelDebug // a TCP health check, or a node that was stopping
@@ -206,9 +210,6 @@ func (a *inboundConnections) endHandshake(nc net.Conn) {
 // admit adds a connection, unless there are too many. A peer has at most one connection
 // each for Raft messages, commands and snapshots. A newer one replaces the older, which
 // may be half open after a power failure of the peer.
-//
-// If no place is left, the oldest connection of a node that is not a member is closed. So
-// other processes can neither keep the members out nor a node that wants to join.
 func (a *inboundConnections) admit(in *inbound, limits Limits) *Refusal {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -232,20 +233,8 @@ func (a *inboundConnections) admit(in *inbound, limits Limits) *Refusal {
 		older.fail(errReplaced)
 		in.t.closeUnused(in.peer.Node)
 	}
-	if len(a.known) >= limits.Connections {
-		full := refuse(TooManyConnections, "node %s already has the maximum of %d connections; check which processes connect to it",
-			in.t.config.Node, limits.Connections)
-		i := slices.IndexFunc(a.known, func(other *inbound) bool {
-			member, _ := in.t.config.IsMember(other.peer)
-			return !member
-		})
-		if i < 0 {
-			return full
-		}
-		victim := a.known[i]
-		a.delete(victim)
-		victim.disconnectReason.CompareAndSwap(nil, full)
-		victim.fail(full)
+	if refusal := a.makePlace(in); refusal != nil {
+		return refusal
 	}
 	a.known = append(a.known, in)
 	return nil

@@ -82,6 +82,9 @@ type Config struct {
 	// are too many connections. By default, all peers are members. It must be quick and safe for
 	// concurrent use.
 	IsMember func(peer Identity) (member, known bool)
+	// IsVoter, if set, reports whether a member is a voter. Voters have precedence over learners if there
+	// are too many connections. By default, all members are voters. It must be quick and safe for concurrent use.
+	IsVoter func(member raft.NodeID) bool
 	// OnConnectionLost, if set, is called when an established connection for Raft
 	// messages breaks, which suggests that the peer has crashed. It is called once, not
 	// for each failed attempt to reconnect, and not if one of the nodes rejected the
@@ -141,6 +144,9 @@ func (c Config) complete() (Config, error) {
 	if c.IsMember == nil {
 		c.IsMember = func(Identity) (bool, bool) { return true, true }
 	}
+	if c.IsVoter == nil {
+		c.IsVoter = func(raft.NodeID) bool { return true }
+	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -193,7 +199,9 @@ type Limits struct {
 
 	// Connections is the maximum number of connections that peers have made to this
 	// node, without those whose handshake is not complete. If there is another one, that
-	// of a peer that is not a member is closed. 128.
+	// of a peer that is not a member is closed, or else a learner's makes way for a voter's. Peers
+	// that are not members never have more than 128. A leader needs up to three for each member,
+	// and sends Raft messages to at most Connections/2 learners. 128.
 	Connections int
 	// ConnectionsPerPeer is the same for connections with one node ID. 8.
 	ConnectionsPerPeer int

@@ -136,22 +136,35 @@ func (s *sender) drop() {
 // run is the sender's goroutine. It connects when a connection is needed.
 func (s *sender) run(ctx context.Context) {
 	for s.waitUntilNeeded(ctx) {
-		c, err := s.peer.t.connectTo(ctx, classRaft, s.peer.id)
-		s.peer.report(err)
-		if err != nil {
+		if err := s.connectAndServe(ctx); err != nil {
+			s.peer.report(err)
 			s.drop()
 			s.backOff(ctx)
-			continue
 		}
-		s.peer.counters.connections.Add(1)
-		if s.instance != c.peer.Instance && s.instance != (raft.InstanceID{}) {
-			// The peer was replaced by one with another data directory. The queued
-			// messages refer to the log of the old one.
-			s.drop()
-		}
-		s.instance = c.peer.Instance
-		s.serve(c)
 	}
+}
+
+// connectAndServe returns an error if it cannot connect, and nil once the connection has ended.
+func (s *sender) connectAndServe(ctx context.Context) error {
+	release, err := s.peer.t.reserveOutgoing(s.peer.id)
+	if err != nil {
+		return err
+	}
+	defer release()
+	c, err := s.peer.t.connectTo(ctx, classRaft, s.peer.id)
+	if err != nil {
+		return err
+	}
+	s.peer.report(nil)
+	s.peer.counters.connections.Add(1)
+	if s.instance != c.peer.Instance && s.instance != (raft.InstanceID{}) {
+		// The peer was replaced by one with another data directory. The queued
+		// messages refer to the log of the old one.
+		s.drop()
+	}
+	s.instance = c.peer.Instance
+	s.serve(c)
+	return nil
 }
 
 // serve sends messages over one connection until it breaks.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	"balsa/raft"
 	"balsa/raft/node"
@@ -44,6 +45,7 @@ type Transport struct {
 	refused    rejectionLog
 	received   receivedCounters
 	roundTrips roundTrips
+	toLearners atomic.Int64 // see reserveOutgoing
 
 	// ctx ends at Close, with the cause node.ErrStopped. It closes every connection.
 	ctx     context.Context

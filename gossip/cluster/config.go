@@ -66,7 +66,7 @@ type Config struct {
 var filledIn = []struct{ part, fields string }{
 	{"Log", "NodeID Logger ForRecovery"},
 	{"Gossip", "ID InstanceID Bind ClusterID Generation Log Expect Seeds Logger"},
-	{"RPC", "Node Instance Cluster Handler Resolver Admit IsMember OnConnectionLost OnRefused OnWrongCluster OnReceiving Logger"},
+	{"RPC", "Node Instance Cluster Handler Resolver Admit IsMember IsVoter OnConnectionLost OnRefused OnWrongCluster OnReceiving Logger"},
 	{"Node", "ID Instance Log Transport StateMachine WasApplied Preloaded BusyWith Logger"},
 	{"Autopilot", "Raft View ClusterID Enabled Changed Logger"},
 }

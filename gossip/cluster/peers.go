@@ -169,6 +169,11 @@ func (s *Server) isMember(peer rpc.Identity) (member, known bool) {
 	return ok && m.Instance == peer.Instance, len(configuration.Members) > 0
 }
 
+func (s *Server) isVoter(id raft.NodeID) bool {
+	configuration, _ := s.configuration()
+	return configuration.IsVoter(id)
+}
+
 // idInUse is the part of wrongInstance that all versions send.
 const idInUse = "is already a member with another data directory"
 

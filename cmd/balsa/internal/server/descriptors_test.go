@@ -10,14 +10,17 @@ import (
 
 // Fault 32.
 func TestConnectionsLeaveDescriptorsForFiles(t *testing.T) {
-	for _, available := range []int{1024, 2048, 4096, 1 << 20, math.MaxInt} {
+	for _, available := range []int{1024, 2048, 4096, 8192, 16384, 1 << 20, math.MaxInt} {
 		var log bytes.Buffer
 		d, err := divideDescriptors(available, 4096, slog.New(slog.NewTextHandler(&log, nil)))
 		if err != nil {
 			t.Fatalf("%d descriptors: %v", available, err)
 		}
-		if d.stateFiles+d.maxConnections > available || d.stateFiles < minStateFiles || d.maxConnections < minConnections {
+		if d.stateFiles+d.maxConnections+d.peerConnections*3/2+d.keptTables > available || d.stateFiles < minStateFiles || d.maxConnections < minConnections {
 			t.Errorf("%d descriptors are divided into %+v", available, d)
+		}
+		if d.peerConnections < minPeerConnections || (d.peerConnections == maxPeerConnections) != (available >= 16384) {
+			t.Errorf("%d descriptors allow %d connections from other nodes", available, d.peerConnections)
 		}
 		if warned := strings.Contains(log.String(), "--max-connections"); warned != (d.maxConnections < 4096) {
 			t.Errorf("%d descriptors, %d connections, log %q", available, d.maxConnections, log.String())
