@@ -17,8 +17,9 @@ func (s *Server) connectVoters(ctx context.Context, n *node.Node) {
 	for {
 		changed := n.Changed() // before the configuration is read, so that no change is missed
 		if _, configuration := n.Configuration(); configuration.IsVoter(s.cfg.ID) {
+			alive := s.aliveInGossip()
 			for _, id := range configuration.Voters() {
-				if id != s.cfg.ID && s.isAliveInGossip(id) {
+				if id != s.cfg.ID && alive[id] {
 					s.Transport.Connect(id)
 				}
 			}

@@ -12,13 +12,16 @@ import (
 
 // Raft needs an election timeout of many round trips (§5.6). With a shorter one, a cluster can look healthy
 // and still fail: a follower's read takes up to three round trips, and starts over after an election timeout.
-// So each member measures its distance to the others, and warns if the timeouts do not allow for it.
+// So each member measures its distance to the voters, and warns if the timeouts do not allow for it.
 
 const (
-	// distanceInterval is the pause between two measurements of all members.
+	// distanceInterval is the pause between two measurements of all voters.
 	distanceInterval = 10 * time.Second
-	// pings is how many round trips in a row must be too long before a member counts as too far away.
+	// pings is how many round trips in a row must be too long before a voter counts as too far away.
 	pings = 9
+	// pingedLearners is how many learners a member pings in each interval. If it pinged all, 200 members
+	// would open 4,000 connections per second.
+	pingedLearners = 2
 	// nearby is the longest round trip that never causes a warning.
 	nearby = 30 * time.Millisecond
 	// syncTime is the time that TimeoutAdvice allows for a disk sync.
@@ -52,33 +55,44 @@ func (s *Server) watchDistances(ctx context.Context) {
 			s.log.Warn(problem+"; elections and reads on followers can fail until all nodes have longer timeouts",
 				"heartbeat-interval", heartbeat.String(), "election-timeout", election.String())
 		}
+		s.pingLearners(ctx)
 	}
 }
 
-// farthestVoter returns the most distant voter if it is too far away, or else nil. It pings the learners, too,
-// which keeps [rpc.Transport.RoundTrip] up to date.
+// pingLearners pings a few learners, so that [rpc.Transport.RoundTrip] allows for distant ones.
+func (s *Server) pingLearners(ctx context.Context) {
+	configuration, _ := s.configuration()
+	alive := s.aliveInGossip()
+	learners := slices.DeleteFunc(configuration.Learners(), func(id raft.NodeID) bool { return id == s.cfg.ID || !alive[id] })
+	for _, id := range pickRandom(learners, pingedLearners) {
+		_, _ = s.Transport.Ping(ctx, id) // the transport records the result
+	}
+}
+
+// farthestVoter returns the most distant voter if it is too far away, or else nil.
 func (s *Server) farthestVoter(ctx context.Context) (farthest *distance) {
 	configuration, _ := s.configuration()
 	distances := make([]distance, len(configuration.Members))
+	alive := s.aliveInGossip()
 	var all sync.WaitGroup
 	for i, m := range configuration.Members {
-		if m.ID != s.cfg.ID {
-			all.Go(func() { distances[i] = s.measure(ctx, m.ID) })
+		if m.ID != s.cfg.ID && configuration.IsVoter(m.ID) {
+			all.Go(func() { distances[i] = s.measure(ctx, m.ID, alive[m.ID]) })
 		}
 	}
 	all.Wait()
 	for _, d := range distances {
-		if d.roundTrip > 0 && configuration.IsVoter(d.to) && (farthest == nil || d.roundTrip > farthest.roundTrip) {
+		if d.roundTrip > 0 && (farthest == nil || d.roundTrip > farthest.roundTrip) {
 			farthest = &d
 		}
 	}
 	return farthest
 }
 
-// measure returns the distance of a member, with a zero roundTrip unless it is too far away. If that is unclear,
+// measure returns the distance of a voter, with a zero roundTrip unless it is too far away. If that is unclear,
 // the last finding stands, so that the warning does not come and go.
-func (s *Server) measure(ctx context.Context, id raft.NodeID) distance {
-	if s.isAliveInGossip(id) {
+func (s *Server) measure(ctx context.Context, id raft.NodeID, alive bool) distance {
+	if alive {
 		ping := func() (time.Duration, error) { return s.Transport.Ping(ctx, id) }
 		if roundTrip, certain := roundTripAbove(max(s.cfg.Node.Election/5, nearby), ping); certain {
 			return distance{id, roundTrip}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,7 +34,7 @@ func (s inbound) Admission(peer rpc.Identity) rpc.Admission {
 	member, known := configuration.Member(peer.Node)
 	switch {
 	case !committed:
-		return rpc.Admission{Status: rpc.AdmissionPending, Message: "another membership change is in progress"}
+		return rpc.Admission{Status: rpc.AdmissionPending, Message: changeInProgress}
 	case configuration.Excludes(peer.Node, peer.Instance):
 		return rpc.Admission{Status: rpc.AdmissionRemoved, Message: removedMessage(peer.Node)}
 	case known && member.Instance != peer.Instance:
@@ -56,8 +57,14 @@ func (m *member) autopilotNote(peer rpc.Identity) string {
 	return notAddedYet
 }
 
-// notAddedYet is the answer of a member that knows no reason. Usually only the leader knows one.
-const notAddedYet = "the leader has not added this node yet"
+// The answers of a member that knows no lasting reason. Usually only the leader knows one.
+const (
+	notAddedYet      = "the leader has not added this node yet"
+	changeInProgress = "another membership change is in progress"
+)
+
+// askedMembers is how many random members are asked in one round. Any of them can confirm a change.
+const askedMembers = 2
 
 // The pause between two rounds of requests grows from firstJoinPause to maxJoinRetryPause.
 // It is short at first, because the leader usually adds a new server as soon as it has asked.
@@ -69,8 +76,9 @@ const (
 
 // waitToJoin asks the members repeatedly until the cluster has added this server.
 func (s *Server) waitToJoin(ctx context.Context) {
+	var informant uint64
 	for pause := firstJoinPause; !s.joined.Load(); pause = min(pause*3/2, maxJoinRetryPause) {
-		if s.askMembers(ctx) {
+		if s.askMembers(ctx, &informant) {
 			s.announceJoined()
 			return
 		}
@@ -82,29 +90,38 @@ func (s *Server) waitToJoin(ctx context.Context) {
 	}
 }
 
-// askMembers asks one member after another. It returns true once a member has confirmed that
+// askMembers asks a few members. It returns true once a member has confirmed that
 // this server was added, and the log store has recorded the cluster ID.
-func (s *Server) askMembers(ctx context.Context) bool {
-	waiting, answered := ErrNoClusterFound, false
-	clusters := map[gossip.UUID]bool{}
-	for _, m := range s.Gossip.Members() {
-		if m.Status != gossip.StatusAlive || m.ClusterID == (gossip.UUID{}) || m.ID == uint64(s.cfg.ID) {
-			continue
+//
+// informant is the member that has given the most useful reason for the wait. It is asked in every round,
+// so that the reason does not change with the random choice of the others.
+func (s *Server) askMembers(ctx context.Context, informant *uint64) bool {
+	previous := *informant
+	waiting, best := ErrNoClusterFound, noReason
+	consider := func(from uint64, reason error, u usefulness) {
+		if u > best || u == best && from == previous {
+			waiting, best, *informant = reason, u, from
 		}
+	}
+	members := s.liveMembers()
+	others := pickRandom(slices.DeleteFunc(slices.Clone(members), func(m gossip.Member) bool { return m.ID == previous }), askedMembers)
+	clusters := map[gossip.UUID]bool{}
+	for _, m := range members {
 		clusters[m.ClusterID] = true
 		if len(clusters) > 1 {
 			s.setWaitingFor(errors.New("gossip shows two clusters with the same name, and this node cannot choose: give each its own cluster name"))
 			return false
 		}
+		if m.ID != previous && !slices.Contains(others, m) {
+			continue
+		}
 		answer, err := s.requestJoin(ctx, m)
 		refusal, refused := errors.AsType[*rpc.Refusal](err)
 		switch {
 		case refused:
-			waiting = fmt.Errorf("cannot connect to member node %d at %s: %s", m.ID, m.RPCAddr, refusal.Message)
-			continue
+			consider(m.ID, fmt.Errorf("cannot connect to member node %d at %s: %s", m.ID, m.RPCAddr, refusal.Message), connectionFailure)
 		case err != nil:
-			waiting = fmt.Errorf("member node %d does not respond at %s", m.ID, m.RPCAddr)
-			continue
+			consider(m.ID, fmt.Errorf("member node %d does not respond at %s", m.ID, m.RPCAddr), connectionFailure)
 		case answer.Status == rpc.AdmissionVoter && s.cfg.BootstrapExpect > 0:
 			// This server is an initial voter of the cluster: the coordinator writes the
 			// same first log entry as the other initial voters.
@@ -118,17 +135,36 @@ func (s *Server) askMembers(ctx context.Context) bool {
 		case answer.Status == rpc.AdmissionRemoved:
 			s.fail(&RemovedError{answer.Message})
 			return false
-		}
-		if !answered || answer.Message != notAddedYet {
-			waiting, answered = pendingError(answer.Message), true
+		case answer.Message == notAddedYet || answer.Message == changeInProgress:
+			consider(m.ID, errors.New(answer.Message), generalAnswer)
+		default:
+			consider(m.ID, pendingError(answer.Message), specificAnswer)
 		}
 	}
 	// If no member has responded and this server is bootstrapping, the coordinator describes
 	// better what it is waiting for.
-	if answered || s.cfg.BootstrapExpect == 0 {
+	if best >= generalAnswer || s.cfg.BootstrapExpect == 0 {
 		s.setWaitingFor(waiting)
 	}
 	return false
+}
+
+// usefulness orders the reasons for a wait by how much they tell an operator.
+type usefulness int
+
+const (
+	noReason usefulness = iota
+	connectionFailure
+	generalAnswer
+	specificAnswer
+)
+
+// liveMembers returns the other live nodes in gossip that belong to a cluster. Once this server
+// has a cluster, gossip hides the nodes of any other.
+func (s *Server) liveMembers() []gossip.Member {
+	return slices.DeleteFunc(s.Gossip.Members(), func(m gossip.Member) bool {
+		return m.Status != gossip.StatusAlive || m.ClusterID == (gossip.UUID{}) || m.ID == uint64(s.cfg.ID)
+	})
 }
 
 // waitForRemoval asks the members whether this server was removed, and returns the message of
@@ -138,10 +174,7 @@ func (s *Server) askMembers(ctx context.Context) bool {
 // for about ten seconds, and returns "" if no member confirms.
 func (s *Server) waitForRemoval(ctx context.Context) string {
 	for range 50 {
-		for _, m := range s.Gossip.Members() {
-			if m.Status != gossip.StatusAlive || m.ClusterID != s.clusterID() || m.ID == uint64(s.cfg.ID) {
-				continue
-			}
+		for _, m := range pickRandom(s.liveMembers(), askedMembers) {
 			if answer, err := s.requestJoin(ctx, m); err == nil && answer.Status == rpc.AdmissionRemoved {
 				return answer.Message
 			}
