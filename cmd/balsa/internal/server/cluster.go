@@ -314,6 +314,10 @@ func deadVoters(voters []raft.NodeID, members []wire.Member, unreachable map[uin
 // a node with the ID of a member but another data directory, the result contains both.
 func mergeMembers(status raft.Status, tick time.Duration, seen []gossip.Member) []wire.Member {
 	var members []wire.Member
+	position := make(map[raft.Member]int, len(seen))
+	for i, g := range seen {
+		position[raft.Member{ID: raft.NodeID(g.ID), Instance: raft.InstanceID(g.InstanceID)}] = i
+	}
 	configured := map[raft.InstanceID]bool{}
 	for _, c := range status.Configuration.Members {
 		m := wire.Member{
@@ -321,10 +325,7 @@ func mergeMembers(status raft.Status, tick time.Duration, seen []gossip.Member) 
 			Status: wire.StatusDead, Role: roleOf(c, status), StayLearner: c.StayLearner,
 		}
 		addProgress(&m, status, tick)
-		i := slices.IndexFunc(seen, func(g gossip.Member) bool {
-			return g.ID == uint64(c.ID) && raft.InstanceID(g.InstanceID) == c.Instance
-		})
-		if i >= 0 {
+		if i, ok := position[raft.Member{ID: c.ID, Instance: c.Instance}]; ok {
 			addGossip(&m, seen[i])
 		}
 		configured[c.Instance] = true

@@ -4,6 +4,8 @@ import (
 	"context"
 	"log/slog"
 	"time"
+
+	"balsa/api/wire"
 )
 
 const (
@@ -32,7 +34,9 @@ type readinessLog struct {
 func (s *server) watchReadiness(ctx context.Context) {
 	r := readinessLog{log: s.log, election: s.cfg.Election}
 	for {
-		if status, err := (clusterView{s}).Status(ctx); err == nil {
+		if r.ready && s.isInReadyState(ctx) {
+			r.observe(ctx, time.Now(), stateReady, "") // logs nothing
+		} else if status, err := (clusterView{s}).Status(ctx); err == nil {
 			r.observe(ctx, time.Now(), status.State, status.Message)
 		}
 		select {
@@ -41,6 +45,17 @@ func (s *server) watchReadiness(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// isInReadyState reports whether the status has stateReady, without the cost of listing hundreds of members.
+func (s *server) isInReadyState(ctx context.Context) bool {
+	m := s.member.Load()
+	if m == nil || s.diverged.Load() != nil || s.describeMissingFile() != "" {
+		return false
+	}
+	status, err := m.node.Status(ctx)
+	state, _ := describeState(status, wire.ClusterStatus{Receiving: addSnapshots(nil, m.node.Snapshots())}, nil, s.cfg.Election)
+	return err == nil && state == stateReady
 }
 
 // observe logs the state and the message of a [wire.ClusterStatus], if that is due.
