@@ -124,3 +124,32 @@ func TestOverviewNamesStalledDisk(t *testing.T) {
 	goal, want = reports("Writes work. If one of the two voters fails, they stop.", "Both voters are up to date.")
 	waitForOverview(t, goal, want, others...)
 }
+
+// A follower restarts behind a firewall that blocks its packets to the other follower. It catches up, but
+// the two could not elect a leader.
+func TestStatusDoesNotApproveRestartWhileFollowersAreCutOff(t *testing.T) {
+	level.Night(t)
+	c := prepareCluster(t, 3)
+	behindProxies(c)
+	c.bootstrap(3)
+	leader := c.waitForLeader()
+	followers := c.others(leader)
+	statusWait := func(limit string) ([]byte, error) {
+		command := exec.CommandContext(t.Context(), testcluster.Program(t), "status", "--endpoints", leader.API, "--wait", limit)
+		command.Env = append(os.Environ(), securityEnvironment()...)
+		return command.CombinedOutput()
+	}
+	followers[0].kill()
+	c.links.cut(followers[0], followers[1])
+	followers[0].start()
+	if out, err := statusWait("12s"); err == nil {
+		t.Errorf("behind the firewall:\n%s", out)
+	}
+	waitForOverview(t, "a warning", func(o wire.Overview) bool {
+		return o.Severity == wire.SeverityAttention && o.FailuresTolerated == 0
+	}, leader)
+	c.links.heal()
+	if out, err := statusWait("1m"); err != nil {
+		t.Errorf("without the firewall: %v\n%s", err, out)
+	}
+}
