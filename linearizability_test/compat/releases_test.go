@@ -20,6 +20,7 @@ var releases = []release{
 	{commit: "e68a2cf200a4e6feaee09ad359cd80ed0062ed1a"},
 	{commit: "8c4312788ac7500f935a273c9eef89dce1022963"},
 	{commit: "16fe39fd18e5a84502d1a9db2d34831d2d8b30ba"},
+	{commit: "98f9eeecc9b7ae27f6ab05f9a7a47b2148b755ec"},
 }
 
 // withVersion2 is the release that knows state version 2, and whose locks have no queue.
