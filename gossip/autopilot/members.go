@@ -9,16 +9,22 @@ import (
 
 // The rules about members.
 
-// maxNewLearners is how many learners may have acknowledged nothing yet when another
-// node is added. It keeps the leader from sending the whole state to many new nodes at
-// once. It also limits the damage if an attacker invents nodes in gossip: they never
-// answer.
+// maxNewLearners is how many learners may be new when another node is added. It keeps
+// the leader from sending the whole state to many nodes at once. It also slows down an
+// attacker who invents nodes in gossip: they never answer.
 const maxNewLearners = 5
+
+// isNew reports whether a learner is still waiting for its first entries. A match index of 0
+// alone does not show that, because each leader starts with 0 for all members, and keeps it
+// for those that are down.
+func (d *planner) isNew(s *server) bool {
+	return s.match == 0 && s.alive() && (s.addedInTerm || s.silent <= d.cfg.Silence)
+}
 
 // admit proposes to add nodes that gossip shows, as learners. They get a vote only
 // after they have proved to Raft that they have the log.
 func (d *planner) admit() {
-	newLearners := len(slices.DeleteFunc(d.learners(), func(s *server) bool { return s.match > 0 }))
+	newLearners := len(slices.DeleteFunc(d.learners(), func(s *server) bool { return !d.isNew(s) }))
 	for _, s := range d.servers {
 		switch {
 		case s.member != nil || d.mustNotAdd(s):

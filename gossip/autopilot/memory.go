@@ -28,6 +28,8 @@ type history struct {
 	healthySince, absentSince, leftSince, addressSince time.Time
 
 	address string
+	// wasOutside means that the node was not a member when this leader first saw it.
+	wasOutside bool
 	// awaited means that a removal has waited for this node to get a vote: see remove.go.
 	awaited bool
 	// logged lists the topics that were already logged for the node. topic is the current one.
@@ -68,7 +70,7 @@ func (m *memory) observe(cfg Config, w clusterState, servers []*server) {
 	for _, s := range servers {
 		h := m.servers[s.identity]
 		if h == nil {
-			h = &history{logged: make(map[string]bool)}
+			h = &history{wasOutside: s.member == nil, logged: make(map[string]bool)}
 		}
 		histories[s.identity] = h
 		s.healthy = s.member != nil && (s.self || m.inContact(cfg, w, s))
@@ -78,6 +80,7 @@ func (m *memory) observe(cfg Config, w clusterState, servers []*server) {
 }
 
 func (h *history) observe(now time.Time, s *server) {
+	s.addedInTerm = h.wasOutside && s.member != nil
 	h.awaited = h.awaited && !s.votes()
 	if s.alive() && s.seen.RPCAddr != h.address {
 		h.address, h.addressSince = s.seen.RPCAddr, time.Time{}

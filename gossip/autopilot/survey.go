@@ -46,6 +46,8 @@ type server struct {
 
 	// Set by memory.observe:
 
+	// addedInTerm reports whether the node has become a member under this leader.
+	addedInTerm bool
 	// healthy reports whether the member is in contact and has nearly all committed
 	// entries. Gossip does not influence it, because it decides about majorities.
 	healthy bool
