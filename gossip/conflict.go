@@ -3,6 +3,7 @@ package gossip
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"time"
@@ -91,6 +92,21 @@ func (v *view) dropResolved(addr string) {
 	delete(v.conflicts, conflictKey{ConflictKey, ""})
 }
 
+// dropIDConflicts deletes the conflicts about the ID of a run that is gone, unless several others still
+// claim it. A conflict about a member's copy remains, because the copy stops by itself, before an operator
+// could notice it.
+func (v *view) dropIDConflicts(gone *record) {
+	claims := 0
+	for _, r := range v.runs {
+		if r.alive && r.id == gone.id {
+			claims++
+		}
+	}
+	maps.DeleteFunc(v.conflicts, func(_ conflictKey, c *Conflict) bool {
+		return claims < 2 && c.ID == gone.id && (c.Kind == ConflictID || c.Kind == ConflictInstance && v.seenCluster == UUID{})
+	})
+}
+
 // recordConflict records that a conflict was seen now.
 func (v *view) recordConflict(c Conflict) {
 	now := time.Now()
@@ -112,7 +128,7 @@ func (v *view) recordConflict(c Conflict) {
 func (v *view) recordIDConflict(older, newer *record) {
 	c := Conflict{Kind: ConflictID, ID: older.id, Addr: newer.addr}
 	c.Message = fmt.Sprintf("two nodes claim ID %d: one at %s with data directory %s, one at %s with data directory %s; "+
-		"stop the wrong one, and start it with an ID that no node has used",
+		"stop the wrong one, and start it with an ID that no node has used and a new data directory",
 		older.id, older.addr, older.instance, newer.addr, newer.instance)
 	if older.instance == newer.instance {
 		c.Kind = ConflictInstance

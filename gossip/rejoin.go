@@ -62,7 +62,7 @@ type seed struct {
 // joinSeed calls a seed, and logs why it cannot be reached until it is found. This is not
 // a warning: when nodes start together, the first attempts often fail.
 func (g *Gossip) joinSeed(ctx context.Context, s *seed) {
-	problem, err := g.callSeed(ctx, s.addr)
+	problem, err := g.callSeed(ctx, s.addr, g.view.isPresent)
 	s.found = s.found || err == nil
 	if s.found || problem == s.problem || ctx.Err() != nil {
 		return
@@ -71,14 +71,14 @@ func (g *Gossip) joinSeed(ctx context.Context, s *seed) {
 	g.log.Info("gossip: cannot reach seed; trying again every few seconds", "seed", s.addr, "problem", problem, "error", err)
 }
 
-// callSeed calls all addresses of a seed, except for those of nodes that are alive. One
-// address that works is enough.
-func (g *Gossip) callSeed(ctx context.Context, seed string) (problem string, err error) {
+// callSeed calls all addresses of a seed, except for those that skip selects. One address that
+// works or is skipped is enough.
+func (g *Gossip) callSeed(ctx context.Context, seed string, skip func(addr string) bool) (problem string, err error) {
 	addrs, err := g.resolveSeed(ctx, seed)
 	if err != nil {
 		return "unknown host", err
 	}
-	failed := g.join(ctx, slices.DeleteFunc(slices.Clone(addrs), g.view.isPresent))
+	failed := g.join(ctx, slices.DeleteFunc(slices.Clone(addrs), skip))
 	for _, addr := range addrs {
 		if err = failed[addr]; err == nil {
 			return "", nil
@@ -97,10 +97,12 @@ func (g *Gossip) CallSeeds(ctx context.Context) (unreached []string) {
 	if !g.isOpen() {
 		return unreached
 	}
+	// Call even the seeds that are listed as alive, because an entry may describe an earlier run at that address.
+	isOwn := func(addr string) bool { return addr == g.Self().GossipAddr }
 	var all sync.WaitGroup
 	for i, seed := range g.config.Seeds {
 		all.Go(func() {
-			if _, err := g.callSeed(ctx, seed); err == nil {
+			if _, err := g.callSeed(ctx, seed, isOwn); err == nil {
 				unreached[i] = ""
 			}
 		})

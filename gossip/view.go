@@ -36,6 +36,8 @@ type view struct {
 	// lastProbe is when it last received a probe or the answer to one, and probedSince when it first
 	// did after a silence.
 	probedSince, lastProbe time.Time
+	// seenCluster is the result of [Gossip.SeenCluster].
+	seenCluster UUID
 	// log is Config.Log.
 	log func() LogSummary
 	// calls counts the exchanges in progress that this node has begun.
@@ -90,7 +92,7 @@ func (v *view) setCluster(id UUID) {
 	v.own.cluster = id
 	v.runs[v.run].cluster = id
 	for _, r := range v.runs {
-		if v.isOtherCluster(r.meta) {
+		if r.alive && v.isOtherCluster(r.meta) { // after a recovery, the table still lists the old cluster's dead nodes
 			v.recordOtherCluster(r.addr, r.meta)
 		}
 	}
@@ -197,6 +199,7 @@ func (v *view) recordAlive(run, addr string, encoded []byte) {
 		m.cluster = r.cluster // no run leaves its cluster: the announcement is outdated
 	}
 	r.meta, r.addr = m, addr
+	v.seenCluster = cmp.Or(m.cluster, v.seenCluster)
 	if !v.isOtherCluster(m) {
 		v.dropResolved(addr)
 	}
@@ -209,6 +212,7 @@ func (v *view) recordGone(run string) {
 	defer v.mu.Unlock()
 	if r := v.runs[run]; r != nil && r.alive {
 		r.alive, r.since, r.reply = false, time.Now(), notAsked
+		v.dropIDConflicts(r)
 		v.changed()
 	}
 }

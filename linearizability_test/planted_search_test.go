@@ -63,8 +63,11 @@ var plantedForSearch = []plantedBug{
 	}},
 	{threeFounders, "not linearizable|belongs to cluster", mutants.Mutant{
 		Name: "new-nodes-found-second-cluster", File: "gossip/bootstrap/assess.go",
-		Old: `			a.bootstrapped = append(a.bootstrapped, s)`,
-		New: ``,
+		Old: `	switch {
+	case len(a.bootstrapped) > 0:`,
+		New: `	a = assessment{}
+	switch {
+	case len(a.bootstrapped) > 0:`,
 	}},
 	{oneFounder, "not linearizable", mutants.Mutant{
 		Name: "founder-restarts-alone", Source: "seaweedfs/seaweedfs#10880", File: "gossip/cluster/bootstrap.go",

@@ -32,18 +32,21 @@ type assessment struct {
 	// bootstrapped lists nodes that already belong to a cluster. Then no new cluster is
 	// created, but the existing one may be waiting for this node.
 	bootstrapped []Server
-	state        state
+	// cluster is one that this node has seen. Then no new cluster is created either, even if all
+	// of its members are gone.
+	cluster gossip.UUID
+	state   state
 }
 
 // assessGossip draws the conclusion for a node that wants to bootstrap a cluster of
-// expect nodes.
+// expect nodes. cluster is one that the node has seen, or zero.
 //
 // Nodes that expect no others are ignored: they were started to join an existing
 // cluster. So are nodes that are not alive, because a plan needs an answer from each of
 // its nodes.
-func assessGossip(self Server, expect int, members []gossip.Member, conflicts []gossip.Conflict) assessment {
-	var a assessment
-	var plan Plan
+func assessGossip(self Server, expect int, members []gossip.Member, conflicts []gossip.Conflict, cluster gossip.UUID) assessment {
+	a := assessment{cluster: cluster}
+	var plan, joining Plan
 	seen := make(map[uint64]bool)
 	for _, m := range members {
 		if m.Status != gossip.StatusAlive {
@@ -54,6 +57,7 @@ func assessGossip(self Server, expect int, members []gossip.Member, conflicts []
 		case m.ClusterID != gossip.UUID{} && m.ID != self.ID:
 			a.bootstrapped = append(a.bootstrapped, s)
 		case m.Expect == 0:
+			joining.Servers = append(joining.Servers, s)
 		case m.Expect != expect:
 			a.state = statef("cannot bootstrap: %s expects %d nodes, and this node %d; restart the nodes with the same number",
 				serverName(m.ID), m.Expect, expect)
@@ -63,6 +67,10 @@ func assessGossip(self Server, expect int, members []gossip.Member, conflicts []
 			plan.Servers = append(plan.Servers, s)
 			seen[m.ID] = true
 		}
+	}
+	if cluster != (gossip.UUID{}) {
+		a.state = statef("this node has seen cluster %s, so it creates no other; start, recover or restore that cluster. "+
+			"To start over with an empty cluster instead, stop all nodes first, and then start them with new data directories", cluster)
 	}
 	for _, c := range conflicts {
 		if c.Kind == gossip.ConflictID || c.Kind == gossip.ConflictInstance {
@@ -75,6 +83,9 @@ func assessGossip(self Server, expect int, members []gossip.Member, conflicts []
 	case len(a.bootstrapped) > 0:
 		a.state = statef("%s already belongs to a cluster", serverName(a.bootstrapped[0].ID))
 	case a.state != state{}:
+	case have < expect && have+len(joining.Servers) >= expect:
+		a.state = statef("cannot bootstrap: %d nodes must take part: have %d (%s); the others (%s) were started to join a cluster, "+
+			"so restart %d of them with the number of nodes to expect", expect, have, plan, joining, expect-have)
 	case have < expect:
 		a.state = statef("waiting for %d nodes to appear in gossip: have %d (%s); if this lasts, check that the others run, and that the nodes can reach each other", expect, have, plan)
 	case have > expect:

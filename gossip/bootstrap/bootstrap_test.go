@@ -204,14 +204,14 @@ func TestDuplicateIDPreventsPlan(t *testing.T) {
 		{ID: 1, Name: "n1", InstanceID: gossip.UUID{1}, RPCAddr: "a:1", Expect: 2, Status: gossip.StatusAlive},
 		{ID: 1, Name: "twin", InstanceID: gossip.UUID{2}, RPCAddr: "b:1", Expect: 2, Status: gossip.StatusAlive},
 	}
-	a := assessGossip(Server{ID: 1, InstanceID: gossip.UUID{1}}, 2, members, nil)
+	a := assessGossip(Server{ID: 1, InstanceID: gossip.UUID{1}}, 2, members, nil, gossip.UUID{})
 	if a.plan != nil || !strings.Contains(a.state.text, "two nodes claim ID 1") {
 		t.Errorf("concluded %+v", a)
 	}
 	// Gossip shows a node with the same ID and another data directory.
 	members = members[1:]
 	members[0].Expect = 1
-	a = assessGossip(Server{ID: 1, InstanceID: gossip.UUID{1}}, 1, members, nil)
+	a = assessGossip(Server{ID: 1, InstanceID: gossip.UUID{1}}, 1, members, nil, gossip.UUID{})
 	if a.plan != nil || !strings.Contains(a.state.text, "but not this node (n1) with its data directory") {
 		t.Errorf("concluded %+v", a)
 	}

@@ -12,6 +12,8 @@ import (
 )
 
 // View is the part of gossip that a [Coordinator] uses; [gossip.Gossip] implements it.
+// Another implementation should also have the methods [gossip.Gossip.CallSeeds] and
+// [gossip.Gossip.SeenCluster]. Without them, only a live member of a cluster prevents a second one.
 type View interface {
 	Members() []gossip.Member
 	Conflicts() []gossip.Conflict
@@ -66,6 +68,8 @@ type Coordinator struct {
 	self   Server // without an address, which is only in the plan
 	stop   context.CancelFunc
 	wg     sync.WaitGroup
+	// seedsAsked is closed by askSeeds.
+	seedsAsked chan struct{}
 
 	mu sync.Mutex
 	// agreedPlan is the only plan that this node agrees to, for itself and for others.
@@ -96,7 +100,7 @@ func Start(config Config) (*Coordinator, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	c := &Coordinator{
 		config: config, stop: stop, cluster: config.ClusterID, plan: config.Plan,
-		self: Server{ID: config.ID, InstanceID: config.InstanceID},
+		self: Server{ID: config.ID, InstanceID: config.InstanceID}, seedsAsked: make(chan struct{}),
 	}
 	switch {
 	case config.ClusterID != gossip.UUID{}:
@@ -125,7 +129,7 @@ func (c *Coordinator) Close() {
 func (c *Coordinator) State() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.agreedPlan != nil && c.plan == nil {
+	if c.agreedPlan != nil && c.plan == nil && c.seenCluster() == (gossip.UUID{}) { // a restart would forget that cluster
 		return fmt.Sprintf("%s (this node has agreed to bootstrap with %s; if that plan cannot succeed, restart this node to release it)", c.state, c.agreedPlan)
 	}
 	return c.state.String()
@@ -136,6 +140,10 @@ func (c *Coordinator) State() string {
 // this node; see the package comment.
 func (c *Coordinator) Answer(wanted gossip.UUID) []byte {
 	a := answer{id: c.self.ID, instance: c.self.InstanceID}
+	if c.assess().plan != nil {
+		c.awaitSeeds()
+	}
+	askedSeeds := c.hasAskedSeeds() // before the assessment, so that it includes their answers
 	seen := c.assess()
 
 	c.mu.Lock()
@@ -145,6 +153,8 @@ func (c *Coordinator) Answer(wanted gossip.UUID) []byte {
 		a.code, a.cluster, a.plan = answerBootstrapped, c.cluster, c.plan
 	case c.closed:
 		a.code, a.reason = answerNo, "it is stopping"
+	case seen.cluster != gossip.UUID{} && seen.cluster != wanted:
+		a.code, a.reason = answerNo, seen.state.text
 	case c.agreedPlan != nil && c.agreedPlan.ClusterID() == wanted:
 		// The agreement holds even if gossip has changed.
 		a.code, a.cluster = answerYes, wanted
@@ -152,6 +162,8 @@ func (c *Coordinator) Answer(wanted gossip.UUID) []byte {
 		a.code, a.reason = answerNo, fmt.Sprintf("it has agreed to bootstrap with %s; if that plan cannot succeed, restart it to release it", c.agreedPlan)
 	case seen.plan == nil:
 		a.code, a.reason = answerNo, seen.state.text
+	case !askedSeeds:
+		a.code, a.reason = answerNo, "it is still asking its seeds whether a cluster exists"
 	case seen.plan.ClusterID() != wanted:
 		a.code, a.reason = answerNo, fmt.Sprintf("it sees %s, but with other data directories or addresses than in the plan", seen.plan)
 	default:
@@ -166,7 +178,7 @@ func (c *Coordinator) assess() assessment {
 	if c.config.Expect == 0 {
 		return assessment{state: statef("this node was started to join a cluster, not to bootstrap one")}
 	}
-	return assessGossip(c.self, c.config.Expect, c.config.View.Members(), c.config.View.Conflicts())
+	return assessGossip(c.self, c.config.Expect, c.config.View.Members(), c.config.View.Conflicts(), c.seenCluster())
 }
 
 // agree binds this node to a plan. The caller must hold c.mu.
@@ -208,6 +220,13 @@ func (c *Coordinator) run(ctx context.Context) {
 // tryOnce makes one attempt and reports whether this node has bootstrapped.
 func (c *Coordinator) tryOnce(ctx context.Context) (bootstrapped bool) {
 	seen := c.assess()
+	if seen.plan != nil && !c.hasAskedSeeds() {
+		c.setState(statef("asking the seeds whether a cluster exists"))
+		if c.askSeeds(ctx); ctx.Err() != nil {
+			return false
+		}
+		seen = c.assess()
+	}
 	targets, question := seen.bootstrapped, gossip.UUID{}
 	if seen.plan != nil {
 		// This node must agree before it asks the others.
@@ -225,6 +244,9 @@ func (c *Coordinator) tryOnce(ctx context.Context) (bootstrapped bool) {
 	if d.plan == nil {
 		c.setState(d.state)
 		return false
+	}
+	if cluster := c.assess().cluster; seen.plan != nil && cluster != (gossip.UUID{}) && cluster != d.plan.ClusterID() {
+		return false // another cluster has appeared while this node was asking
 	}
 	if !c.agreeOn(*d.plan) {
 		c.setState(statef("cluster %s was bootstrapped with %s, but this node has agreed to another plan; restart this node to let it join", d.plan.ClusterID(), d.plan))

@@ -12,6 +12,17 @@
 // A timeout counts as a no. So does an error, a malformed answer, or an answer from
 // another node than the plan names.
 //
+// # An existing cluster
+//
+// Nodes that have lost their disks look like new ones. If they created a second cluster,
+// its clients would find their data gone. So until a node has asked its seeds, and once it
+// has seen a cluster, it neither proposes a new plan nor agrees to one. It can still join
+// that cluster, or complete the plan from which the cluster was bootstrapped.
+//
+// This rule has two limits. A node forgets the cluster when it restarts, which lets an
+// operator start over. And a seed that does not answer delays the bootstrap by only a few
+// seconds, because that seed may never have run.
+//
 // # Agreement is binding
 //
 // Gossip is not consensus: nodes see different sets of nodes, and the sets change.
@@ -78,6 +89,7 @@
 //	plan.go         the plan and its ID
 //	answer.go       the answers that nodes send each other, and their encoding
 //	assess.go       what follows from gossip alone
+//	seeds.go        looking for an existing cluster
 //	decide.go       what follows from the answers
 //	coordinator.go  the binding agreement, and the loop that runs it all
 package bootstrap

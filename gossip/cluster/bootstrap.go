@@ -44,17 +44,40 @@ func (s *Server) planAlone() (plan bootstrap.Plan, alone bool) {
 }
 
 // bootstrapAlone bootstraps a new single-node cluster, if the log is empty and the settings ask for one.
-func (s *Server) bootstrapAlone() error {
+// If the seeds lead to a cluster, the server waits to join that one instead.
+func (s *Server) bootstrapAlone(ctx context.Context) error {
 	plan, alone := s.planAlone()
 	if !alone {
 		return nil
 	}
+	if len(s.cfg.Seeds) > 0 {
+		if err := s.askSeeds(ctx); err != nil {
+			return fmt.Errorf("no cluster was created, because this node was still asking its seeds whether one exists: %w", err)
+		}
+		if s.Gossip.SeenCluster() != (gossip.UUID{}) {
+			return nil
+		}
+	}
 	if err := s.bootstrap(plan); err != nil {
 		return err
 	}
+	s.Gossip.SetClusterID(plan.ClusterID())
 	s.bootstrappedAlone = true
 	s.log.Info("bootstrapped a new single-node cluster", "cluster", plan.ClusterID().String())
 	return nil
+}
+
+// askSeeds returns when each seed has answered or failed once. Its only error is that of ctx.
+func (s *Server) askSeeds(ctx context.Context) error {
+	for s.Gossip.Self().GossipAddr == "" { // gossip opens its port only when this node's host name resolves
+		if !sleepAbout(ctx, seedPause) {
+			return ctx.Err()
+		}
+	}
+	asking, cancel := context.WithTimeout(ctx, seedWait)
+	defer cancel()
+	s.Gossip.CallSeeds(asking) // gossip logs the seeds that it cannot reach
+	return ctx.Err()
 }
 
 // bootstrap writes the first log entry of the cluster that the plan describes, and marks

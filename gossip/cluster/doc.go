@@ -12,7 +12,7 @@
 //     settings say.
 //   - If it is empty, and there are neither seeds nor BootstrapExpect, the server bootstraps
 //     a new single-node cluster. With BootstrapExpect, it bootstraps a cluster of that many
-//     nodes.
+//     nodes. But if it finds an existing cluster first, it waits to join instead.
 //   - If it is empty, and there are only seeds, the server waits to join. It never creates a
 //     cluster: an unreachable cluster looks the same as one that does not exist.
 //
@@ -28,7 +28,7 @@
 //	config.go     the settings; advice.go names them in errors
 //	server.go     starting and stopping gossip and the transport
 //	bootstrap.go  creating a cluster; initial_state.go and founders.go are a replica's part
-//	join.go       joining an existing cluster
+//	join.go       joining an existing cluster; waiting.go tells operators what delays that
 //	member.go     the Raft node and the autopilot, once this server belongs to a cluster
 //	peers.go      messages and requests from other nodes
 //	              connections.go connects voters in advance; distance.go measures round trips

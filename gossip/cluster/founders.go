@@ -120,7 +120,7 @@ func (r *Replica) explainMissingState(err error) error {
 	}
 	return describedError{err, "there is no leader, and this node waits for the cluster's initial state, which one founder must send: " +
 		"check that all founders run. If one has lost its data, ask each of the others. If all of them wait for the initial state, " +
-		"nothing was committed. Only then, empty all data directories and start again"}
+		"nothing was committed. Only then, stop all nodes, empty all data directories and start again"}
 }
 
 // dropInitialState is called before a server joins a cluster that it has not bootstrapped.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"balsa/gossip"
@@ -97,7 +96,7 @@ func (s *Server) waitToJoin(ctx context.Context) {
 // so that the reason does not change with the random choice of the others.
 func (s *Server) askMembers(ctx context.Context, informant *uint64) bool {
 	previous := *informant
-	waiting, best := ErrNoClusterFound, noReason
+	waiting, best := s.noMemberFound(), noReason
 	consider := func(from uint64, reason error, u usefulness) {
 		if u > best || u == best && from == previous {
 			waiting, best, *informant = reason, u, from
@@ -122,9 +121,7 @@ func (s *Server) askMembers(ctx context.Context, informant *uint64) bool {
 			consider(m.ID, fmt.Errorf("cannot connect to member node %d at %s: %s", m.ID, m.RPCAddr, refusal.Message), connectionFailure)
 		case err != nil:
 			consider(m.ID, fmt.Errorf("member node %d does not respond at %s", m.ID, m.RPCAddr), connectionFailure)
-		case answer.Status == rpc.AdmissionVoter && s.cfg.BootstrapExpect > 0:
-			// This server is an initial voter of the cluster: the coordinator writes the
-			// same first log entry as the other initial voters.
+		case answer.Status == rpc.AdmissionVoter && s.cfg.BootstrapExpect > 0 && s.awaitBootstrap(ctx):
 			return false
 		case answer.Status == rpc.AdmissionVoter || answer.Status == rpc.AdmissionLearner:
 			err := s.joinCluster(m.ClusterID)
@@ -145,6 +142,8 @@ func (s *Server) askMembers(ctx context.Context, informant *uint64) bool {
 	// better what it is waiting for.
 	if best >= generalAnswer || s.cfg.BootstrapExpect == 0 {
 		s.setWaitingFor(waiting)
+	} else {
+		s.waitingFor.Store(nil)
 	}
 	return false
 }
@@ -188,6 +187,22 @@ func (s *Server) waitForRemoval(ctx context.Context) string {
 	return ""
 }
 
+// bootstrapWait is ample time for the coordinator to get a plan from a member.
+const bootstrapWait = 15 * time.Second
+
+// awaitBootstrap gives the coordinator of a late founder time to write the same first log entry as the other
+// founders. It returns false if the server should join with an empty log instead: the members no longer know
+// the plan once they have changed the configuration and compacted their logs.
+func (s *Server) awaitBootstrap(ctx context.Context) (done bool) {
+	select {
+	case <-s.ready:
+	case <-ctx.Done():
+	case <-time.After(bootstrapWait):
+		return false
+	}
+	return true
+}
+
 // admissionTimeout is how long a member may take to answer.
 const admissionTimeout = 5 * time.Second
 
@@ -199,7 +214,7 @@ func (s *Server) requestJoin(ctx context.Context, m gossip.Member) (rpc.Admissio
 	ctx, cancel := context.WithTimeout(ctx, admissionTimeout)
 	defer cancel()
 	failed := errNoAnswer
-	for _, addr := range s.Gossip.Addresses(m.ID, m.InstanceID) {
+	for _, addr := range s.AddressesOf(raft.Member{ID: raft.NodeID(m.ID), Instance: raft.InstanceID(m.InstanceID), Address: m.RPCAddr}) {
 		answer, peer, err := s.Transport.AskAdmission(ctx, addr)
 		if err == nil && peer.Node == raft.NodeID(m.ID) && peer.Cluster == m.ClusterID && answer.Status != rpc.AdmissionUnknown {
 			return answer, nil
@@ -220,43 +235,4 @@ func (s *Server) joinCluster(cluster gossip.UUID) error {
 	s.joined.Store(true)
 	s.Gossip.SetClusterID(cluster)
 	return s.startCoordinator() // from now on, it only answers
-}
-
-// setWaitingFor records what this server is waiting for, and logs every change.
-func (s *Server) setWaitingFor(what error) {
-	if old := s.waitingFor.Swap(&what); old == nil || (*old).Error() != what.Error() {
-		s.log.Info("waiting to be added to a cluster: " + what.Error())
-	}
-}
-
-// Reasons of [Server.NotJoined].
-var (
-	// ErrNoClusterFound means that gossip has not found enough other nodes to join or to bootstrap a cluster.
-	ErrNoClusterFound = errors.New("no cluster member found yet")
-	// ErrIDInUse means that the cluster has a member with the ID of this node and another data directory.
-	ErrIDInUse = errors.New("the ID belongs to a member with another data directory")
-)
-
-// NotJoined describes what this server is waiting for before its Raft node can start. It never returns nil.
-func (s *Server) NotJoined() error {
-	coordinator, reason := s.coordinator.Load(), s.waitingFor.Load()
-	switch {
-	case s.joined.Load() || coordinator == nil:
-		return errors.New("starting")
-	case reason != nil:
-		return fmt.Errorf("waiting to be added to a cluster: %w", *reason)
-	case s.cfg.BootstrapExpect == 0:
-		return fmt.Errorf("waiting to be added to a cluster: %w", ErrNoClusterFound)
-	case len(s.Gossip.Members()) < s.cfg.BootstrapExpect:
-		return describedError{ErrNoClusterFound, coordinator.State()}
-	}
-	return errors.New(coordinator.State())
-}
-
-// pendingError returns the reason that a member gives for not adding this server.
-func pendingError(message string) error {
-	if strings.Contains(message, idInUse) {
-		return describedError{ErrIDInUse, message}
-	}
-	return errors.New(message)
 }

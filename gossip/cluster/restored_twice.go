@@ -45,7 +45,7 @@ func hasNeverServed(log raft.LogState) bool {
 }
 
 const (
-	// seedWait is how long a restored node waits for seeds that do not answer. They may be starting
+	// seedWait is how long a node waits for seeds that do not answer. They may be starting
 	// at the same moment. It must not wait forever: usually, they start only after this node.
 	seedWait  = 5 * time.Second
 	seedPause = 250 * time.Millisecond

@@ -29,9 +29,14 @@ func inMemory(cfg Config) Config { return onNetwork(network, cfg) }
 
 func onNetwork(network *memnet.Network, cfg Config) Config {
 	n := hosts.Add(1)
-	host := fmt.Sprintf("127.%d.%d.%d", byte(n>>16), byte(n>>8), byte(n))
-	port := network.Listen(host + ":21001")
+	return onHost(network, fmt.Sprintf("127.%d.%d.%d", byte(n>>16), byte(n>>8), byte(n)), cfg)
+}
+
+const rpcPort, gossipPort = ":21001", ":20001"
+
+func onHost(network *memnet.Network, host string, cfg Config) Config {
+	port := network.Listen(host + rpcPort)
 	cfg.RPCAddr, cfg.RPC.Listener, cfg.RPC.Dial = "", port, port.Dial
-	cfg.Gossip.Transport = network.Listen(host + ":20001")
+	cfg.Gossip.Transport = network.Listen(host + gossipPort)
 	return cfg
 }

@@ -2,9 +2,24 @@ package memnet
 
 import (
 	"bytes"
+	"cmp"
 	"net"
 	"time"
 )
+
+// SetRoundTrip changes the round-trip time of the link between two addresses. That also affects its open
+// connections, unless they were opened without any delay.
+func (n *Network) SetRoundTrip(a, b string, roundTrip time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.roundTrips[[2]string{a, b}], n.roundTrips[[2]string{b, a}] = roundTrip, roundTrip
+}
+
+func (n *Network) roundTrip(from, to string) time.Duration {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return cmp.Or(n.roundTrips[[2]string{from, to}], n.RoundTrip)
+}
 
 // maxSegments is how many writes can be on their way in one direction. A writer should never have to wait:
 // it may hold a mutex, and virtual time does not advance while a goroutine waits for one.
@@ -16,10 +31,10 @@ type segment struct {
 	arrival time.Time
 }
 
-// pipe returns the two ends of a connection between two addresses. If the network has a delay, goroutines
+// pipe returns the two ends of a connection between two addresses. If the link has a delay, goroutines
 // carry the data. They end soon after both ends are closed.
 func (n *Network) pipe(from, to string) (dialed, accepted net.Conn) {
-	if n.RoundTrip == 0 {
+	if n.roundTrip(from, to) == 0 {
 		return net.Pipe()
 	}
 	dialed, near := net.Pipe()
@@ -37,7 +52,7 @@ func (n *Network) carry(from, to string, source, destination net.Conn) {
 		buffer := make([]byte, 64<<10)
 		for {
 			size, err := source.Read(buffer)
-			arrival := time.Now().Add(n.RoundTrip / 2)
+			arrival := time.Now().Add(n.roundTrip(from, to) / 2)
 			if err != nil {
 				segments <- segment{nil, arrival}
 				return

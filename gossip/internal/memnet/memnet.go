@@ -16,17 +16,21 @@ import (
 // Network connects nodes inside one process, so that tests can run in a synctest
 // bubble, where hours pass in milliseconds. Links can be cut.
 type Network struct {
-	// RoundTrip is the round-trip time of every link. Set it before the first use.
+	// RoundTrip is the round-trip time of every link that has none from SetRoundTrip. Set it before the first use.
 	RoundTrip time.Duration
 
-	mu        sync.Mutex
-	endpoints map[string]*Endpoint // by address
-	cut       func(a, b string) bool
+	mu         sync.Mutex
+	endpoints  map[string]*Endpoint // by address
+	cut        func(a, b string) bool
+	roundTrips map[[2]string]time.Duration // by the addresses at both ends
 }
 
 // New returns a network without cut links.
 func New() *Network {
-	return &Network{endpoints: make(map[string]*Endpoint), cut: func(a, b string) bool { return false }}
+	return &Network{
+		endpoints: make(map[string]*Endpoint), roundTrips: make(map[[2]string]time.Duration),
+		cut: func(a, b string) bool { return false },
+	}
 }
 
 // setCut sets the function that reports which links are cut.
@@ -87,7 +91,7 @@ func (e *Endpoint) WriteTo(b []byte, addr string) (time.Time, error) {
 	if to == nil || cut {
 		return now, nil
 	}
-	delay := e.network.RoundTrip / 2
+	delay := e.network.roundTrip(e.addr.String(), addr) / 2
 	packet := &memberlist.Packet{Buf: slices.Clone(b), From: net.UDPAddrFromAddrPort(e.addr), Timestamp: now.Add(delay)}
 	deliver := func() {
 		select {
@@ -119,9 +123,9 @@ func (e *Endpoint) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if to == nil {
 		return nil, fmt.Errorf("dial %s: connection refused", addr)
 	}
-	if e.network.RoundTrip > 0 {
+	if roundTrip := e.network.roundTrip(e.addr.String(), addr); roundTrip > 0 {
 		select {
-		case <-time.After(e.network.RoundTrip): // TCP's handshake
+		case <-time.After(roundTrip): // TCP's handshake
 		case <-ctx.Done():
 			return nil, fmt.Errorf("dial %s: timeout", addr)
 		}
