@@ -70,7 +70,6 @@ const askedMembers = 2
 const (
 	firstJoinPause    = 25 * time.Millisecond
 	maxJoinRetryPause = time.Second
-	removalPause      = 200 * time.Millisecond
 )
 
 // waitToJoin asks the members repeatedly until the cluster has added this server.
@@ -164,27 +163,6 @@ func (s *Server) liveMembers() []gossip.Member {
 	return slices.DeleteFunc(s.Gossip.Members(), func(m gossip.Member) bool {
 		return m.Status != gossip.StatusAlive || m.ClusterID == (gossip.UUID{}) || m.ID == uint64(s.cfg.ID)
 	})
-}
-
-// waitForRemoval asks the members whether this server was removed, and returns the message of
-// the first member that confirms it. One confirmation is enough: it refers to a committed
-// change, and a removed data directory is never admitted again. A denial proves nothing,
-// because that member may not know of the change yet. So waitForRemoval repeats the question
-// for about ten seconds, and returns "" if no member confirms.
-func (s *Server) waitForRemoval(ctx context.Context) string {
-	for range 50 {
-		for _, m := range pickRandom(s.liveMembers(), askedMembers) {
-			if answer, err := s.requestJoin(ctx, m); err == nil && answer.Status == rpc.AdmissionRemoved {
-				return answer.Message
-			}
-		}
-		select {
-		case <-ctx.Done():
-			return ""
-		case <-time.After(removalPause):
-		}
-	}
-	return ""
 }
 
 // bootstrapWait is ample time for the coordinator to get a plan from a member.

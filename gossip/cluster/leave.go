@@ -4,14 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"slices"
 	"time"
 
-	"balsa/gossip"
 	"balsa/raft"
 	"balsa/raft/node"
-	"balsa/rpc"
 )
 
 // RemovedError means that the cluster has removed this node. Its data directory cannot be used again.
@@ -83,56 +79,6 @@ func (s *Server) Leave(ctx context.Context, remove func() error) error {
 	}
 	s.left.Store(true)
 	return nil
-}
-
-// leaderlessInterval is the time between two calls of askIfLeaderless.
-const leaderlessInterval = 2 * time.Second
-
-// stopIfRemoved stops this server when a member confirms that it was removed. A rejected connection
-// alone is not enough evidence.
-func (s *Server) stopIfRemoved(ctx context.Context) {
-	for {
-		var reason string
-		select {
-		case <-s.rejected:
-			reason = s.waitForRemoval(ctx)
-		case <-afterAbout(leaderlessInterval):
-			reason = s.askIfLeaderless(ctx)
-		case <-ctx.Done():
-			return
-		}
-		if reason != "" {
-			s.markRemoved()
-			if s.leaving.Load() == 0 { // a server that leaves at its own request ends without an error
-				s.fail(&RemovedError{reason})
-			}
-		}
-	}
-}
-
-// askIfLeaderless asks one random member whether this server was removed, unless the server has a leader.
-// It returns the member's confirmation, or "". A learner that was removed while it was away would not find
-// out otherwise: no leader calls it, and it starts no election, so no connection is ever rejected.
-func (s *Server) askIfLeaderless(ctx context.Context) string {
-	if m := s.member.Load(); m == nil || m.node.Leader() != raft.None {
-		return ""
-	}
-	// Use both sources: the configuration may be outdated, and gossip finds nobody without a working seed.
-	members := slices.DeleteFunc(s.Gossip.Members(), func(m gossip.Member) bool { return m.Status != gossip.StatusAlive })
-	configuration, _ := s.configuration()
-	for _, m := range configuration.Members {
-		if m.Voter {
-			members = append(members, gossip.Member{ID: uint64(m.ID), InstanceID: gossip.UUID(m.Instance), ClusterID: s.clusterID(), RPCAddr: m.Address})
-		}
-	}
-	members = slices.DeleteFunc(members, func(m gossip.Member) bool { return m.ClusterID != s.clusterID() || m.ID == uint64(s.cfg.ID) })
-	if len(members) == 0 {
-		return ""
-	}
-	if answer, err := s.requestJoin(ctx, members[rand.IntN(len(members))]); err == nil && answer.Status == rpc.AdmissionRemoved {
-		return answer.Message
-	}
-	return ""
 }
 
 // StepDown makes another node the leader, if this one leads. Call it before Close. Otherwise the

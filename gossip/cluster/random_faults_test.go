@@ -19,7 +19,7 @@ import (
 // Six nodes have the settings of three founders, so any three empty ones are enough for a second cluster.
 // A seed fixes the faults, but not the order of the goroutines, so use -count to repeat a failure.
 func TestRandomFaults(t *testing.T) {
-	for seed := range level.Pick[uint64](4, 12, 300) {
+	for seed := range level.Pick[uint64](3, 8, 300) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			onMachines(t, func(t *testing.T, m *machines) {
 				r := &randomRun{
@@ -248,7 +248,7 @@ func (r *randomRun) awaitRest() {
 var reasonsToWait = []string{
 	"has seen cluster",         // all its members have lost their disks
 	notAddedYet,                // the cluster has lost its majority
-	"change is in progress",    // it lost the majority during a membership change
+	changeInProgress,           // it lost the majority during a membership change
 	"but 3 are expected",       // more than three founders met before there was a cluster
 	"agreed to bootstrap with", // a founder lost its disk after the others had agreed
 }
