@@ -62,7 +62,8 @@ directory is empty, two flags decide how the node starts:
   - With neither --bootstrap-expect nor --seed-gossip-addrs, it bootstraps a new
     single-node cluster.
   - With --bootstrap-expect N, it bootstraps a new cluster together with N-1 other
-    nodes, which it discovers through --seed-gossip-addrs.
+    nodes, which it discovers through --seed-gossip-addrs. If it discovers an
+    existing cluster, it waits to join that one instead.
   - With --seed-gossip-addrs only, it joins the existing cluster of those nodes and
     never creates one.
 
