@@ -32,6 +32,7 @@
 //	member.go     the Raft node and the autopilot, once this server belongs to a cluster
 //	peers.go      messages and requests from other nodes
 //	              connections.go connects voters in advance; distance.go measures round trips
+//	              random.go picks the few members that a node contacts in each round
 //	leave.go      leaving the cluster, and removing a member from it; removed.go stops a removed node
 //	copied.go     stopping a copy of another node; restored_twice.go stops a second restore
 //

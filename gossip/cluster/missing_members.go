@@ -12,7 +12,7 @@ import (
 const (
 	// missingInterval is the time between two rounds of findMissingMembers.
 	missingInterval = 2 * time.Second
-	// searchers is how many live nodes, on average, look for a missing member in each round. Gossip
+	// searchers is how many live nodes, on average, look for missing members in each round. Gossip
 	// tells the others. If hundreds asked, they would overload a member that was only slow.
 	searchers = 3
 )
@@ -25,18 +25,25 @@ const (
 // enough: it answers with its gossip address.
 func (s *Server) findMissingMembers(ctx context.Context) {
 	for {
-		configuration, _ := s.configuration()
-		alive := s.aliveInGossip()
-		for _, m := range configuration.Members {
-			if m.ID == s.cfg.ID || alive[m.ID] || rand.IntN(max(len(alive), searchers)) >= searchers {
-				continue
-			}
-			if r, err := s.askReport(ctx, m.ID); err == nil && r.GossipAddr != "" { // otherwise it is probably down
-				s.Gossip.Join(ctx, r.GossipAddr)
-				alive = s.aliveInGossip()
-			}
+		if alive := s.aliveInGossip(); rand.IntN(max(len(alive), searchers)) < searchers {
+			s.findOneMember(ctx, alive)
 		}
 		if !sleepAbout(ctx, missingInterval) {
+			return
+		}
+	}
+}
+
+// findOneMember stops at the first missing member that answers, because its table usually contains
+// the others. The order is random, in case a firewall blocks that member's gossip port.
+func (s *Server) findOneMember(ctx context.Context, alive map[raft.NodeID]bool) {
+	configuration, _ := s.configuration()
+	for _, m := range pickRandom(configuration.Members, len(configuration.Members)) {
+		if m.ID == s.cfg.ID || alive[m.ID] {
+			continue
+		}
+		if r, err := s.askReport(ctx, m.ID); err == nil && r.GossipAddr != "" { // otherwise it is probably down
+			s.Gossip.Join(ctx, r.GossipAddr)
 			return
 		}
 	}
