@@ -95,6 +95,11 @@ func (r *randomRun) injectFault() {
 		r.logf("empty the disks of %v", nodes)
 		r.loseDisk(nodes...)
 		r.startNodes(nodes)
+		if len(nodes) == 3 { // enough founders see the cluster, and then lose sight of it
+			r.pause(3 * noticeTime)
+			r.partition(nodes)
+			r.pause(3 * noticeTime)
+		}
 	case 6:
 		r.remove(nodes[0])
 	case 7:
