@@ -17,9 +17,8 @@ func (s *Server) connectVoters(ctx context.Context, n *node.Node) {
 	for {
 		changed := n.Changed() // before the configuration is read, so that no change is missed
 		if _, configuration := n.Configuration(); configuration.IsVoter(s.cfg.ID) {
-			alive := s.aliveInGossip()
 			for _, id := range configuration.Voters() {
-				if id != s.cfg.ID && alive[id] {
+				if id != s.cfg.ID { // even if gossip takes it for dead, because a failed attempt reveals a firewall
 					s.Transport.Connect(id)
 				}
 			}

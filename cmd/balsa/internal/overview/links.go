@@ -32,14 +32,12 @@ func (c *cluster) link(from, to *node) link {
 	switch {
 	case !isHealthyVoter(from) || !isHealthyVoter(to) || !from.responds:
 		return linkWorks
-	case from == c.self && !to.responds && to.failure == Unreachable:
+	case from == c.self && from != c.leader && !to.responds && to.failure == Unreachable:
 		return linkBroken // TCP takes half a minute to notice that on an idle connection
 	case !slices.Contains(from.report.UnconnectedVoters, to.ID):
 		return linkWorks
 	case c.isNewVoter(from) || c.isNewVoter(to):
 		return linkConnecting
-	case !from.report.seesAlive(to):
-		return linkWorks // voters dial only those that are alive in gossip, so the last attempt may be old
 	case from == c.self && to.responds:
 		return linkConnecting // this node has just connected to get the report, so the voter may have stopped since
 	}
@@ -61,13 +59,6 @@ func (c *cluster) isNewVoter(n *node) bool {
 		since = p.Since
 	}
 	return c.now-since < connectTime.Milliseconds()
-}
-
-// seesAlive reports whether n is alive according to the reporting node's gossip.
-func (r *Report) seesAlive(n *node) bool {
-	return slices.ContainsFunc(r.Members, func(m wire.Member) bool {
-		return m.InstanceID == n.InstanceID && m.Status == wire.StatusAlive
-	})
 }
 
 // withLink returns the nodes whose connection from or to n is in the given state.

@@ -33,7 +33,10 @@ func TestLinksBetweenVoters(t *testing.T) {
 	}{
 		{"one direction", oneWay(3), 0, true, []uint64{1, 2}},
 		{"to the leader", threeVoters().reporting(2, unconnected(3)), 0, true, []uint64{2}},
-		{"only the request for a report has failed", noAnswer(Unreachable), 0, true, []uint64{2}},
+		{"gossip is blocked, too", threeVoters().reporting(1, func(r *Report) {
+			unconnected(2)(r)
+			r.Members[1].Status = wire.StatusDead
+		}), 0, true, []uint64{1, 2}},
 		{"two of five", oneWay(5), 1, true, []uint64{1, 2}},
 		{"two of five, and a third is dead", oneWay(5).fail(4, minute, Refused), 0, true, []uint64{1, 2, 4}},
 		{"one of five reaches only the leader", voters(5).reporting(2, unconnected(1, 3, 4)), 1, true, []uint64{1, 2, 3, 4}},
@@ -49,10 +52,7 @@ func TestLinksBetweenVoters(t *testing.T) {
 		{"a restarted voter has connected", threeVoters().reporting(2, restarted), 1, false, nil},
 		{"a busy voter answers late", noAnswer(Silent), 1, false, nil},
 		{"an old release does not dial again", threeVoters().reporting(2, func(r *Report) { r.Unreachable = []uint64{1} }), 1, false, nil},
-		{"a voter that is dead in gossip is not dialled", threeVoters().reporting(1, func(r *Report) {
-			unconnected(2)(r)
-			r.Members[1].Status = wire.StatusDead
-		}), 1, false, nil},
+		{"the leader's heartbeats arrive, and only its request for a report has failed", noAnswer(Unreachable), 1, false, nil},
 	} {
 		o := Build(tt.cluster.input(3))
 		var awaited []uint64
@@ -69,5 +69,8 @@ func TestLinksBetweenVoters(t *testing.T) {
 			t.Errorf("%s: tolerates %d and waits for %v, want %d, %v and %s:\n%s",
 				tt.name, o.FailuresTolerated, awaited, tt.tolerated, tt.awaited, severity, format(o))
 		}
+	}
+	if o := Build(noAnswer(Unreachable).input(1)); o.FailuresTolerated != 0 {
+		t.Errorf("a follower cannot ask the other one for its report:\n%s", format(o))
 	}
 }
