@@ -53,7 +53,7 @@ func (d delegate) NotifyPingComplete(*memberlist.Node, time.Duration, []byte) { 
 
 // LocalState returns the data that is added to a push/pull exchange.
 func (d delegate) LocalState(bool) []byte {
-	return encodeLeaves(slices.Concat([]string{d.view.encodeSeniority()}, d.view.encodeLogs(), d.view.leaves()))
+	return encodeLeaves(slices.Concat([]string{d.view.encodeSeniority()}, d.view.encodeLogs(), d.view.encodeSeenCluster(), d.view.leaves()))
 }
 
 // MergeRemoteState receives the LocalState of another node. Undecodable data is
@@ -62,6 +62,7 @@ func (d delegate) MergeRemoteState(b []byte, _ bool) {
 	if runs, err := decodeLeaves(b); err == nil {
 		d.view.applyLeaves(runs)
 		d.view.applySeniority(runs)
+		d.view.applySeenCluster(runs)
 	}
 }
 

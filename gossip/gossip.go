@@ -161,14 +161,6 @@ func (g *Gossip) Members() []Member { return g.view.list() }
 // GossipAddr contains the chosen one.
 func (g *Gossip) Self() Member { return g.view.self() }
 
-// SeenCluster returns the cluster ID that a node has most recently announced, or zero if none has
-// since Start. It remembers the cluster even if Members no longer lists any of its nodes.
-func (g *Gossip) SeenCluster() UUID {
-	g.view.mu.Lock()
-	defer g.view.mu.Unlock()
-	return g.view.seenCluster
-}
-
 // Conflicts returns the conflicts that were seen within the last two minutes, unless they are known
 // to be resolved. A lasting conflict stays in the list.
 func (g *Gossip) Conflicts() []Conflict { return g.view.listConflicts() }

@@ -94,6 +94,8 @@ func (g *Gossip) callSeed(ctx context.Context, seed string, skip func(addr strin
 // Afterwards, [Gossip.Members] and [Gossip.Conflicts] reflect the others.
 func (g *Gossip) CallSeeds(ctx context.Context) (unreached []string) {
 	unreached = slices.Clone(g.config.Seeds)
+	g.turn <- struct{}{} // waits for open, during which Self already reports the address
+	<-g.turn
 	if !g.isOpen() {
 		return unreached
 	}

@@ -85,7 +85,7 @@ func assessGossip(self Server, expect int, members []gossip.Member, conflicts []
 	case a.state != state{}:
 	case have < expect && have+len(joining.Servers) >= expect:
 		a.state = statef("cannot bootstrap: %d nodes must take part: have %d (%s); the others (%s) were started to join a cluster, "+
-			"so restart %d of them with the number of nodes to expect", expect, have, plan, joining, expect-have)
+			"so restart %d of them with the number of nodes to expect, unless other nodes are still to come", expect, have, plan, joining, expect-have)
 	case have < expect:
 		a.state = statef("waiting for %d nodes to appear in gossip: have %d (%s); if this lasts, check that the others run, and that the nodes can reach each other", expect, have, plan)
 	case have > expect:

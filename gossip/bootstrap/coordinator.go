@@ -129,7 +129,7 @@ func (c *Coordinator) Close() {
 func (c *Coordinator) State() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.agreedPlan != nil && c.plan == nil && c.seenCluster() == (gossip.UUID{}) { // a restart would forget that cluster
+	if c.agreedPlan != nil && c.plan == nil && c.seenCluster() == (gossip.UUID{}) { // otherwise, a restart is no remedy
 		return fmt.Sprintf("%s (this node has agreed to bootstrap with %s; if that plan cannot succeed, restart this node to release it)", c.state, c.agreedPlan)
 	}
 	return c.state.String()

@@ -19,7 +19,7 @@
 // has seen a cluster, it neither proposes a new plan nor agrees to one. It can still join
 // that cluster, or complete the plan from which the cluster was bootstrapped.
 //
-// This rule has two limits. A node forgets the cluster when it restarts, which lets an
+// This rule has two limits. The nodes forget the cluster if all of them stop, which lets an
 // operator start over. And a seed that does not answer delays the bootstrap by only a few
 // seconds, because that seed may never have run.
 //

@@ -99,20 +99,26 @@ func TestInterruptedFounderCreatesNoCluster(t *testing.T) {
 
 // Each new node replaces an old one in gossip, so in the end gossip lists no member of the cluster.
 func TestStartingOverNeedsAllNodesStopped(t *testing.T) {
-	onMachines(t, func(t *testing.T, m *machines) {
-		all := ids(1, 2, 3)
-		old := m.found(all, all...)
-		for _, id := range all {
-			m.loseDisk(id)
-			time.Sleep(15 * time.Second)
-			m.start(id)
-			time.Sleep(time.Second)
-		}
-		m.expectWaiting(all, old.String(), "stop all nodes first, and then start them with new data directories")
-		m.loseDisk(all...)
-		m.start(all...)
-		m.expect("", all...)
-	})
+	for _, founders := range [][]int{{1, 2, 3}, {3}} {
+		onMachines(t, func(t *testing.T, m *machines) {
+			all := ids(1, 2, 3)
+			m.install(all, 0, all...)
+			m.install(founders, len(founders), all...)
+			m.start(all...)
+			m.expect("", all...)
+			old := m.clusterOf(1)
+			for _, id := range all {
+				m.loseDisk(id)
+				time.Sleep(15 * time.Second)
+				m.start(id)
+				time.Sleep(time.Second)
+			}
+			m.expectWaiting(all, old.String(), "stop all nodes first", "with new data directories")
+			m.loseDisk(all...)
+			m.start(all...)
+			m.expect("", all...)
+		})
+	}
 }
 
 func TestCorrectedIDNoLongerBlocks(t *testing.T) {

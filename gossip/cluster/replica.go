@@ -53,8 +53,9 @@ var errClosed = errors.New("the replica was closed")
 // directory or from the leader replaces the content of m. The initial state is on disk before the cluster exists.
 // With one founder, it is there when Replicate returns; with several, by the time a Read succeeds.
 //
-// Replicate does not wait for other nodes, except that a single founder gives its seeds a few seconds to answer.
-// If they lead to a cluster, it joins that one. ctx applies only to this call. An error loses no data.
+// Replicate does not wait for other nodes, except that a single founder asks each of its seeds once, as soon as
+// its own host name resolves. That can take a few seconds. If the seeds lead to a cluster, the node joins that one.
+// ctx applies only to this call. An error loses no data.
 // If ctx ends during a method of m, that method continues, so do not use m again.
 func Replicate(ctx context.Context, cfg Config, m node.Machine) (*Replica, error) {
 	r := &Replica{started: make(chan struct{}), stopped: make(chan struct{}), failed: make(chan error, 1)}

@@ -56,7 +56,9 @@ func pendingError(message string) error {
 // noMemberFound returns the reason to wait if gossip shows no live member of a cluster.
 func (s *Server) noMemberFound() error {
 	if cluster := s.Gossip.SeenCluster(); cluster != (gossip.UUID{}) {
-		return describedError{ErrNoClusterFound, fmt.Sprintf("this node has seen cluster %s, but none of its members is alive in gossip now", cluster)}
+		// This is not an ErrNoClusterFound, because the advice for that error leads to a new cluster.
+		return fmt.Errorf("this node has seen cluster %s, but reaches none of its members now; start, recover or restore that cluster. "+
+			"To start over with an empty cluster instead, stop all nodes first, and then create it with new data directories", cluster)
 	}
 	if s.lacksFounders() {
 		return describedError{ErrTooFewFounders, "the other nodes are waiting for more nodes to bootstrap one with, but this node was started only to join"}
