@@ -32,12 +32,9 @@ func BenchmarkCluster(b *testing.B) {
 		}
 		nodes := testcluster.New(b, 200, "--heartbeat-interval", "200ms", "--election-timeout", "2s")
 		moveToLAN(nodes)
-		for _, n := range nodes {
-			n.Spawn = spawnWithFewerWakeups
-		}
 		// If many join at once, two cores answer gossip's probes too late. The nodes then spend all
 		// their time refuting reports of their death.
-		run(b, nodes, 5)
+		run(b, nodes, 10)
 	})
 }
 
@@ -110,12 +107,9 @@ func await(b *testing.B, holds condition, nodes ...*node) {
 	}
 }
 
-// awaitServing checks only a few nodes at a time, because all nodes sync each write to the same disk.
 func awaitServing(b *testing.B, nodes []*node) {
 	began := time.Now()
-	for some := range slices.Chunk(nodes, 10) {
-		await(b, serves, some...)
-	}
+	await(b, serves, nodes...)
 	b.Logf("%d nodes have served within %.0f s", len(nodes), time.Since(began).Seconds())
 }
 
