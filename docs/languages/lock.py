@@ -50,7 +50,7 @@ class Lease:
         # Renewals overlap, each on another node. With a timeout instead, a silent node
         # would use up the ttl, or a slow cluster would never respond in time.
         waiting = 0
-        while not self.closed.wait(self.seconds / 10) and not self.lost.is_set():
+        while not self.closed.wait(self.seconds / 10):
             if self.age() < 0.25:
                 waiting = 0
             elif self.age() < 0.85 or not self.token:
@@ -71,11 +71,16 @@ class Lease:
                 self.lose("its session has ended")
 
     def lose(self, reason: str) -> None:
-        if self.token and not self.closed.is_set() and not self.lost.is_set():
+        if self.token and not self.closed.is_set():
+            self.closed.set()  # the session is left to expire, because the cluster may be unreachable
             logging.getLogger(__name__).warning("the lock %r is lost: %s", self.name, reason)
             self.lost.set()
 
     def close(self) -> None:
+        if self.closed.is_set():
+            return
         self.closed.set()
-        if not self.lost.is_set():
+        try:
             self.session.close()  # deletes the key
+        except (Problem, OSError, HTTPException) as error:  # raising it could replace a KeyboardInterrupt
+            logging.getLogger(__name__).warning("the lock %r is left to expire: %s", self.name, error)

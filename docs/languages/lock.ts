@@ -67,7 +67,9 @@ async function openLease(name: string, seconds: number) {
     async close() {
       clearInterval(timer);
       closed.abort();
-      if (!lost.signal.aborted) await session.close(); // deletes the key
+      if (lost.signal.aborted) return;
+      // Closing the session deletes the key. Throwing here would replace the work's result or error.
+      await session.close().catch((error) => console.warn(`the lock ${JSON.stringify(name)} is left to expire: ${error}`));
     },
   };
 }
