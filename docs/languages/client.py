@@ -9,7 +9,7 @@ from urllib.error import HTTPError
 from urllib.parse import quote
 from urllib.request import ProxyHandler, Request, build_opener
 
-NODES = os.environ["NODES"].split(",")
+NODES = os.environ["NODES"].replace(",", " ").split()
 headers = {"Content-Type": "application/json"}
 if token := os.environ.get("BALSA_TOKEN"):
     headers["Authorization"] = f"Bearer {token}"

@@ -119,7 +119,8 @@ func TestTypeScript(t *testing.T) {
 // the leader twice.
 func checkPrograms(t *testing.T, c *cluster, run language) {
 	const want = "visits: 1\nwith the lock: true\ntoo late: false\napp/visits 1\napp/report done\n"
-	if got := output(t, c.with(c.urls, run("example"))); !strings.EqualFold(strings.ReplaceAll(got, "\r", ""), want) {
+	untidy := []string{"", " " + c.urls[0] + " ", " " + c.urls[1] + " "}
+	if got := output(t, c.with(untidy, run("example"))); !strings.EqualFold(strings.ReplaceAll(got, "\r", ""), want) {
 		t.Errorf("the example prints\n%swant\n%s", got, want)
 	}
 

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
-const nodes = process.env.NODES!.split(",");
+const nodes = process.env.NODES!.split(/[\s,]+/).filter(Boolean);
 export const headers: Record<string, string> = {};
 if (process.env.BALSA_TOKEN) headers.Authorization = `Bearer ${process.env.BALSA_TOKEN}`;
 let current = 0;
