@@ -67,11 +67,11 @@ func (c *Client) followersFirst(ctx context.Context, in *cluster) []int {
 func (c *Client) backupFrom(ctx context.Context, at int, r request, receive func(io.Reader) error) error {
 	body, err := c.openStream(ctx, at, r, stallTimeout)
 	if err != nil {
-		return err
+		return err.endedBy(ctx)
 	}
 	defer body.close()
 	if err := receive(body); body.failed == nil {
 		return err
 	}
-	return transportError(r, body.address, true, body.failed)
+	return transportError(r, body.address, true, body.failed).endedBy(ctx)
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	"balsa/api/client"
 )
@@ -22,6 +23,8 @@ func TestCauseOfContextDoesNotContradictOutcome(t *testing.T) {
 		{client.ErrSessionEnded, client.ErrOutcomeUnknown, true},
 		{&client.Error{Kind: client.ErrUnavailable}, client.ErrOutcomeUnknown, true},
 		{client.ErrOutcomeUnknown, client.ErrUnavailable, false},
+		{client.ErrNotFound, client.ErrUnavailable, false},
+		{client.ErrConflict, client.ErrUnavailable, false}, // Lock would try again forever
 	} {
 		for _, alone := range []bool{false, true} {
 			ctx, cancel := context.WithCancelCause(t.Context())
@@ -44,5 +47,46 @@ func TestCauseOfContextDoesNotContradictOutcome(t *testing.T) {
 			store.Close()
 			server.Close()
 		}
+	}
+}
+
+func TestErrorMatchesContextThatHasCause(t *testing.T) {
+	key, cause := []byte("k"), errors.New("another goroutine has failed")
+	contexts := map[error]func(time.Duration) (context.Context, context.CancelFunc){
+		context.Canceled: func(after time.Duration) (context.Context, context.CancelFunc) {
+			ctx, cancel := context.WithCancelCause(context.Background())
+			time.AfterFunc(after, func() { cancel(cause) })
+			return ctx, func() { cancel(nil) }
+		},
+		context.DeadlineExceeded: func(after time.Duration) (context.Context, context.CancelFunc) {
+			return context.WithTimeoutCause(context.Background(), after, cause)
+		},
+	}
+	for _, config := range []client.Config{{}, {WithoutSessions: true}, {WithoutSessions: true, WithoutBatches: true}} {
+		n := network{config: config, addresses: 1, handler: func(w http.ResponseWriter, r *http.Request) {
+			_, _ = io.Copy(io.Discard, r.Body)
+			neverAnswer(w, r)
+		}}
+		n.run(t, "", func(t *testing.T, c *client.Client) {
+			for name, operation := range map[string]func(context.Context) error{
+				"Get":    func(ctx context.Context) error { return errorOf(c.Get(ctx, key)) },
+				"Put":    func(ctx context.Context) error { return errorOf(c.Put(ctx, key, nil)) },
+				"All":    func(ctx context.Context) error { return lastError(c.All(ctx, nil, client.ListOptions{})) },
+				"Watch":  func(ctx context.Context) error { return lastError(c.Watch(ctx, nil, 0)) },
+				"Follow": func(ctx context.Context) error { return lastError(c.Follow(ctx, nil)) },
+				"Backup": func(ctx context.Context) error { return c.Backup(ctx, nil) },
+			} {
+				for want, endAfter := range contexts {
+					ctx, cancel := endAfter(time.Second)
+					for _, when := range []string{"during", "before"} {
+						if err := operation(ctx); !errors.Is(err, want) {
+							t.Errorf("%v %s %s: %v", want, when, name, err)
+						}
+						<-ctx.Done()
+					}
+					cancel()
+				}
+			}
+		})
 	}
 }

@@ -73,7 +73,8 @@
 // # Reading order
 //
 // client.go, txn.go, list.go, exact.go, watch.go, expiring.go, lock.go, members.go and backup.go
-// (the operations), page.go, lock_queue.go, lock_waiters.go, credentials.go, close.go, session.go,
+// (the operations), page.go, lock_queue.go, lock_waiters.go, lock_write.go, lock_release.go,
+// credentials.go, close.go, session.go,
 // do.go (attempts and retries), batch.go and overlap.go (requests with several operations), stream.go,
 // leader.go, silent.go and connection.go (the choice of the node), dial.go, timeouts.go, progress.go,
 // cluster.go, errors.go, proxy.go.
@@ -104,7 +105,8 @@ import (
 // Config configures a [Client].
 type Config struct {
 	// Addresses are the nodes to use, as host:port or as the URL of a node's API, such
-	// as https://db1.example.com:3001. At least one is required.
+	// as https://db1.example.com:3001. At least one is required. Surrounding spaces and empty
+	// elements are ignored.
 	Addresses []string
 	// TLS is for nodes with certificates; package certs reads it from files. If it is set,
 	// host:port means https://host:port.
@@ -123,7 +125,7 @@ type Config struct {
 	// WithoutSessions disables sessions, and with them safe retries: if a write gets no
 	// response, the client does not repeat it, and its outcome is unknown. Use it in a
 	// program that writes once and exits, such as a command: it saves the two writes
-	// that open and close a session.
+	// that open and close a session. The writes that take and release locks still use sessions.
 	WithoutSessions bool
 	// WithoutBatches makes the client send each operation in a request of its own. It then
 	// uses up to as many connections as there are concurrent operations.
@@ -168,18 +170,21 @@ type Client struct {
 
 // New returns a client. It does not connect to any node yet.
 func New(config Config) (*Client, error) {
-	if len(config.Addresses) == 0 {
-		return nil, errors.New("no node address is given: set Config.Addresses, for example to 127.0.0.1:3001")
-	}
 	c := &Client{timeout: config.Timeout, withoutSessions: config.WithoutSessions, withoutBatches: config.WithoutBatches}
 	c.first, c.onlyFirst = clusterWithID(strings.ToLower(config.ClusterID)), config.ClusterID != ""
 	c.current.Store(c.first)
 	for _, address := range config.Addresses {
+		if address = strings.TrimSpace(address); address == "" {
+			continue
+		}
 		base, err := config.baseURL(address)
 		if err != nil {
 			return nil, err
 		}
 		c.nodes = append(c.nodes, &node{base: base, role: newRole(), dialer: newDialer()})
+	}
+	if len(c.nodes) == 0 {
+		return nil, errors.New("no node address is given: set Config.Addresses, for example to 127.0.0.1:3001")
 	}
 	if c.fixedTimeout = c.timeout > 0; !c.fixedTimeout {
 		c.timeout = cmp.Or(max(0, config.StallTimeout), 10*time.Second)

@@ -167,3 +167,12 @@ func TestNewValidatesAddresses(t *testing.T) {
 		}
 	}
 }
+
+func TestNewIgnoresSpacesAroundAddresses(t *testing.T) {
+	address, stop := apitest.Serve()
+	defer stop()
+	c := plainClient(t, deadAddress(t)+" ", " "+address+"\r\n", " ")
+	if _, err := c.Put(t.Context(), []byte("k"), nil); err != nil {
+		t.Error(err)
+	}
+}

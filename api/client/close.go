@@ -48,6 +48,16 @@ func (c *Client) spawn(f func()) {
 	}
 }
 
+// spawnAndSignal is like spawn, and returns a channel that is closed when f has returned.
+func (c *Client) spawnAndSignal(f func()) <-chan struct{} {
+	done := make(chan struct{})
+	c.spawn(func() {
+		defer close(done)
+		f()
+	})
+	return done
+}
+
 // untilClosed is like [context.WithCancelCause], for a context that also ends with the client.
 func (c *Client) untilClosed(ctx context.Context) (context.Context, context.CancelCauseFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)

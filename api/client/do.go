@@ -133,7 +133,7 @@ func (c *Client) send(ctx context.Context, r request) (*answer, error) {
 		return nil, transportError(r, c.nodes[preferred.Load()].base, false, ErrClosed)
 	}
 	if ctx.Err() != nil { // a batch would send the operation for its other callers
-		return nil, transportError(r, c.nodes[preferred.Load()].base, false, context.Cause(ctx))
+		return nil, transportError(r, c.nodes[preferred.Load()].base, false, context.Cause(ctx)).endedBy(ctx)
 	}
 	least := reserve(r.deadline.left(), c.nodes[preferred.Load()].dialer.roundTrip())
 	pause := firstPause
@@ -184,6 +184,8 @@ func (c *Client) send(ctx context.Context, r request) (*answer, error) {
 		switch {
 		case c.isClosed() && (err.retryable || err == lost):
 			return nil, closedError(cmp.Or(lost, err))
+		case !err.retryable && err == lost:
+			return nil, err.endedBy(ctx)
 		case !err.retryable && lost != nil:
 			return nil, err.afterLostAttempt()
 		case !err.retryable:
@@ -193,9 +195,7 @@ func (c *Client) send(ctx context.Context, r request) (*answer, error) {
 			// earlier error that does. For the same reason, a last attempt for which hardly
 			// any time is left is not worth it: it could only turn a write that certainly
 			// has not happened into one with an unknown outcome.
-			err = cmp.Or(lost, reason, err)
-			err.cancelled = ctx.Err() == context.Canceled
-			return nil, err
+			return nil, cmp.Or(lost, reason, err).endedBy(ctx)
 		}
 	}
 }

@@ -51,8 +51,8 @@ type Error struct {
 
 	// retryable means that a retry is safe and may succeed.
 	retryable bool
-	// cancelled means that the caller has ended the retries. The attempt may have failed before.
-	cancelled bool
+	// ended is the error of the caller's context, if that has ended the operation: see endedBy.
+	ended error
 	// found is the ID of the cluster of the node, if Kind is ErrOtherCluster.
 	found string
 	// credit is the time from the attempt's start to its last progress: see progress.go.
@@ -105,10 +105,20 @@ func (e *Error) Unwrap() []error {
 	if e.Cause != nil && !e.causeContradictsKind() {
 		all = append(all, e.Cause)
 	}
-	if e.cancelled {
-		all = append(all, context.Canceled)
+	if e.ended != nil {
+		all = append(all, e.ended)
 	}
 	return all
+}
+
+// endedBy makes e match the error of ctx, if that has ended the operation. Cause is not enough: it can be
+// the reason for the cancellation, or the failure of an earlier attempt. After a deadline, such a failure
+// stands alone, because it explains why the time ran out.
+func (e *Error) endedBy(ctx context.Context) *Error {
+	if err := ctx.Err(); err == context.Canceled || err != nil && errors.Is(e.Cause, context.Cause(ctx)) {
+		e.ended = err
+	}
+	return e
 }
 
 // nothingWritten lists the kinds that promise that a write has had no effect.
@@ -117,13 +127,17 @@ var nothingWritten = []error{
 	ErrCompacted, ErrSessionEnded, ErrTooLarge, ErrNoRoom, ErrOtherCluster, ErrRejected, ErrUnavailable,
 }
 
-// causeContradictsKind reports whether only one of them leaves the outcome open. The cause can be that
-// of a context: ErrLockLost for the context of a lock, or the error of another operation in a group.
+// outcomes lists the kinds that describe what one operation has found or done.
+var outcomes = []error{ErrOutcomeUnknown, ErrNotFound, ErrMemberNotFound, ErrConflict}
+
+// causeContradictsKind reports whether the cause would claim another outcome than the kind. It can be the
+// cause of a context: ErrLockLost for the context of a lock, or the error of another operation in a group.
 func (e *Error) causeContradictsKind() bool {
-	if e.Kind != ErrOutcomeUnknown {
-		return errors.Is(e.Cause, ErrOutcomeUnknown)
+	others := outcomes
+	if e.Kind == ErrOutcomeUnknown {
+		others = nothingWritten
 	}
-	return slices.ContainsFunc(nothingWritten, func(kind error) bool { return errors.Is(e.Cause, kind) })
+	return slices.ContainsFunc(others, func(kind error) bool { return errors.Is(e.Cause, kind) })
 }
 
 // afterLostAttempt returns the error of the operation if an earlier copy of the request

@@ -136,11 +136,11 @@ func ExampleSession_Lock() {
 	defer done()
 	ctx := context.Background()
 
-	session, err := c.OpenSession(ctx, time.Minute) // it renews itself
+	session, err := c.OpenSession(ctx, time.Minute) // to survive outages, see the service example
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer session.Close(ctx)
+	defer session.Close(context.WithoutCancel(ctx)) // even if a signal has cancelled ctx
 	lock, err := session.Lock(ctx, []byte("locks/nightly"), []byte("host1"))
 	if err != nil {
 		log.Fatal(err)

@@ -16,7 +16,9 @@ import (
 // its lifetime, for example because the program has crashed. A program needs one session for all
 // its keys.
 //
-// The session renews itself until it or its client is closed. Its methods may be called concurrently.
+// The session renews itself, but ends for good if it cannot reach the cluster for most of its lifetime.
+// A long-running program must then open another, as the package's service example does. The methods may
+// be called concurrently.
 type Session struct {
 	client *Client
 	id     uint64
@@ -30,12 +32,11 @@ type Session struct {
 	// renewed is when the last successful renewal was sent.
 	renewed atomic.Pointer[time.Time]
 	// done is closed when the session is no longer renewed.
-	done chan struct{}
+	done <-chan struct{}
 
-	// writing is true while the write of a lock is a request of this session, and serial is the
-	// number of the last one: see writeLock.
-	writing atomic.Bool
-	serial  uint64
+	// idle has the serial number for the writes of locks. It is nil while one of them uses it, because
+	// a session handles one request at a time.
+	idle atomic.Pointer[session]
 }
 
 // OpenSession opens a session with a lifetime from 2 s to 30 days. The cluster ends it when no
@@ -48,10 +49,11 @@ func (c *Client) OpenSession(ctx context.Context, ttl time.Duration) (*Session, 
 	if err != nil {
 		return nil, err
 	}
-	s := &Session{client: c, id: opened.Session, ttl: lifetime(ttl), openedIn: time.Since(sent), done: make(chan struct{})}
+	s := &Session{client: c, id: opened.Session, ttl: lifetime(ttl), openedIn: time.Since(sent)}
 	s.ctx, s.end = context.WithCancelCause(c.open)
 	s.renewed.Store(&sent)
-	c.spawn(func() { s.run(sent) })
+	s.idle.Store(&session{id: s.id, cluster: c.first})
+	s.done = c.spawnAndSignal(func() { s.run(sent) })
 	return s, nil
 }
 
@@ -86,7 +88,6 @@ func (s *Session) Context() context.Context { return s.ctx }
 // run renews the session every third of its lifetime. Many renewals may fail, for example while
 // the cluster elects a leader: the session ends only if none succeeds in time.
 func (s *Session) run(sent time.Time) {
-	defer close(s.done)
 	// The cluster counts from when the renewal arrives, so from when it was sent is safe.
 	expiry := time.AfterFunc(time.Until(s.deadline(sent)), func() { s.end(ErrSessionEnded) })
 	defer expiry.Stop()
@@ -181,6 +182,8 @@ func (s *Session) put(key, value []byte) request {
 
 // Close ends the session, and deletes its keys. If it fails, the cluster does so when the lifetime
 // is over. After [ErrOutcomeUnknown], the keys may be gone already.
+//
+// If ctx has ended, Close only stops the renewals. So during a shutdown, use [context.WithoutCancel].
 func (s *Session) Close(ctx context.Context) error {
 	s.end(ErrSessionEnded)
 	<-s.done

@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"balsa/api/wire"
 )
@@ -55,22 +55,27 @@ func (f *Fence) Txn(ctx context.Context, txn Txn) (TxnResult, error) {
 	if len(txn.Else) > 0 {
 		return TxnResult{}, fmt.Errorf("%w: a transaction under a lock must not have operations in Else: they would also be carried out without the lock", ErrRejected)
 	}
-	return f.send(ctx, txn, f.client.Txn)
+	result, err := f.client.Txn(ctx, f.guard(txn))
+	return result, f.explain(err)
 }
 
-// send adds the lock to the conditions of a transaction, and sends it with the given function.
-func (f *Fence) send(ctx context.Context, txn Txn, send func(context.Context, Txn) (TxnResult, error)) (TxnResult, error) {
+// guard adds the lock to the conditions of a transaction.
+func (f *Fence) guard(txn Txn) Txn {
 	txn.If = append([]Condition{{Key: f.key, Revision: f.token}}, txn.If...)
-	result, err := send(ctx, txn)
+	return txn
+}
+
+// explain turns a conflict on the lock's key into ErrLockLost.
+func (f *Fence) explain(err error) error {
 	if e, ok := errors.AsType[*Error](err); ok && e.Kind == ErrConflict {
 		failed, _ := wire.KeyValue{Key: e.Problem.Key, KeyBase64: e.Problem.KeyBase64}.Bytes()
 		if bytes.Equal(failed, f.key) {
 			lost := *e
 			lost.Kind = ErrLockLost
-			return result, &lost
+			return &lost
 		}
 	}
-	return result, err
+	return err
 }
 
 // Lock is a lock that a [Session] holds. Use its methods Put, Delete and Txn for everything that
@@ -85,6 +90,8 @@ type Lock struct {
 	// starts it, because most locks are held only for a moment.
 	watch    sync.Once
 	watching sync.WaitGroup
+	// releasing is the release that a failed Unlock has left to the background.
+	releasing atomic.Pointer[release]
 }
 
 // Lock waits until it can create the key, and returns it as a lock. The value tells others who
@@ -95,12 +102,16 @@ type Lock struct {
 //
 // Lock waits until ctx or the session ends. In the latter case, it fails with ErrSessionEnded, and
 // can be repeated in a new session, unless the error also matches ErrClosed. No process releases a key
-// that belongs to no session, so Lock waits until a client deletes it. If Lock fails with
-// ErrOutcomeUnknown, close the session, because it may have the lock, or a place in the queue.
+// that belongs to no session, so Lock waits until a client deletes it.
+//
+// If Lock fails, there is nothing to clean up. It waits a few seconds beyond ctx for a write in progress,
+// and returns the lock if that succeeds. After ErrOutcomeUnknown, the session asks for the outcome in the
+// background, and releases the lock. In the rare case that the cluster refuses to tell, the session ends.
 func (s *Session) Lock(ctx context.Context, key, value []byte) (*Lock, error) {
 	waiting, stop := context.WithCancel(ctx)
 	defer stop()
 	defer context.AfterFunc(s.Context(), stop)()
+	key = bytes.Clone(key)
 	w := s.newWaiter(key, value)
 	token, err := w.acquire(waiting)
 	if w.queued {
@@ -126,7 +137,14 @@ func (s *Session) TryLock(ctx context.Context, key, value []byte) (*Lock, error)
 	if err := s.client.checkFree(ctx, key); err != nil {
 		return nil, err
 	}
-	taken, err := s.writeLock(ctx, Txn{If: []Condition{{Key: key}}, Then: []Op{{Key: key, Value: value, Session: s.id}}})
+	ctx, stop := s.outlast(ctx)
+	defer stop()
+	key = bytes.Clone(key)
+	take := s.newLockWrite(Txn{If: []Condition{{Key: key}}, Then: []Op{{Key: key, Value: value, Session: s.id}}})
+	taken, err := take.send(ctx, s.client.deadline(ctx))
+	if take.unanswered != nil {
+		s.client.spawn(func() { s.undoTake(key, take) })
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -162,33 +180,9 @@ func (c *Client) checkFree(ctx context.Context, key []byte) error {
 }
 
 func (s *Session) newLock(key []byte, token uint64) *Lock {
-	l := &Lock{Fence: s.client.Fence(bytes.Clone(key), token), session: s}
+	l := &Lock{Fence: s.client.Fence(key, token), session: s}
 	l.ctx, l.cancel = context.WithCancelCause(s.Context())
 	return l
-}
-
-// writeLock sends a transaction that takes, awaits or releases a lock. If possible, the session itself
-// makes retries safe: to open and close another one costs a process two more log entries. But a
-// session handles one request at a time, so concurrent ones are sent like all other writes.
-func (s *Session) writeLock(ctx context.Context, txn Txn) (TxnResult, error) {
-	if !s.writing.CompareAndSwap(false, true) {
-		return s.client.Txn(ctx, txn)
-	}
-	defer s.writing.Store(false)
-	s.serial++
-	r := request{
-		method: http.MethodPost, path: "/api/txn", writes: true, forLeader: true,
-		deadline: s.client.deadline(ctx), idempotencyKey: fmt.Sprintf(`"%d-%d"`, s.id, s.serial),
-	}
-	answer, err := s.client.send(ctx, r.withJSON(txn.wire()))
-	if isSessionExpired(err) {
-		return s.client.Txn(ctx, txn) // its error tells what that means for the lock
-	}
-	if err != nil {
-		return TxnResult{}, err
-	}
-	result, err := decodeJSON(answer, func(result wire.TxnResult) bool { return result.Revision != 0 })
-	return TxnResult{Succeeded: result.Succeeded, Revision: result.Revision}, err
 }
 
 // Context returns a context that ends when the lock may be lost: with the context of the session,
@@ -210,12 +204,28 @@ func (l *Lock) Context() context.Context {
 	return l.ctx
 }
 
-// Unlock releases the lock. It fails with ErrLockLost if that was no longer held. After any other
-// error, the lock may be held until the session ends.
+// Unlock releases the lock, even if ctx has ended: it waits one to three seconds beyond that. It returns
+// nil if the cluster has confirmed the release, and ErrLockLost if the lock was no longer held.
+//
+// After any other error, even ErrUnavailable, the session repeats the release in the background until it
+// succeeds or the session ends. Call Unlock again only if you need the confirmation.
 func (l *Lock) Unlock(ctx context.Context) error {
 	l.cancel(context.Canceled)
 	l.watching.Wait()
-	_, err := l.send(ctx, Txn{Then: []Op{DeleteOp(l.key)}}, l.session.writeLock)
+	ctx, stop := l.session.outlast(ctx)
+	defer stop()
+	r := l.releasing.Swap(nil)
+	if r == nil {
+		r = l.session.newRelease(l.Fence)
+	} else {
+		r.stop()
+	}
+	done := r.attempt(ctx)
+	err := r.err
+	if !done {
+		r.continueInBackground()
+		l.releasing.Store(r)
+	}
 	return err
 }
 

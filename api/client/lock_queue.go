@@ -24,6 +24,8 @@ type waiter struct {
 	queued bool
 	// ahead is the key of the waiter before this one, or zero if that must be looked up.
 	ahead Item
+	// last is the waiter's latest write.
+	last *lockWrite
 }
 
 func (s *Session) newWaiter(key, value []byte) *waiter {
@@ -146,34 +148,33 @@ func (c *Client) followHandover(ctx context.Context, lock []byte, left uint64) (
 	return taken, released
 }
 
-// giveUpWait returns how long a cancelled caller still waits for its write's response. It adds openedIn to allow for a
-// distant cluster, but caps it, because OpenSession may have waited for an election.
-func (s *Session) giveUpWait() time.Duration { return time.Second + min(s.openedIn, 2*time.Second) }
-
-// write sends a transaction that may take the lock. It continues for a moment after ctx has ended:
-// without the response, the session could hold a lock that its program does not know of.
+// write sends a transaction that may take the lock. It gets the client's timeout, because the deadline
+// of ctx is that of the whole wait, which may be hours away.
 func (w *waiter) write(ctx context.Context, txn Txn) (TxnResult, error) {
-	writing, stop := context.WithCancel(w.session.Context())
+	s := w.session
+	ctx, stop := s.outlast(ctx)
 	defer stop()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(w.session.giveUpWait(), stop) })()
-	return w.session.writeLock(writing, txn)
+	defer context.AfterFunc(s.Context(), stop)()
+	w.last = s.newLockWrite(txn)
+	return w.last.send(ctx, s.client.deadline(s.Context()))
 }
 
 // leave deletes the waiter's key. If the cluster does not answer, it keeps trying in the background
 // until the session ends: as long as that is renewed, the key would block all later waiters.
 func (w *waiter) leave() {
-	ctx, left := w.session.Context(), make(chan struct{})
-	w.session.client.spawn(func() {
-		defer close(left)
-		for ctx.Err() == nil {
-			if _, err := w.session.writeLock(ctx, Txn{Then: []Op{DeleteOp(w.enter.Key)}}); err == nil {
-				return
-			}
-			sleep(ctx, lastPause)
+	s, ctx := w.session, w.session.Context()
+	left := s.client.spawnAndSignal(func() {
+		if w.last.unanswered != nil { // first, or that write could create the key after its deletion
+			s.undoTake(w.take.Key, w.last)
 		}
+		remove := s.newLockWrite(Txn{Then: []Op{DeleteOp(w.enter.Key)}})
+		repeat(ctx, func() bool {
+			_, err := remove.send(ctx, s.client.deadline(ctx))
+			return err == nil
+		})
 	})
 	select {
 	case <-left:
-	case <-time.After(w.session.giveUpWait()):
+	case <-time.After(s.giveUpWait()):
 	}
 }

@@ -18,6 +18,12 @@ type session struct {
 	cluster    *cluster
 }
 
+// asLatestOf returns r with the idempotency key of a session's latest request.
+func (r request) asLatestOf(s *session) request {
+	r.idempotencyKey = fmt.Sprintf(`"%d-%d"`, s.id, s.serial)
+	return r
+}
+
 // maxOpening limits the sessions that are being opened at the same time. Each needs a request of its
 // own, which costs more than a write in a batch.
 const maxOpening = maxDials
@@ -74,13 +80,24 @@ func (p *sessionPool) clear() []*session {
 
 // writeInSession sends a write as a request of a session, which makes retries safe.
 func (c *Client) writeInSession(ctx context.Context, r request) (*answer, error) {
+	answer, s, err := c.sendInSession(ctx, r)
+	if s != nil {
+		// The session can be reused even after an unknown outcome: copies of this
+		// request that arrive after the next one have no effect.
+		c.sessions.put(s)
+	}
+	return answer, err
+}
+
+// sendInSession implements writeInSession. It returns the session, if it got one, which the caller must put back.
+func (c *Client) sendInSession(ctx context.Context, r request) (*answer, *session, error) {
 	for first := true; ; {
 		s := c.sessions.take()
 		if s == nil {
 			began := time.Now()
 			var err error
 			if s, err = c.awaitSession(ctx, r); err != nil {
-				return nil, err
+				return nil, nil, err
 			}
 			if first { // otherwise, sessions that keep expiring would be replaced forever
 				r.deadline, first = r.deadline.postponed(c.sessions.served.credit(began)), false
@@ -90,8 +107,7 @@ func (c *Client) writeInSession(ctx context.Context, r request) (*answer, error)
 			continue
 		}
 		s.serial++
-		r.idempotencyKey = fmt.Sprintf(`"%d-%d"`, s.id, s.serial)
-		answer, err := c.send(ctx, r)
+		answer, err := c.send(ctx, r.asLatestOf(s))
 		if isSessionExpired(err) {
 			c.sessions.clear() // the others have been idle for longer
 			continue
@@ -99,10 +115,7 @@ func (c *Client) writeInSession(ctx context.Context, r request) (*answer, error)
 		if failed, _ := errors.AsType[*Error](err); len(c.sessions.opening) > 0 && isServed(failed) {
 			c.sessions.served.mark()
 		}
-		// The session can be reused even after an unknown outcome: copies of this
-		// request that arrive after the next one have no effect.
-		c.sessions.put(s)
-		return answer, err
+		return answer, s, err
 	}
 }
 
@@ -123,7 +136,7 @@ func (c *Client) awaitSession(ctx context.Context, r request) (*session, error) 
 		if c.isClosed() {
 			return nil, closedError(err)
 		}
-		return nil, p.explain(err, earlier)
+		return nil, p.explain(err.endedBy(ctx), earlier)
 	}
 	if s := p.take(); s != nil {
 		return s, nil
@@ -140,7 +153,7 @@ func (c *Client) awaitSession(ctx context.Context, r request) (*session, error) 
 // so explain records a node's reason in p.failure, and reports it instead of such a timeout. earlier is the value of
 // p.failure when the write began to wait, which is too old to report.
 func (p *sessionPool) explain(err, earlier *Error) *Error {
-	if err.Problem != nil && err.Kind == ErrUnavailable && !err.cancelled {
+	if err.Problem != nil && err.Kind == ErrUnavailable && err.ended == nil {
 		p.failure.Store(new(*err))
 	} else if errors.Is(err, context.DeadlineExceeded) && p.failure.Load() != earlier {
 		return new(*p.failure.Load())

@@ -64,6 +64,9 @@ func (c *Client) Watch(ctx context.Context, prefix []byte, after uint64) iter.Se
 // changes like [Client.Watch]. If the changes since the last update are no longer available,
 // or all addresses belong to a new cluster, it returns all keys again. The keys are in memory
 // at the same time.
+//
+// Like a watch, it ends with [ErrUnavailable] if the cluster is away for the client's timeout. A
+// long-running program must then call it again, as the package's service example does.
 func (c *Client) Follow(ctx context.Context, prefix []byte) iter.Seq2[Update, error] {
 	return func(yield func(Update, error) bool) {
 		for {
@@ -138,7 +141,7 @@ func (w *watch) run(ctx context.Context) error {
 		case c.isClosed():
 			return closedError(failed)
 		case ctx.Err() != nil, !failed.retryable && failed.Kind != ErrCompacted:
-			return failed
+			return failed.endedBy(ctx)
 		case served:
 			// Every node gets another chance, also this one: the connection may have ended
 			// only because this process was busy or suspended.
