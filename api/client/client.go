@@ -13,7 +13,8 @@
 //   - [ErrOutcomeUnknown]: a write was sent, but its result is unknown. It may have
 //     happened, may still happen, or may never happen.
 //
-// Membership changes and leadership transfers count as writes here.
+// Membership changes and leadership transfers count as writes here. If a context has ended the operation,
+// the error can also match that context's cause, such as ErrLockLost.
 //
 // # Retries
 //

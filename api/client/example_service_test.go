@@ -28,6 +28,8 @@ type service struct {
 
 // run keeps the service registered and up to date until ctx ends. It fails only if the cluster was
 // replaced, which needs a new client.
+//
+// Ending ctx releases all locks. To let running requests finish, shut down your HTTP server first.
 func (s *service) run(ctx context.Context) error {
 	var following sync.WaitGroup
 	defer following.Wait()

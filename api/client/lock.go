@@ -104,9 +104,9 @@ type Lock struct {
 // can be repeated in a new session, unless the error also matches ErrClosed. No process releases a key
 // that belongs to no session, so Lock waits until a client deletes it.
 //
-// If Lock fails, there is nothing to clean up. It waits a few seconds beyond ctx for a write in progress,
-// and returns the lock if that succeeds. After ErrOutcomeUnknown, the session asks for the outcome in the
-// background, and releases the lock. In the rare case that the cluster refuses to tell, the session ends.
+// Lock can also fail during an outage. It waits a few seconds beyond ctx for a write in progress, and returns
+// the lock if that succeeds. After ErrOutcomeUnknown, the session asks for the outcome in the background, and
+// releases the lock. In the rare case that it cannot get the outcome, the session ends, so that the lock expires.
 func (s *Session) Lock(ctx context.Context, key, value []byte) (*Lock, error) {
 	waiting, stop := context.WithCancel(ctx)
 	defer stop()
@@ -204,8 +204,8 @@ func (l *Lock) Context() context.Context {
 	return l.ctx
 }
 
-// Unlock releases the lock, even if ctx has ended: it waits one to three seconds beyond that. It returns
-// nil if the cluster has confirmed the release, and ErrLockLost if the lock was no longer held.
+// Unlock releases the lock, even if ctx has ended. It waits at most three seconds longer than ctx allows.
+// It returns nil if the cluster has confirmed the release, and ErrLockLost if the lock was no longer held.
 //
 // After any other error, even ErrUnavailable, the session repeats the release in the background until it
 // succeeds or the session ends. Call Unlock again only if you need the confirmation.

@@ -57,12 +57,28 @@ func (s *Session) undoTake(key []byte, take *lockWrite) {
 		result, err = take.send(ctx, s.client.deadline(ctx))
 		return take.unanswered == nil
 	})
-	if err == nil {
+	switch {
+	case err == nil:
 		r := s.newRelease(s.client.Fence(key, result.Revision))
 		repeat(ctx, func() bool { return r.attempt(ctx) })
-	} else if !errors.Is(err, ErrConflict) {
-		// The cluster has rejected this copy without revealing the original response. Without the
-		// token, only the end of the session can free the lock.
+	case errors.Is(err, ErrConflict):
+	case isSessionExpired(err) && !s.mayOwn(key): // the response is gone, but no copy can commit any more
+	default:
+		// The key may belong to this write or to another goroutine. Without the token, only the
+		// end of the session can free it safely.
 		s.end(fmt.Errorf("%w (it may hold the lock %.60q, and cannot find out: %v)", ErrSessionEnded, key, err))
 	}
+}
+
+// mayOwn returns false if a read shows that a key does not belong to the session.
+func (s *Session) mayOwn(key []byte) bool {
+	may := true
+	repeat(s.Context(), func() bool {
+		item, err := s.client.Get(s.Context(), key)
+		if err == nil || errors.Is(err, ErrNotFound) {
+			may = item.Session == s.id
+		}
+		return !errors.Is(err, ErrUnavailable)
+	})
+	return may
 }

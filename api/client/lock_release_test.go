@@ -26,6 +26,7 @@ type txnFault string
 const (
 	noFault      txnFault = "no fault"
 	noLeader     txnFault = "no leader"
+	disksFull    txnFault = "disks full"
 	responseLost txnFault = "response lost"
 	requestLate  txnFault = "request late" // it arrives after 30 s
 	forgotten    txnFault = "forgotten"
@@ -62,6 +63,8 @@ func withFaultyLocks(t *testing.T, name string, config client.Config, test func(
 					serve(w, detached)
 				case noLeader:
 					answerProblem(wire.NoLeader)(w, r)
+				case disksFull:
+					answerProblem(wire.InsufficientStorage)(w, r)
 				case forgotten:
 					answerProblem(wire.SessionNotFound)(w, r)
 				case responseLost:
@@ -89,6 +92,14 @@ func (f *faultyLocks) healAndExpect(keys int) {
 	page, err := f.c.List(f.Context(), nil, client.ListOptions{})
 	if err := errors.Join(err, context.Cause(f.s.Context())); err != nil || len(page.Items) != keys || f.txns.Load() != before {
 		f.Errorf("%d keys, want %d; %d further writes; error %v", len(page.Items), keys, f.txns.Load()-before, err)
+	}
+}
+
+// rejectForAWhile rejects retries in ways that reveal nothing about the first attempt.
+func (f *faultyLocks) rejectForAWhile() {
+	for _, fault := range []txnFault{noLeader, disksFull} {
+		f.fault.Store(fault)
+		time.Sleep(21 * time.Second)
 	}
 }
 
@@ -135,6 +146,7 @@ func TestFailedUnlockContinuesInBackground(t *testing.T) {
 				}
 				time.Sleep(15 * time.Second)
 			}
+			f.rejectForAWhile()
 			f.healAndExpect(0)
 			unlock(f.T, l) // confirms the release
 			if err := l.Unlock(f.Context()); !errors.Is(err, client.ErrLockLost) {
@@ -189,16 +201,25 @@ func TestUnansweredAttemptLeavesNoLock(t *testing.T) {
 					}
 					clear(key) // the caller reuses its buffer
 				}
-				f.fault.Store(noLeader) // must not count as the outcome
-				time.Sleep(21 * time.Second)
+				f.rejectForAWhile()
 				f.healAndExpect(0)
 			})
 		}
 	}
 }
 
-func TestSessionEndsIfOutcomeOfAttemptIsForgotten(t *testing.T) {
-	withFaultyLocks(t, "TryLock", client.Config{}, func(f *faultyLocks) {
+func TestForgottenOutcomeEndsSessionOnlyIfItHasKey(t *testing.T) {
+	withFaultyLocks(t, "lacks the key", client.Config{}, func(f *faultyLocks) {
+		f.fault.Store(responseLost)
+		_, _ = f.s.TryLock(f.Context(), lockKey, nil)
+		if _, err := f.c.Delete(f.Context(), lockKey); err != nil {
+			f.Fatal(err)
+		}
+		f.fault.Store(forgotten)
+		time.Sleep(time.Minute)
+		f.healAndExpect(0)
+	})
+	withFaultyLocks(t, "has the key", client.Config{}, func(f *faultyLocks) {
 		f.fault.Store(responseLost)
 		_, _ = f.s.TryLock(f.Context(), lockKey, nil)
 		f.fault.Store(forgotten)
