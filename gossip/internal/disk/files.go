@@ -12,24 +12,31 @@ import (
 // Unwrap implements [vfs.FS].
 func (d *Disk) Unwrap() vfs.FS { return d.FS }
 
-// change runs an operation that creates, replaces or removes the files with the given names.
-func (d *Disk) change(operation func() error, names ...string) error {
+// effect names the file that an operation removes, and the one that it creates or replaces. Either may
+// be "", which the guard never lists.
+type effect struct{ removes, creates string }
+
+// change runs an operation that creates or removes files, and updates the guard's list.
+func (d *Disk) change(operation func() error, e effect) error {
 	return d.guard.byPath(func() error {
-		for _, name := range names {
-			d.remove(name)
-			defer d.add(name)
+		d.remove(e.removes)
+		d.remove(e.creates)
+		err := d.retry(operation)
+		if err != nil { // after a success, Windows may still show the removed file until it is closed
+			d.add(e.removes)
 		}
-		return d.retry(operation)
+		d.add(e.creates)
+		return err
 	})
 }
 
 // open calls a function that opens a file for writing.
-func (d *Disk) open(do func() (vfs.File, error), names ...string) (vfs.File, error) {
+func (d *Disk) open(do func() (vfs.File, error), e effect) (vfs.File, error) {
 	var f vfs.File
 	err := d.change(func() (err error) {
 		f, err = do()
 		return err
-	}, names...)
+	}, e)
 	if err != nil {
 		return nil, err
 	}
@@ -38,42 +45,42 @@ func (d *Disk) open(do func() (vfs.File, error), names ...string) (vfs.File, err
 
 // Create implements [vfs.FS].
 func (d *Disk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	return d.open(func() (vfs.File, error) { return d.FS.Create(name, category) }, name)
+	return d.open(func() (vfs.File, error) { return d.FS.Create(name, category) }, effect{creates: name})
 }
 
 // ReuseForWrite implements [vfs.FS].
 func (d *Disk) ReuseForWrite(old, name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	return d.open(func() (vfs.File, error) { return d.FS.ReuseForWrite(old, name, category) }, old, name)
+	return d.open(func() (vfs.File, error) { return d.FS.ReuseForWrite(old, name, category) }, effect{removes: old, creates: name})
 }
 
 // OpenReadWrite implements [vfs.FS].
 func (d *Disk) OpenReadWrite(name string, category vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
-	return d.open(func() (vfs.File, error) { return d.FS.OpenReadWrite(name, category, opts...) }, name)
+	return d.open(func() (vfs.File, error) { return d.FS.OpenReadWrite(name, category, opts...) }, effect{creates: name})
 }
 
 // Link implements [vfs.FS].
 func (d *Disk) Link(old, name string) error {
-	return d.change(func() error { return d.FS.Link(old, name) }, name)
+	return d.change(func() error { return d.FS.Link(old, name) }, effect{creates: name})
 }
 
 // Rename implements [vfs.FS].
 func (d *Disk) Rename(old, name string) error {
-	return d.change(func() error { return d.FS.Rename(old, name) }, old, name)
+	return d.change(func() error { return d.FS.Rename(old, name) }, effect{removes: old, creates: name})
 }
 
 // MkdirAll implements [vfs.FS].
 func (d *Disk) MkdirAll(dir string, mode os.FileMode) error {
-	return d.change(func() error { return d.FS.MkdirAll(dir, mode) })
+	return d.change(func() error { return d.FS.MkdirAll(dir, mode) }, effect{})
 }
 
 // Remove implements [vfs.FS].
 func (d *Disk) Remove(name string) error {
-	return d.change(func() error { return d.FS.Remove(name) }, name)
+	return d.change(func() error { return d.FS.Remove(name) }, effect{removes: name})
 }
 
 // RemoveAll implements [vfs.FS].
 func (d *Disk) RemoveAll(name string) error {
-	return d.change(func() error { return d.FS.RemoveAll(name) }, name)
+	return d.change(func() error { return d.FS.RemoveAll(name) }, effect{removes: name})
 }
 
 // OpenDir implements [vfs.FS].

@@ -123,6 +123,44 @@ func TestFilesThatStoresRemoveOrDoNotNeedAreNotMissing(t *testing.T) {
 	}
 }
 
+// lingeringFS leaves removed names visible, as Windows can while the file is open. Each removal returns err.
+type lingeringFS struct {
+	vfs.FS
+	err error
+}
+
+func (l lingeringFS) Remove(string) error      { return l.err }
+func (l lingeringFS) RemoveAll(string) error   { return l.err }
+func (l lingeringFS) Rename(_, _ string) error { return l.err }
+func (l lingeringFS) ReuseForWrite(_, _ string, _ vfs.DiskWriteCategory) (vfs.File, error) {
+	return nil, l.err
+}
+
+func TestFileStaysGuardedOnlyIfItsRemovalFails(t *testing.T) {
+	for operation, remove := range map[string]func(d *Disk, name string) error{
+		"Remove":    (*Disk).Remove,
+		"RemoveAll": (*Disk).RemoveAll,
+		"Rename":    func(d *Disk, name string) error { return d.Rename(name, name+".new") },
+		"ReuseForWrite": func(d *Disk, name string) error {
+			_, err := d.ReuseForWrite(name, name+".new", vfs.WriteCategoryUnspecified)
+			return err
+		},
+	} {
+		for _, result := range []error{nil, os.ErrPermission} {
+			d, dir, _ := guardedStore(t)
+			d.FS = lingeringFS{d.FS, result}
+			table := dir + "/log/1.sst"
+			if err := remove(d, table); !errors.Is(err, result) {
+				t.Errorf("%s returned %v, want %v", operation, err, result)
+			}
+			must(t, os.Remove(table))
+			if name := d.Missing(); (name == table) != (result != nil) {
+				t.Errorf("%s returned %v, and %q is missing", operation, result, name)
+			}
+		}
+	}
+}
+
 // The names come from Pebble itself, because they may change with its version.
 func TestFilesOfPebbleFromEarlierRunAreGuarded(t *testing.T) {
 	dir := t.TempDir()
