@@ -44,7 +44,7 @@ func (c *cluster) printBanner() {
 		endpoints = " --endpoints " + strings.Join(addresses, ",")
 	}
 	c.printf(`
-In another terminal, write and read on any node:
+In another terminal (on Windows, Git Bash), write and read on any node:
 
   balsa put greeting hello%[1]s
   balsa get greeting%[1]s

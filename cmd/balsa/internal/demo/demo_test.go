@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"balsa/cmd/balsa/internal/portrace"
 	"balsa/rpc/ports"
+	"balsa/rpc/ports/portstest"
 )
 
 func planOf(t *testing.T, cfg Config) []nodePlan {
@@ -50,6 +52,25 @@ func TestPlannedPortsStayFree(t *testing.T) {
 		addresses = append(addresses, p.apiAddr, p.rpcAddr, p.gossipAddr)
 	}
 	portrace.TryToTake(t, addresses...)
+}
+
+func TestPlanRejectsAPIPortInUseOnIPv6(t *testing.T) {
+	other, err := net.Listen("tcp", portstest.Reserve(t, "::1"))
+	if err != nil {
+		t.Skip("needs IPv6:", err)
+	}
+	defer other.Close()
+	port := other.Addr().(*net.TCPAddr).Port
+	var reserved ports.Set
+	defer reserved.Release()
+	if _, err := plan(Config{Nodes: 1, APIPort: port}, &reserved); err == nil || !strings.Contains(err.Error(), "in use on [::1]") {
+		t.Errorf("another program listens on %s, and the error is %v", other.Addr(), err)
+	}
+	// The nodes never call each other by the name localhost.
+	planOf(t, Config{Nodes: 1, RPCPort: port})
+	planOf(t, Config{Nodes: 1, GossipPort: port})
+	other.Close()
+	planOf(t, Config{Nodes: 1, APIPort: port})
 }
 
 func TestOutputLinesArePrefixed(t *testing.T) {

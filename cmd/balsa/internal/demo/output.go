@@ -88,6 +88,7 @@ func (d *demo) banner(found census, took time.Duration) {
 	line("")
 	// The explanations are not shell comments, because zsh has no comments at its prompt.
 	line("Try the indented commands in another terminal.")
+	line("They need bash or zsh. On Windows, use Git Bash.")
 	line("")
 	if settings := d.clientSettings(); len(settings) > 0 {
 		line("Let the commands below find balsa and this cluster:")

@@ -47,6 +47,10 @@ func plan(cfg Config, reserved *ports.Set) ([]nodePlan, error) {
 			defer release() // when all are selected, so that they differ
 			*kind.addr = net.JoinHostPort(host, strconv.Itoa(port))
 		}
+		// The manual sends requests to localhost, for which curl and browsers try IPv6 first.
+		if port := cfg.APIPort + i; cfg.APIPort != 0 && answers(net.JoinHostPort("::1", strconv.Itoa(port))) {
+			return nil, fmt.Errorf("port %d for node %d is in use on [::1], so localhost:%[1]d would reach another program: stop it, or use other ports with --port-offset 100", port, p.id)
+		}
 	}
 	for _, addr := range open {
 		var err error
