@@ -76,7 +76,9 @@ balsa remove first, then start the new node with a new data directory.
 
 SIGTERM or Ctrl-C stops the node cleanly, and a second one stops it immediately. SIGHUP reloads its
 certificates, gossip keys and tokens, unless its terminal was closed: then it stops. SIGQUIT prints
-all goroutines for a bug report, and exits.`,
+all goroutines for a bug report, and exits.
+
+The examples keep their data in ./balsa-data, so start each new cluster in a new directory.`,
 		Example: `  Bootstrap a single-node cluster:
     balsa serve --id 1 --rpc-addr 127.0.0.1:21001 --api-addr 127.0.0.1:3001
 

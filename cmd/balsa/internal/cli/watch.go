@@ -25,6 +25,8 @@ type watchCommand struct {
 	// existing is the flag --existing. lost means that the watch must read all keys, because it has
 	// just started or has missed changes.
 	existing, lost bool
+	// cluster is the ID of the cluster that sent the last full update, or "".
+	cluster string
 	// program is the command to run for each revision, or empty.
 	program []string
 	// jobs runs it.
@@ -48,11 +50,23 @@ By default, a watch reports only later changes. To keep a copy of the keys curre
 changes were lost. That update has "full":true in JSON, and begins with the line "REVISION full" in
 text. Any key that it lacks has been deleted.
 
+If another cluster replaces the first at all endpoints, --existing prints a notice and continues
+with that cluster's keys, which may be none. A COMMAND that calls balsa can reach that cluster
+before the watch does. To protect your copy, set --cluster-id to the ID that balsa status shows.
+The watch and its COMMAND then refuse any other cluster, even a restored one.
+
+The last example keeps a file current. It waits while the cluster is unavailable (exit code 5), and
+reloads a program only if the file differs from the one that the program has loaded.
+
 ` + jobHelp + "\n\n" + atBootHelp,
 		Example: `  balsa watch app/
-  balsa watch config/ --existing -- sh -c \
-    'balsa list config/ --output json >config.new && mv config.new config.jsonl && systemctl reload app'
-  balsa watch app/ --after 120`,
+  balsa watch app/ --after 120
+  balsa watch config/ --existing -- sh -ec '
+    until balsa list config/ --output json >config.new; do [ $? = 5 ] || exit; sleep 1; done
+    mv config.new config.jsonl
+    cmp -s config.jsonl config.loaded && exit
+    systemctl reload app
+    cp config.jsonl config.loaded'`,
 		Args: wordsBeforeCommand(false, "a prefix"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if w.existing && (w.after != 0 || cmd.Flags().Changed("after")) {
@@ -89,11 +103,15 @@ func (w *watchCommand) run(cmd *cobra.Command, prefix []byte) error {
 	for served := false; ctx.Err() == nil; {
 		serving := false
 		updates := c.Watch(ctx, prefix, w.after) // after an outage, resume from the last revision handled
-		if w.lost {
+		// Watch would resume in the first cluster, where another cluster's revision means something else.
+		following := w.lost || w.cluster != "" && w.cluster != c.ClusterID()
+		if following {
 			updates = c.Follow(ctx, prefix)
 		}
-		following := w.lost
 		for update, err := range updates {
+			if update.Full {
+				err = w.noteCluster(ctx, c)
+			}
 			w.lost = w.existing && (errors.Is(err, client.ErrCompacted) || errors.Is(err, client.ErrOtherCluster))
 			if ctx.Err() != nil || w.lost && !following {
 				break
@@ -118,6 +136,24 @@ func (w *watchCommand) run(cmd *cobra.Command, prefix []byte) error {
 	// SIGINT and SIGTERM are the normal end of a watch.
 	if code, ok := context.Cause(ctx).(supervise.ExitCode); ok && code != 128+supervise.ExitCode(syscall.SIGINT) && code != 128+supervise.ExitCode(syscall.SIGTERM) {
 		return code
+	}
+	return nil
+}
+
+// noteCluster records which cluster has sent a full update, and tells the user if that has changed.
+func (w *watchCommand) noteCluster(ctx context.Context, c *longLivedClient) error {
+	if w.cluster == "" {
+		w.cluster = c.ClusterID()
+		return nil
+	}
+	status, err := c.Status(ctx) // Follow switches silently, and ClusterID keeps naming the first cluster
+	if errors.Is(err, client.ErrUnavailable) {
+		return err // no other error is worth ending the watch for: a proxy may block just this route
+	}
+	if status.ClusterID != "" && status.ClusterID != w.cluster {
+		notice(c.notices, "cluster %s has replaced cluster %s; continuing with its keys. To refuse other clusters, set --%s",
+			status.ClusterID, w.cluster, clusterIDFlag)
+		w.cluster = status.ClusterID
 	}
 	return nil
 }

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -15,16 +17,32 @@ import (
 	"balsa/linearizability_test/level"
 )
 
+// diagnostics matches what balsa prints to stderr, as text or as JSON.
+var diagnostics = regexp.MustCompile(`(?m)^balsa: .*\n|^\{\n  "error":(?s:.*?)^\}\n`)
+
 func wantOutput(t *testing.T, p *process, want string) {
 	t.Helper()
 	eventually(t, "the watch prints its updates", func(context.Context) error {
-		got := regexp.MustCompile(`(?m)^balsa: .*\n`).ReplaceAllString(p.out.String(), "")
+		got := diagnostics.ReplaceAllString(p.out.String(), "")
 		if got = revisions.ReplaceAllString(got, "N"); got != want {
 			return fmt.Errorf("it has printed %q, want %q", p.out, want)
 		}
 		return nil
 	})
 }
+
+// wantNotices waits until a process has printed a text at least n times.
+func wantNotices(t *testing.T, p *process, text string, n int) {
+	t.Helper()
+	eventually(t, fmt.Sprintf("the watch prints %q %d times", text, n), func(context.Context) error {
+		if strings.Count(p.out.String(), text) < n {
+			return fmt.Errorf("it has printed %q", p.out)
+		}
+		return nil
+	})
+}
+
+const switchNotice = "has replaced cluster"
 
 func TestWatchDeliversExistingKeys(t *testing.T) {
 	level.CI(t)
@@ -45,12 +63,7 @@ func TestWatchDeliversExistingKeys(t *testing.T) {
 		wantOutput(t, watch, first)
 		n.stopCleanly(t)
 		if timeout == "1s" {
-			eventually(t, "the watch reports the outage", func(context.Context) error {
-				if !strings.Contains(watch.out.String(), "waiting for the cluster") {
-					return fmt.Errorf("it has printed %q", watch.out)
-				}
-				return nil
-			})
+			wantNotices(t, watch, "waiting for the cluster", 1)
 		}
 		watch.signal(syscall.SIGSTOP)
 		n.restart(t)
@@ -61,22 +74,119 @@ func TestWatchDeliversExistingKeys(t *testing.T) {
 		n.ready(t)
 		watch.signal(syscall.SIGCONT)
 		wantOutput(t, watch, first+"N full\nN put app/a one\n")
+		if strings.Contains(watch.out.String(), switchNotice) {
+			t.Errorf("the cluster is the same, but the watch has printed %q", watch.out)
+		}
 	}
 }
 
-func TestExampleOfWatchWritesWholeConfiguration(t *testing.T) {
+// startExampleOfWatch runs the example in the help. Instead of calling systemctl, it prints the keys in the
+// file, and then runs a script.
+func startExampleOfWatch(t *testing.T, n *node, dir, script string, env ...string) *process {
+	t.Helper()
+	help, _ := runBalsa(t, "watch", "--help")
+	example := regexp.MustCompile(`balsa watch config/[^']*'[^']*'`).FindString(help)
+	noErrors(t, os.WriteFile(filepath.Join(dir, "reload"), []byte(`echo keys: $(cut -d'"' -f4 config.jsonl); `+script), 0o600))
+	cmd := exec.Command("sh", "-c", "exec "+strings.Replace(example, "systemctl reload app", "sh reload", 1))
+	cmd.Dir, cmd.Env = dir, slices.Concat(os.Environ(), env, []string{"BALSA_ENDPOINTS=" + n.api})
+	return startCommand(t, cmd)
+}
+
+func TestExampleOfWatchSurvivesOutageDuringBacklog(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	n, dir := aloneNode(t), t.TempDir()
-	help, _ := runBalsa(t, "watch", "--help")
-	example := regexp.MustCompile(`balsa watch config/.*\\\n.*`).FindString(help)
-	n.write(t, "", "put", "config/a", "one")
-	n.write(t, "", "put", "config/b", "two")
-	cmd := exec.Command("sh", "-c", "exec "+strings.Replace(example, "systemctl reload app", "cut -d, -f1 config.jsonl", 1))
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "BALSA_ENDPOINTS="+n.api)
-	watch := startCommand(t, cmd)
-	const a, b = `{"key":"config/a"` + "\n", `{"key":"config/b"` + "\n"
-	wantOutput(t, watch, a+b)
+	allowReload := func() { noErrors(t, os.WriteFile(filepath.Join(dir, "done"), nil, 0o600)) }
+	watch := startExampleOfWatch(t, n, dir, "until rm done 2>/dev/null; do sleep 0.05; done", "BALSA_TIMEOUT=2s")
+	wantOutput(t, watch, "keys:\n")
+	for _, key := range []string{"config/a", "config/b", "config/c"} {
+		n.write(t, "", "put", key, "value")
+	}
+	allowReload()
+	const burst = "keys:\nkeys: config/a config/b config/c\n"
+	wantOutput(t, watch, burst)
+
+	n.stopCleanly(t) // the command has yet to run for two revisions
+	allowReload()
+	wantNotices(t, watch, "Start these nodes", 1)
+	n.restart(t)
+	n.ready(t)
 	n.write(t, "", "del", "config/a")
-	wantOutput(t, watch, a+b+b)
+	wantOutput(t, watch, burst+"keys: config/b config/c\n")
+}
+
+func TestExampleOfWatchReloadsUntilFileIsLoaded(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	n, dir := aloneNode(t), t.TempDir()
+	awaitFile := func(name string) {
+		t.Helper()
+		eventually(t, "the example writes "+name, func(context.Context) error {
+			if text, err := os.ReadFile(filepath.Join(dir, name)); len(text) == 0 {
+				return fmt.Errorf("it has no content (error %v)", err)
+			}
+			return nil
+		})
+	}
+	n.write(t, "", "put", "config/a", "value")
+	if code := startExampleOfWatch(t, n, dir, "false").exitCode(); code != exitError {
+		t.Errorf("exit code %d after a failed reload", code)
+	}
+	watch := startExampleOfWatch(t, n, dir, "true")
+	wantOutput(t, watch, "keys: config/a\n")
+	awaitFile("config.loaded")
+	watch.kill()
+
+	// The program has loaded these keys, so the next watch writes the file without a reload.
+	noErrors(t, os.Remove(filepath.Join(dir, "config.jsonl")))
+	watch = startExampleOfWatch(t, n, dir, "true")
+	awaitFile("config.jsonl")
+	n.write(t, "", "del", "config/a")
+	wantOutput(t, watch, "keys:\n")
+}
+
+func TestWatchReportsSwitchOfCluster(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	n := aloneNode(t)
+	n.write(t, "", "put", "config/a", "one")
+	status, err := n.status(t.Context())
+	noErrors(t, err)
+	pinned := startExampleOfWatch(t, n, t.TempDir(), "true", "BALSA_CLUSTER_ID="+status.ClusterID)
+	wantOutput(t, pinned, "keys: config/a\n")
+	// Follow outlasts each outage of the patient watch, and switches without returning an error.
+	patient := start(t, "watch", "config/", "--existing", "--endpoints", n.api, "--timeout", "1m")
+	hasty := start(t, "watch", "config/", "--existing", "--endpoints", n.api, "--timeout", "1s")
+	var printed string
+	expect := func(lines string, switches int) {
+		t.Helper()
+		printed += lines
+		for _, watch := range []*process{patient, hasty} {
+			wantOutput(t, watch, printed)
+			wantNotices(t, watch, switchNotice, switches)
+		}
+	}
+	restartWith := func(dir string, outages int) {
+		t.Helper()
+		n.stopCleanly(t)
+		wantNotices(t, hasty, "waiting for the cluster", outages)
+		n.dir = dir
+		n.restart(t)
+		n.ready(t)
+	}
+	expect("N full\nN put config/a one\n", 0)
+
+	original := n.dir
+	restartWith(filepath.Join(t.TempDir(), "n1"), 1)
+	expect("N full\n", 1)
+	if code := pinned.exitCode(); code != exitError {
+		t.Errorf("exit code %d with --cluster-id", code)
+	}
+	wantOutput(t, pinned, "keys: config/a\n")
+
+	// The original cluster has this revision, too, but the watch must not resume from it there.
+	n.write(t, "", "put", "config/b", "two")
+	expect("N put config/b two\n", 1)
+	restartWith(original, 2)
+	expect("N full\nN put config/a one\n", 2)
 }
