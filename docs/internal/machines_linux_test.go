@@ -62,13 +62,19 @@ func TestThreeMachinesOnTrustedNetwork(t *testing.T) {
 	needMachines(t, "zsh")
 	_, section, _ := strings.Cut(readText(t, "run/installing.md"), "\n## Three machines on a trusted network\n")
 	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, 2)
-	script := debianHosts
+	// The reader comes from the README, whose nodes have left their data in the folder on db1.
+	script := debianHosts + "ssh root@db1 'cd /var/lib; ln -s /usr/local/bin/balsa .; zsh -ef' <<'END'\n"
+	for _, s := range consoleBlocks(t, "../README.md", "Run it")[2] {
+		script += s.command + " &\nnodes+=($!)\n"
+	}
+	script += "./balsa put readme done --retry --timeout 1m\nkill $nodes\nwait\nEND\n"
 	for _, id := range []string{"1", "2", "3"} {
 		serve := strings.Replace(blocks[0][1], "ID=1 IP=10.0.0.1\n", "ID="+id+" IP=10.0.0."+id+"\n", 1)
-		script += "ssh root@db" + id + " 'cd /var/lib; zsh -f' <<'END' &\n" + serve + "END\n"
+		script += "ssh root@db" + id + " 'cd /var/lib; HOME=/var/lib zsh -f' <<'END' &\n" + serve + "END\n"
 	}
 	script += blocks[1][1] + `
 [ "$(balsa get hello --endpoints 10.0.0.3:8080)" = world ]
+[ "$(balsa list --keys-only)" = hello ]
 [ "$(balsa members --output json | tr -d ' \n' | grep -c '"voters":\[1,2,3\]')" = 1 ]
 `
 	runOnMachines(t, "zsh", build(t), script)

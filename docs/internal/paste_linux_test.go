@@ -102,6 +102,7 @@ func paste(t *testing.T, commands []string, shell ...string) []string {
 		complaints = append(complaints, shell[0]+": "+err.Error())
 	}
 	calls := processID.ReplaceAllString(readText(t, filepath.Join(dir, "calls")), "$1<PID>")
+	calls = strings.ReplaceAll(calls, dir, "/home/reader") // each shell has its own $HOME
 	return append(strings.Split(calls, "\n"), complaints...)
 }
 
