@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
@@ -83,11 +84,17 @@ func runCourse(t *testing.T, program, module, dir, exercise string, command ...s
 	cmd := exec.Command(program, "exercise", "run", exercise, "--dir", dir, "--base-api-port", "0")
 	cmd.Dir = module
 	p := testcluster.Start(t, cmd)
-	eventually(t, "the cluster answers", func() error {
-		endpoints := regexp.MustCompile(`--endpoints (\S+)\s`).FindStringSubmatch(p.Output().String())
-		if endpoints == nil {
-			return errors.New("it has not started")
+	// The command compiles first, which can take minutes on a busy machine. Only go test's timeout limits that.
+	var endpoints []string
+	for banner := regexp.MustCompile(`--endpoints (\S+)\s`); endpoints == nil; {
+		select {
+		case <-p.Exited():
+			t.Fatal("the command has exited before its cluster started")
+		case <-time.After(50 * time.Millisecond):
+			endpoints = banner.FindStringSubmatch(p.Output().String())
 		}
+	}
+	eventually(t, "the cluster answers", func() error {
 		r := run(t, "", program, append(command, "--endpoints", endpoints[1])...)
 		if output = r.stdout; r.code != 0 {
 			return errors.New(r.stderr)
