@@ -69,7 +69,7 @@ func (h *handler) writeIf(ctx context.Context, store Store, p precondition, writ
 	case write.Request != kv.RequestID{}:
 		// A copy of the request would read another revision, and so be another write.
 		return kv.Result{}, newProblem(wire.MalformedRequest,
-			`with Idempotency-Key, the condition must be one revision in If-Match, or If-None-Match: *; read the key, and send its ETag`)
+			`with Idempotency-Key, the condition must be one revision in If-Match, or If-None-Match: * on a PUT; read the key, and send its ETag`)
 	}
 	// The condition allows several revisions, and a compare-and-set only one: the current.
 	item, _, err := store.LinearizableGet(ctx, write.Key)

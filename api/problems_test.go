@@ -182,3 +182,24 @@ func TestLateReadNamesStateMachineAndNotMajority(t *testing.T) {
 		}
 	}
 }
+
+// An error must not recommend something that the same route then refuses.
+func TestAdviceFitsTheRoute(t *testing.T) {
+	url := serve(t, txnStore(t), &apitest.Cluster{}).URL
+	for _, test := range []struct {
+		method, path, body string
+		headers            []string
+		want               string
+	}{
+		{"POST", "/api/txn", `{"then":[{"op":"PUT","key":"k","value":"v"}]}`, nil, "must be put or delete"},
+		{"POST", "/api/txn", `{"else":[{"key":"k"}]}`, nil, "must be put or delete"},
+		{"POST", "/api/txn", `{"then":[{"op":"get","key":"k"}]}`, nil, "read the keys first"},
+		{"POST", "/api/batch", `{"operations":[{"op":"PUT","key":"k","value":"v"}]}`, nil, "must be get, put or delete"},
+		{"DELETE", "/api/kv/k", "", []string{"If-Match", "*", "Idempotency-Key", "1-1"}, "If-None-Match: * on a PUT"},
+		{"PUT", "/api/kv/k?session=mine", "v", nil, "open one that has a ttl"},
+	} {
+		if got := send(t, test.method, url+test.path, test.body, test.headers...); !strings.Contains(got.body, test.want) {
+			t.Errorf("%s %s %s: got %s, want %q", test.method, test.path, test.body, got.body, test.want)
+		}
+	}
+}

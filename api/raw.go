@@ -265,7 +265,7 @@ func expiryOf(r *request) (session uint64, lifetime time.Duration, err error) {
 	if ttl != "" {
 		lifetime, err = parseTTL(ttl)
 	} else if session, _ = strconv.ParseUint(number, 10, 64); session == 0 {
-		err = newProblem(wire.InvalidRequest, "session must be the number of a session, not "+quoteShort(number)+"; open one with POST /api/sessions")
+		err = newProblem(wire.InvalidRequest, "session must be the number of a session, not "+quoteShort(number)+"; open one that has a ttl with POST /api/sessions")
 	}
 	return session, lifetime, err
 }

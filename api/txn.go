@@ -134,18 +134,24 @@ func txnOps(branch string, operations []wire.TxnOperation) ([]kv.Op, error) {
 	ops := make([]kv.Op, len(operations))
 	for i, operation := range operations {
 		key, value := operation.Bytes()
-		p := checkOperation(wire.BatchOperation{Op: operation.Op, KeyValue: operation.KeyValue}, value)
-		if operation.Op == wire.OpGet {
-			p = newProblem(wire.InvalidRequest, "a transaction cannot read: read the keys first, and compare their revisions")
-		}
-		if operation.Op == wire.OpDelete && operation.Session != 0 {
-			p = newProblem(wire.InvalidRequest, `only put has a "session"`)
-		}
-		if p != nil {
+		if p := checkTxnOperation(operation, value); p != nil {
 			p.Detail = fmt.Sprintf("%s/%d: %s", branch, i, p.Detail)
 			return nil, p
 		}
 		ops[i] = kv.Op{Key: key, Value: value, Delete: operation.Op == wire.OpDelete, Session: operation.Session}
 	}
 	return ops, nil
+}
+
+// checkTxnOperation is like [checkOperation], but accepts only writes.
+func checkTxnOperation(operation wire.TxnOperation, value []byte) *problem {
+	switch {
+	case operation.Op == wire.OpGet:
+		return newProblem(wire.InvalidRequest, "a transaction cannot read: read the keys first, and compare their revisions")
+	case operation.Op != wire.OpPut && operation.Op != wire.OpDelete:
+		return newProblem(wire.InvalidRequest, `"op" must be put or delete, not `+quoteShort(operation.Op))
+	case operation.Op == wire.OpDelete && operation.Session != 0:
+		return newProblem(wire.InvalidRequest, `only put has a "session"`)
+	}
+	return checkOperation(wire.BatchOperation{Op: operation.Op, KeyValue: operation.KeyValue}, value)
 }
