@@ -4,12 +4,17 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"balsa/api"
 	"balsa/api/internal/apitest"
+	"balsa/api/wire"
 	"balsa/docs/browser"
 	"balsa/kv"
 	"balsa/linearizability_test/level"
@@ -18,60 +23,142 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
-// TestTryItOutInBrowser opens Swagger UI, fills in the form of POST /api/write and
-// submits it.
-func TestTryItOutInBrowser(t *testing.T) {
-	level.CI(t)
-	store := apitest.NewStore(t)
-	server := serve(t, store, &apitest.Cluster{})
-	page := browser.Open(t, server.URL+"/")
+// form is the form of one operation in Swagger UI.
+type form struct {
+	page     *browser.Page
+	selector string
+}
 
-	const write = `#operations-Text-write`
-	page.Do(
-		chromedp.Click(chromedp.CSS(write+" .opblock-summary-control")),
-		chromedp.WaitVisible(chromedp.CSS(write+" textarea.body-param__text")),
-		chromedp.Click(chromedp.CSS(write+" button.execute")),
-		chromedp.WaitVisible(chromedp.CSS(write+" .live-responses-table .response-col_status")),
-	)
-	page.Screenshot("swagger-ui")
-	status := browser.Evaluate[string](page, "document.querySelector('"+write+" .live-responses-table tbody .response-col_status').textContent")
-	if !strings.HasPrefix(strings.TrimSpace(status), "200") {
-		t.Errorf("the page shows status %q, want 200", status)
+func openForm(page *browser.Page, operation string) form {
+	f := form{page, browser.Evaluate[string](page, fmt.Sprintf(
+		`"#" + [...document.querySelectorAll(".opblock")].find(e => /^operations-\w+-%s$/.test(e.id)).id`, operation))}
+	f.click(".opblock-summary-control")
+	page.WaitFor(f.find(".responses-table")) // Execute appears earlier, while the form is still loading
+	return f
+}
+
+// find returns a JavaScript expression for an element of the form.
+func (f form) find(selector string) string {
+	return fmt.Sprintf("document.querySelector(%q)", f.selector+" "+selector)
+}
+
+// click does not use coordinates, because the page moves while its forms open.
+func (f form) click(selector string) {
+	browser.Evaluate[bool](f.page, fmt.Sprintf("%[1]s.focus(), %[1]s.click(), true", f.find(selector)))
+}
+
+// enter replaces the text of a parameter.
+func (f form) enter(parameter, text string) {
+	browser.Evaluate[bool](f.page, fmt.Sprintf("%[1]s.focus(), %[1]s.select(), true", f.find("input[placeholder="+parameter+"]")))
+	f.page.Press(kb.Backspace + text + kb.Enter)
+}
+
+// execute presses Execute, and returns the status and the response as the page shows them, or the
+// form's complaint about its input.
+func (f form) execute() string {
+	result := f.find(":is(.live-responses-table tbody, .validation-errors)")
+	if browser.Evaluate[bool](f.page, "!!"+f.find(".btn-clear")) {
+		f.click(".btn-clear")
+		f.page.WaitFor("!" + result)
 	}
-	// The form contains the example from the OpenAPI document.
-	if item, found, _ := store.Get([]byte("hello")); !found || string(item.Value) != "world" {
-		t.Errorf("the store has hello = %q, %v; want what the page sent", item.Value, found)
+	f.click("button.execute")
+	f.page.WaitFor(result)
+	return strings.Join(strings.Fields(browser.Evaluate[string](f.page, result+".innerText")), " ")
+}
+
+// want presses Execute, and checks the result against a regular expression. It returns the submatches.
+func (f form) want(t *testing.T, pattern string) []string {
+	t.Helper()
+	got := f.execute()
+	match := regexp.MustCompile(pattern).FindStringSubmatch(got)
+	if match == nil {
+		f.page.Screenshot("failed")
+		t.Fatalf("%s shows %q, want %s", f.selector, got, pattern)
 	}
-	if !page.Requested(server.URL + "/api/write") {
-		t.Error("the page sent no request to /api/write")
+	return match
+}
+
+// openSwaggerUI returns the page, and the IDs of its operations from top to bottom.
+func openSwaggerUI(t *testing.T, url string) (*browser.Page, []string) {
+	t.Helper()
+	page := browser.Open(t, url+"/")
+	page.WaitFor(`document.querySelector(".opblock")`)
+	return page, browser.Evaluate[[]string](page, `[...document.querySelectorAll(".opblock")].map(e => e.id.replace(/^operations-\w+-/, ""))`)
+}
+
+// TestEveryRouteInBrowser presses Execute on every form of Swagger UI, from top to bottom.
+func TestEveryRouteInBrowser(t *testing.T) {
+	level.CI(t)
+	store, cluster := txnStore(t), &apitest.Cluster{Result: wire.MemberResult{Done: true}}
+	page, operations := openSwaggerUI(t, serve(t, store, cluster).URL)
+	for _, item := range loadSpec(t).Paths.Map() {
+		for _, operation := range item.Operations() {
+			if !slices.Contains(operations, operation.OperationID) {
+				t.Errorf("the page lacks %s", operation.OperationID)
+			}
+		}
+	}
+	var session string
+	for _, operation := range operations {
+		f := openForm(page, operation)
+		switch operation {
+		case "read", "consistent-read", "get", "list", "watch":
+			f.want(t, `^200 .*world`)
+		case "batch":
+			f.want(t, `^200 .*"results": \[( { "revision": \d+ },?)+ \]`)
+		case "txn":
+			f.want(t, `^200 .*"succeeded": true`)
+		case "open-session":
+			session = f.want(t, `^200 .*"session": (\d+)`)[1]
+		case "renew-session", "get-session":
+			f.want(t, `^410 `) // the example is nobody's session
+			fallthrough
+		case "close-session":
+			f.enter("id", session)
+			f.want(t, `^200 .*"session": `+session)
+		case "remove-member":
+			f.want(t, "Required field is not provided")
+			f.enter("id", "9")
+			f.want(t, `^200 `)
+		default:
+			f.want(t, `^20[04] `)
+		}
+		f.click(".opblock-summary-control") // open forms slow the page down
+	}
+	if item, _, _ := store.Get([]byte("hello")); string(item.Value) != "world" {
+		t.Errorf("the store has hello = %q, want what the page sent", item.Value)
+	}
+	want := []string{"transfer 0", `set 4 voter=unsaid existing=false rpc="" instance=""`, "remove 9"}
+	if got := cluster.Asked(); !slices.Equal(got, want) {
+		t.Errorf("the page asked for %q, want %q", got, want)
 	}
 }
 
-// TestValuesInBrowser reads a text and tries to write a key without having chosen a file.
-func TestValuesInBrowser(t *testing.T) {
+// TestRefusalsInBrowser tries to watch a stream, and to write a key without having chosen a file.
+func TestRefusalsInBrowser(t *testing.T) {
 	level.CI(t)
-	store := apitest.NewStore(t)
-	if _, err := store.InSession(kv.RequestID{}).Put(t.Context(), []byte("k"), []byte("a text")); err != nil {
+	url := serve(t, apitest.NewStore(t), &apitest.Cluster{}).URL
+	send(t, "PUT", url+"/api/kv/hello", "a text")
+	page, _ := openSwaggerUI(t, url)
+
+	watch := openForm(page, "watch")
+	watch.enter("wait", "")
+	watch.want(t, "cannot show a stream")
+
+	put := openForm(page, "put")
+	page.Do(chromedp.SendKeys(chromedp.CSS(put.selector+" .body-param-content-type select"), kb.ArrowDown))
+	page.WaitFor(put.find("input[type=file]"))
+	put.want(t, "choose a file")
+	wantBody(t, send(t, "GET", url+"/api/kv/hello", ""), 200, "a text")
+
+	file := filepath.Join(t.TempDir(), "value")
+	if err := os.WriteFile(file, []byte("\xff\x00"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	page := browser.Open(t, serve(t, store, &apitest.Cluster{}).URL+"/")
-	execute := func(operation string) string {
-		page.Do(
-			chromedp.Click(chromedp.CSS(operation+" .opblock-summary-control")),
-			chromedp.SendKeys(chromedp.CSS(operation+` input[placeholder="key"]`), "k"),
-			chromedp.Click(chromedp.CSS(operation+" button.execute")),
-			chromedp.WaitVisible(chromedp.CSS(operation+" .live-responses-table")),
-		)
-		return browser.Evaluate[string](page, "document.querySelector('"+operation+" .live-responses-table').innerText")
-	}
-	if got := execute("#operations-Bytes-get"); !strings.Contains(got, "a text") {
-		t.Errorf("the page does not show the value:\n%s", got)
-	}
-	got := execute("#operations-Bytes-put")
-	page.Screenshot("put")
-	if item, _, _ := store.Get([]byte("k")); string(item.Value) != "a text" || !strings.Contains(got, "choose a file") {
-		t.Errorf("without a file, the value becomes %q, and the page shows\n%s", item.Value, got)
-	}
+	page.Do(chromedp.SetUploadFiles(chromedp.CSS(put.selector+" input[type=file]"), []string{file}))
+	put.want(t, `^200 `)
+	wantBody(t, send(t, "GET", url+"/api/kv/hello", ""), 200, "\xff\x00")
+	openForm(page, "get").want(t, `^200 .*Download file`)
 }
 
 // TestTokenInBrowser uses the dashboard and Swagger UI of a node that restricts access.
@@ -98,21 +185,14 @@ func TestTokenInBrowser(t *testing.T) {
 	page.Do(chromedp.Navigate(server.URL + "/ui")) // the tab keeps the token
 	page.WaitFor(isLive)
 
-	const write = `#operations-Text-write`
 	page.Do(
 		chromedp.Navigate(server.URL+"/"),
 		chromedp.Click(chromedp.CSS(".auth-wrapper button.authorize")),
 		chromedp.SendKeys(chromedp.CSS(".auth-container input"), k.write),
 		chromedp.Click(chromedp.CSS(".auth-container button.authorize")),
 		chromedp.Click(chromedp.CSS(".auth-container button.btn-done")),
-		chromedp.Click(chromedp.CSS(write+" .opblock-summary-control")),
-		chromedp.Click(chromedp.CSS(write+" button.execute")),
-		chromedp.WaitVisible(chromedp.CSS(write+" .live-responses-table .response-col_status")),
 	)
-	status := browser.Evaluate[string](page, "document.querySelector('"+write+" .live-responses-table tbody .response-col_status').textContent")
-	if !strings.HasPrefix(strings.TrimSpace(status), "200") {
-		t.Errorf("Swagger UI shows status %q, want 200", status)
-	}
+	openForm(page, "write").want(t, `^200 `)
 }
 
 // A new cluster replaces the old one at the same address, and stores a different value at the same revision.

@@ -30,7 +30,7 @@ type healthOutput struct {
 }
 
 type logLevelInput struct {
-	Level string `path:"level" enum:"debug,info,warn,error" doc:"The new minimum level." example:"debug"`
+	Level string `path:"level" enum:"debug,info,warn,error" doc:"The new minimum level." example:"info"`
 }
 
 // registerCluster adds the endpoints that report the state of the node and its cluster.

@@ -24,7 +24,8 @@ type changeInput struct {
 }
 
 type removeInput struct {
-	ID uint64 `path:"id" minimum:"1" doc:"The ID of the member." example:"4"`
+	// ID has no example: any number may be a real member, which one click in Swagger UI would remove.
+	ID uint64 `path:"id" minimum:"1" doc:"The ID of the member, from GET /api/members."`
 }
 
 type setOutput struct {
@@ -102,7 +103,7 @@ func (h *handler) registerMembers(api huma.API) {
 		Tags:             []string{tagMembers},
 		Summary:          "Transfer leadership",
 		Description:      "Makes another voter the leader: the node in `to`, or the most up-to-date voter if `to` is omitted. Writes pause for about two message delays.",
-		RequestBody:      &huma.RequestBody{Description: "The new leader."},
+		RequestBody:      &huma.RequestBody{Description: `The new leader, such as {"to":2}.`},
 		SkipValidateBody: true, // decodeTransfer does this
 		MaxBodyBytes:     maxChangeBody + 1,
 		Responses:        problems(wire.NotCaughtUp, wire.TransferFailed, wire.TooLarge, wire.UnsupportedMediaType),

@@ -31,7 +31,8 @@ type sessionInfoOutput struct {
 }
 
 type sessionInput struct {
-	ID uint64 `path:"id" minimum:"1" doc:"The number of the session." example:"12"`
+	// Log entry 1 never opens a session, so the example cannot close another client's session.
+	ID uint64 `path:"id" minimum:"1" doc:"The number of the session. Replace the example with the number from POST /api/sessions." example:"1"`
 }
 
 // registerSessions adds the endpoints that open and close sessions.

@@ -64,6 +64,7 @@ func newOpenAPI(adapter adapter, version string) huma.API {
 		{Name: tagMembers, Description: "Membership changes and leadership transfer."},
 		{Name: tagCluster, Description: "The state of this node and its cluster."},
 	}
+	config.OnAddOperation = append(config.OnAddOperation, addExamples)
 	if adapter.clients != nil {
 		describeRights(&config)
 	}

@@ -55,8 +55,6 @@ func (h *handler) registerText(api huma.API) {
 	// huma sees only a raw body, because decodeWrite parses it. The document needs its
 	// schema.
 	write.RequestBody.Content["application/json"].Schema = schemaOf[wire.WriteRequest](api)
-	// Swagger UI would invent an example with a ttl.
-	write.RequestBody.Content["application/json"].Example = wire.WriteRequest{Key: "hello", Value: "world"}
 
 	readResponses := func(problems ...string) map[string]*huma.Response {
 		responses := problemResponses(api, append(problems, wire.KeyNotFound, wire.NotUTF8, wire.TooLarge, wire.InvalidRequest, wire.Busy, wire.NotAMember, wire.NotReady, wire.Stopping)...)

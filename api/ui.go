@@ -24,13 +24,33 @@ var uiAssets = []string{
 const uiPolicy = "default-src 'none'; script-src 'self' 'unsafe-inline'; style-src 'self' 'unsafe-inline'; " +
 	"img-src 'self' data:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// beforeRequest is a JavaScript function that corrects two habits of Swagger UI. If no file is
-// chosen as the body, it sends an empty one, which is a valid value. And it asks for the first
-// media type of a response in alphabetical order, but shows bytes only as a file.
+// beforeRequest is a JavaScript function that stops two requests. If no file is chosen as a value,
+// Swagger UI sends an empty body, which would overwrite the key. And it shows a response only once
+// it is complete, so it would wait for ever for a stream.
 const beforeRequest = `request => {
-	if (request.method === "PUT" && !request.body) throw new Error("choose a file as the value, or select ` + textType + ` and enter a text");
-	if (request.headers.accept === "` + octetStream + `") request.headers.accept = "` + textType + `, ` + octetStream + `";
+	const url = new URL(request.url);
+	if (request.method === "PUT" && url.pathname.startsWith("/api/kv/") && !request.body)
+		throw new Error("choose a file as the value, or select ` + textType + ` and enter a text");
+	if (url.pathname === "/api/watch" && !url.searchParams.has("wait"))
+		throw new Error("this page cannot show a stream: set wait to a time such as 5s, or run the curl command above");
 	return request
+}`
+
+// textFirst is a Swagger UI plugin that makes text the first, and so the preselected, media type of
+// a value, because bytes can only be uploaded and downloaded as files. It changes only the page's
+// copy of the document: code generators also choose the first type, and need the bytes.
+const textFirst = `() => ({statePlugins: {spec: {wrapActions: {updateJsonSpec: update => spec => {
+	const {get, put} = spec.paths["/api/kv/{key}"];
+	for (const body of [get.responses[200], put.requestBody])
+		body.content = {"` + textType + `": body.content["` + textType + `"], ...body.content};
+	return update(spec)
+}}}}})`
+
+// byLifeCycle is a JavaScript function that sorts each group of operations, so that a key or a
+// session is created before it is read, and deleted last.
+const byLifeCycle = `(a, b) => {
+	const rank = operation => ["post", "put", "get", "delete"].indexOf(operation.get("method"));
+	return rank(a) - rank(b)
 }`
 
 // mountUI serves Swagger UI at /, from files embedded in the program.
@@ -43,6 +63,8 @@ func mountUI(routes fileRoutes) {
 			"tryItOutEnabled":          "true", // forms are ready for input
 			"displayRequestDuration":   "true",
 			"defaultModelsExpandDepth": "0",
+			"operationsSorter":         byLifeCycle,
+			"plugins":                  "[SwaggerUIBundle.plugins.DownloadUrl, " + textFirst + "]",
 			"requestInterceptor":       beforeRequest,
 			"showMutatedRequest":       "false", // there is none after an error of beforeRequest
 		},

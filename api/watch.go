@@ -30,8 +30,8 @@ const (
 type watchInput struct {
 	Prefix      []string         `query:"prefix,explode" doc:"Watch the keys that begin with this; any bytes, percent-encoded. It can be given several times."`
 	Key         []string         `query:"key,explode" doc:"Watch this key. It can be given several times, also together with prefix. Without both, all keys are watched." minLength:"1"`
-	After       optional[uint64] `query:"after" doc:"Return the changes after this revision. By default, the watch begins at the current state of the node." example:"76"`
-	Wait        optional[string] `query:"wait" doc:"Return one JSON document as soon as there is a change, or after this time, instead of a stream of events. At most 10m." minLength:"1" example:"30s"`
+	After       optional[uint64] `query:"after" doc:"Return the changes after this revision. Omit it to begin at the current state of the node. 0 works only while the node still has every change since the cluster was created." example:"0"`
+	Wait        optional[string] `query:"wait" doc:"Return one JSON document as soon as there is a change, or after this time, instead of a stream of events. At most 10m." minLength:"1" example:"5s"`
 	Cluster     string           `query:"cluster" doc:"The cluster that after belongs to, from the header Balsa-Cluster of a response. The nodes of other clusters refuse the watch." minLength:"1"`
 	LastEventID string           `header:"Last-Event-ID" hidden:"true"` // only an EventSource sends more than a number
 }
