@@ -98,6 +98,9 @@ func TestEveryRouteInBrowser(t *testing.T) {
 			}
 		}
 	}
+	// Swagger UI would otherwise parse the whole document again for each form, which takes a second.
+	browser.Evaluate[bool](page, `ui.specActions.requestResolvedSubtree(["paths"]), true`)
+	page.WaitFor(`ui.specSelectors.specResolvedSubtree(["paths"])`)
 	var session string
 	for _, operation := range operations {
 		f := openForm(page, operation)
