@@ -52,6 +52,9 @@ func (s *Store) removeOversizedWALs() {
 	if _, usable := s.committedStart(); !usable {
 		return
 	}
+	// Pebble reports a flush just before it retires the flushed WALs, and holds its mutex for both. Metrics counts
+	// the WALs before it takes that mutex, so only a second call is sure to see the result of the flush.
+	s.db.Metrics()
 	inUse := int(s.db.Metrics().WAL.Files)
 	for _, name := range names[:max(0, len(names)-inUse)] {
 		if files.isOversized(name) {
