@@ -1,7 +1,10 @@
 package rpc
 
 import (
+	"context"
+	"net"
 	"testing"
+	"time"
 
 	"balsa/raft"
 )
@@ -40,6 +43,40 @@ func TestLearnersMakeWayForVoters(t *testing.T) {
 	eventually(t, "the log names the limit and the remedy", func() bool {
 		return a.logs.count("maximum of 3 connections from members; remove learners") == 3
 	})
+}
+
+// pausingListener pauses the last step of each handshake, which removes the deadline, until resume is closed.
+type pausingListener struct {
+	net.Listener
+	resume <-chan struct{}
+}
+
+func (l pausingListener) Accept() (net.Conn, error) {
+	nc, err := l.Listener.Accept()
+	return pausingConn{nc, l.resume}, err
+}
+
+type pausingConn struct {
+	net.Conn
+	resume <-chan struct{}
+}
+
+func (c pausingConn) SetDeadline(deadline time.Time) error {
+	if deadline.IsZero() {
+		<-c.resume
+	}
+	return c.Conn.SetDeadline(deadline)
+}
+
+func TestEvictionDuringHandshakeIsLogged(t *testing.T) {
+	paused, resume := context.WithCancel(t.Context())
+	a := start(t, newDirectory(), 1, &host{}, withRoles(1), func(c *Config) {
+		c.Listener = pausingListener{listenLoopback(t), paused.Done()}
+	})
+	rawHello(t, a.addr, hello{class: classRaft, from: identityOf(4), to: 1})
+	rawHello(t, a.addr, hello{class: classRaft, from: identityOf(2), to: 1})
+	resume()
+	eventually(t, "the log names the limit", func() bool { return a.logs.count("maximum of 1 connections from members") == 1 })
 }
 
 func TestStrangersStayLimitedIfMembersMayHaveMore(t *testing.T) {

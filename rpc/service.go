@@ -35,6 +35,7 @@ func newInbound(t *Transport, nc net.Conn, h hello) *inbound {
 // its own net/rpc server with the one service of its class. So the peer cannot call
 // anything else, and the methods know which peer calls them.
 func (in *inbound) serve() {
+	defer in.logProtocolError()
 	if err := in.t.acceptPeer(in.nc); err != nil {
 		in.fail(err)
 		return
@@ -89,7 +90,6 @@ func (in *inbound) serve() {
 		}
 		in.fail(io.EOF)
 	}
-	in.logProtocolError()
 }
 
 func (in *inbound) codec(p protocol) *serverCodec {
