@@ -73,6 +73,24 @@ func TestLongBackupIsComplete(t *testing.T) {
 	})
 }
 
+// Only the average rate of a backup counts, unlike that of other responses.
+func TestFastBackupMayPause(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, client *http.Client) {
+		response, err := client.Get("http://localhost/api/backup")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+		for err == nil {
+			_, err = io.CopyN(io.Discard, response.Body, 3<<20+100<<10)
+			time.Sleep(40 * time.Second)
+		}
+		if err != io.EOF {
+			t.Errorf("the download ended with %v", err)
+		}
+	})
+}
+
 // Pitfall 96.
 func TestSlowBackupIsCutOff(t *testing.T) {
 	for _, perSecond := range []int{0, 50_000} {

@@ -54,7 +54,7 @@ type requestBody struct {
 func (b *requestBody) Read(p []byte) (int, error) {
 	// With a chunked body, net/http may block until p is full. Return after each part, to renew the timeouts.
 	if b.r.ContentLength < 0 {
-		p = p[:min(len(p), partSize)]
+		p = withinPart(p, b.received)
 	}
 	n, err := b.content.Read(p)
 	b.received += int64(n)

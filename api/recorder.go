@@ -34,17 +34,24 @@ func (w *recorder) WriteHeader(status int) {
 	w.ResponseWriter.WriteHeader(status)
 }
 
-func (w *recorder) Write(p []byte) (int, error) {
+// Write sends p part by part, and restarts the timeout after each.
+func (w *recorder) Write(p []byte) (sent int, err error) {
 	if w.status == 0 {
 		w.status = http.StatusOK
 	}
-	n, err := w.ResponseWriter.Write(p)
-	w.bytes += int64(n)
-	if err == nil {
+	for {
+		n, err := w.ResponseWriter.Write(withinPart(p[sent:], w.bytes))
+		sent += n
+		w.bytes += int64(n)
+		if err != nil {
+			return sent, err
+		}
 		// Set no read deadline: when it expires, net/http cancels the request, which would end a watch.
 		perPart{write: w.perPart.write}.renew(w, w.bytes, n)
+		if sent == len(p) {
+			return sent, nil
+		}
 	}
-	return n, err
 }
 
 // Unwrap lets http.ResponseController reach the connection.
