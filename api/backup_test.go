@@ -82,11 +82,11 @@ func TestFastBackupMayPause(t *testing.T) {
 		}
 		defer response.Body.Close()
 		for err == nil {
-			_, err = io.CopyN(io.Discard, response.Body, 3<<20+100<<10)
+			_, err = io.CopyN(io.Discard, response.Body, 3<<20+100<<10) // enough for 49 s at the minimum rate
 			time.Sleep(40 * time.Second)
 		}
-		if err != io.EOF {
-			t.Errorf("the download ended with %v", err)
+		if response.StatusCode != http.StatusOK || err != io.EOF {
+			t.Errorf("%s, and the download ended with %v", response.Status, err)
 		}
 	})
 }
