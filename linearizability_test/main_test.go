@@ -58,7 +58,7 @@ func fitIntoTimeout() {
 	if !*full || *night > 0 || run.String() != "" || timeout == 0 || timeout >= time.Hour {
 		return
 	}
-	_ = run.Set("^Test(GuaranteesHoldDuring|.*InVirtualTime|RaftKeepsItsInvariants|SyncsReachTheDisk)$") // any string is valid
+	_ = run.Set("^Test(GuaranteesHoldDuring|.*InVirtualTime|RaftKeepsItsInvariants|SyncsReachTheDisk|EveryRouteIsChecked)$") // any string is valid
 	*duration = cmp.Or(*duration, min(6*time.Second, timeout/600))
 	fmt.Printf("all nemeses, for at least %v each; add -timeout=0 to run the other tests, too\n", *duration)
 }

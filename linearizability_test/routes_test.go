@@ -31,6 +31,7 @@ type routeClients struct {
 }
 
 // startRouteClients starts two clients per node, one of which only reads. A further client lists keys on any node.
+// If there are read-modify-write routes, each node gets two more clients for them.
 func (s *testRun) startRouteClients(seed uint64) *routeClients {
 	r := &routeClients{
 		recorder: s.run.Recorder().Sibling(), events: s.run.Recorder(),
@@ -45,6 +46,9 @@ func (s *testRun) startRouteClients(seed uint64) *routeClients {
 	for i, p := range slices.Repeat(s.nodes, 2) {
 		n := r.endpoint(p)
 		r.running.Go(func() { r.use(r.ctx, n, rand.New(rand.NewPCG(seed, uint64(i))), i < len(s.nodes)) })
+		if len(routes.Updates) > 0 {
+			r.running.Go(func() { r.update(n, rand.New(rand.NewPCG(seed, uint64(i)))) })
+		}
 	}
 	lister := s.newClient()
 	r.running.Go(func() {
@@ -80,6 +84,21 @@ func (r *routeClients) use(ctx context.Context, n routes.Node, rng *rand.Rand, o
 	}
 }
 
+// update is one client of the read-modify-write routes. All of these clients send at the same moments, so that their
+// requests overlap even on a fast machine.
+func (r *routeClients) update(n routes.Node, rng *rand.Rand) {
+	const interval = 40 * time.Millisecond
+	for ; r.ctx.Err() == nil; load.Pause(r.ctx, time.Until(time.Now().Truncate(interval).Add(interval))) {
+		ctx, cancel := context.WithTimeout(r.ctx, 5*time.Second)
+		if rng.IntN(4) == 0 {
+			r.PutBetweenUpdates(ctx, n, rng)
+		} else {
+			r.Update(ctx, n, rng, "")
+		}
+		cancel()
+	}
+}
+
 func (r *routeClients) do(ctx context.Context, n routes.Node, route routes.Route, in history.Input) history.Output {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
@@ -90,7 +109,8 @@ func (r *routeClients) do(ctx context.Context, n routes.Node, route routes.Route
 func (r *routeClients) waitForAllRoutes(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), extraTime)
 	defer cancel()
-	for r != nil && len(r.Answers()) < len(routes.All) && r.wrong.Load() == nil {
+	isSilent := func(route string) bool { return r.Answers()[route] == 0 }
+	for r != nil && slices.ContainsFunc(routes.Names(), isSilent) && r.wrong.Load() == nil {
 		if load.Pause(ctx, 20*time.Millisecond); ctx.Err() != nil {
 			t.Fatalf("some routes never answer:\n%s", describeAnswers(r.Answers()))
 		}
@@ -108,10 +128,12 @@ func (r *routeClients) check(ctx context.Context) (h history.History, verdict hi
 	if r == nil {
 		return h, verdict, nil
 	}
-	h = routes.WithoutImpliedReads(r.recorder.History())
-	h.Events = r.events.History().Events
-	if verdict = history.Check(ctx, h, 3*time.Minute); verdict.Result != history.Linearizable {
-		err = errors.New(verdict.String())
+	for _, h = range slices.Insert(r.UpdateHistories(), 0, routes.WithoutImpliedReads(r.recorder.History())) {
+		h.Events = r.events.History().Events
+		if verdict = history.Check(ctx, h, 3*time.Minute); verdict.Result != history.Linearizable {
+			err = errors.New(verdict.String())
+			break
+		}
 	}
 	if wrong := r.wrong.Load(); wrong != nil {
 		err = errors.Join(*wrong, err)
@@ -121,8 +143,8 @@ func (r *routeClients) check(ctx context.Context) (h history.History, verdict hi
 
 func describeAnswers(answers map[string]int) string {
 	var lines []string
-	for _, route := range routes.All {
-		lines = append(lines, fmt.Sprintf("%6d answers from %s", answers[route.Name], route.Name))
+	for _, route := range routes.Names() {
+		lines = append(lines, fmt.Sprintf("%6d answers from %s", answers[route], route))
 	}
 	return strings.Join(lines, "\n")
 }

@@ -19,6 +19,7 @@ type Clients struct {
 	onError        func(Node, error)
 	known          versions
 	values, chosen atomic.Int64 // calls of NewValue and RandomKey
+	updaters       []*updater
 
 	mu      sync.Mutex
 	busy    []bool         // by client number
@@ -27,11 +28,15 @@ type Clients struct {
 
 // NewClients returns clients that record their operations. They call onError for each request that fails.
 func NewClients(recorder *history.Recorder, onError func(Node, error)) *Clients {
-	return &Clients{
+	cs := &Clients{
 		recorder: recorder, onError: onError,
 		known:   versions{ofKey: map[history.Text][]version{}, sent: map[history.Text]map[version]bool{}, listed: map[listed]listing{}},
 		answers: map[string]int{},
 	}
+	for i, u := range Updates {
+		cs.updaters = append(cs.updaters, &updater{Update: u, clients: cs, prefix: fmt.Sprintf("u%d-", i), recorder: recorder.Sibling()})
+	}
+	return cs
 }
 
 // Do sends an operation once, and records it.
@@ -58,6 +63,15 @@ func (cs *Clients) Begin(route Route, in history.Input, idempotencyKey string) *
 	if c := (call{Input: in}); c.writes() {
 		cs.known.addSent(in.Key, version{exists: !c.deletes(), value: in.Value})
 	}
+	client := cs.takeIdle()
+	return &Operation{
+		clients: cs, route: route, in: in, idempotencyKey: idempotencyKey,
+		client: client, pending: cs.recorder.Begin(client, 0, in),
+	}
+}
+
+// takeIdle returns the number of a client, which is busy until it is released.
+func (cs *Clients) takeIdle() int {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	client := slices.Index(cs.busy, false)
@@ -65,10 +79,13 @@ func (cs *Clients) Begin(route Route, in history.Input, idempotencyKey string) *
 		client, cs.busy = len(cs.busy), append(cs.busy, false)
 	}
 	cs.busy[client] = true
-	return &Operation{
-		clients: cs, route: route, in: in, idempotencyKey: idempotencyKey,
-		client: client, pending: cs.recorder.Begin(client, 0, in),
-	}
+	return client
+}
+
+func (cs *Clients) release(client int) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	cs.busy[client] = false
 }
 
 // Send makes one attempt, and reports whether the node has answered with a result.
@@ -94,10 +111,14 @@ func (op *Operation) received(c call, out history.Output, err error) (answered b
 	if c.writes() && out.Outcome == history.OK && out.Revision != 0 {
 		cs.known.add(c.Key, version{out.Revision, !c.deletes(), c.Value})
 	}
+	cs.countAnswer(op.route.Name)
+	return true
+}
+
+func (cs *Clients) countAnswer(route string) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	cs.answers[op.route.Name]++
-	return true
+	cs.answers[route]++
 }
 
 // interpret converts a response for the history. Its error names the operation.
@@ -142,9 +163,7 @@ func (c call) result(out history.Output, err error) (history.Output, error) {
 // End records the result of the attempts, and returns it.
 func (op *Operation) End() history.Output {
 	op.pending.End(op.out)
-	op.clients.mu.Lock()
-	defer op.clients.mu.Unlock()
-	op.clients.busy[op.client] = false
+	op.clients.release(op.client)
 	return op.out
 }
 

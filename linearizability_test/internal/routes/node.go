@@ -3,7 +3,8 @@
 // The Go client needs only a few of the routes. But each route has its own handler, and an
 // optimization can break one of them alone.
 //
-// Read routes.go for the table of routes, and then clients.go.
+// Read routes.go for the table of routes, and then clients.go. A fork lists operations such as an increment in
+// updates.go. coverage.go finds the routes that neither table uses, apart from those in exceptions.go.
 package routes
 
 import (

@@ -9,6 +9,7 @@ import (
 
 // Route is one way to send an operation.
 type Route struct {
+	// Name begins with the method and the path. It omits the method if that depends on the kind.
 	Name  string
 	kinds []history.Kind
 	send  func(context.Context, call) (history.Output, error)
@@ -24,7 +25,7 @@ var (
 	writes            = slices.Concat(puts, conditionalWrites, []history.Kind{history.Delete})
 )
 
-// All lists the routes for keys. Parameters that select different code count as routes of their own.
+// All lists the routes that get, put or delete a key. Parameters that select different code count as routes of their own.
 var All = []Route{
 	{Name: "POST /api/write", kinds: puts, send: writeText},
 	{Name: "PUT /api/kv/{key}", kinds: []history.Kind{history.Put, history.CompareAndSet}, send: writeBytes},
@@ -47,6 +48,17 @@ var All = []Route{
 	{Name: "GET /api/watch?wait=", kinds: reads, send: poll},
 
 	{Name: "GET /api/kv/{key}?consistency=stale", kinds: staleReads, send: readStale},
+}
+
+// Names returns the names of the entries of [All] and [Updates].
+func Names() (names []string) {
+	for _, r := range All {
+		names = append(names, r.Name)
+	}
+	for _, u := range Updates {
+		names = append(names, u.Name)
+	}
+	return names
 }
 
 // For returns the routes that can send an operation of this kind.

@@ -61,6 +61,8 @@ func (c *client) chooseProcess() *process {
 
 func (c *client) act(ctx context.Context, p *process) {
 	switch n := c.rng.IntN(20); {
+	case len(routes.Updates) > 0 && c.rng.IntN(6) == 0:
+		c.update(ctx, p)
 	case n < 1:
 		c.changeSession(ctx, p)
 	case n < 2:
@@ -76,6 +78,17 @@ func (c *client) act(ctx context.Context, p *process) {
 	default:
 		c.one(ctx, p)
 	}
+}
+
+// update uses a read-modify-write route. Only one client does so at a time, because the handler may hold a mutex while
+// it waits, and virtual time would stop if a second request waited for that mutex. The others compete with ordinary writes.
+func (c *client) update(ctx context.Context, p *process) {
+	if c.w.updating.Swap(true) {
+		c.w.api.PutBetweenUpdates(ctx, p.endpoint(), c.rng)
+		return
+	}
+	defer c.w.updating.Store(false)
+	c.w.api.Update(ctx, p.endpoint(), c.rng, c.nextRequest())
 }
 
 // value returns a unique value.

@@ -56,13 +56,17 @@ func simulate(t *testing.T, seed uint64, newPlan func(*rand.Rand) plan, b Bugs, 
 	o := Outcome{Violations: slices.Clone(w.violations), History: routes.WithoutImpliedReads(w.recorder.History()), Log: slices.Clone(w.lines), Seen: &w.seen, Answers: w.api.Answers()}
 	w.mu.Unlock()
 	transactions := w.transactions.History()
-	transactions.Model, transactions.Events = history.Transactions, o.History.Events
+	transactions.Model = history.Transactions
 	o.Verdict = history.Check(t.Context(), o.History, w.plan.checkTimeout)
 	subject := ""
-	if o.Verdict.Result != history.NotLinearizable {
-		if v := history.Check(t.Context(), transactions, w.plan.checkTimeout); v.Result == history.NotLinearizable ||
+	for _, h := range append(w.api.UpdateHistories(), transactions) {
+		if o.Verdict.Result == history.NotLinearizable {
+			break
+		}
+		h.Events = o.History.Events
+		if v := history.Check(t.Context(), h, w.plan.checkTimeout); v.Result == history.NotLinearizable ||
 			v.Result == history.Undecided && o.Verdict.Result == history.Linearizable {
-			o.History, o.Verdict, subject = transactions, v, "the transactions: "
+			o.History, o.Verdict, subject = h, v, "the transactions: "
 		}
 	}
 	if o.Verdict.Result == history.NotLinearizable {

@@ -56,6 +56,7 @@ type world struct {
 	failed   atomic.Bool // violations is not empty
 	healing  atomic.Bool // no new faults are injected
 	changing atomic.Bool // a membership change is in progress
+	updating atomic.Bool // see client.update
 	// logFailed reports that the disk of a log has failed or will fail soon.
 	logFailed atomic.Bool
 
