@@ -113,6 +113,8 @@ func testBookLinks(t *testing.T, dir string) {
 	}
 }
 
+var nextInMarkdown = regexp.MustCompile(`\nNext: \[.+\]\((.+)\.md\)`)
+
 // testBookInBrowser reads the book from the first page to the last, and follows a figure
 // into the lab.
 func testBookInBrowser(t *testing.T, dir string) {
@@ -154,6 +156,13 @@ func testBookInBrowser(t *testing.T, dir string) {
 			openFold(t, page)
 		}
 		next = browser.Evaluate[string](page, "document.querySelector('[rel=next]')?.href ?? ''")
+		markdown, _ := os.ReadFile("../../docs/book/" + name + ".md") // some pages are not chapters
+		if m := nextInMarkdown.FindSubmatch(markdown); m != nil && path.Base(next) != string(m[1])+".html" {
+			t.Errorf("%s is followed by %s in Markdown, but by %s on the site", name, m[1], next)
+		}
+		if browser.Evaluate[bool](page, "[...document.querySelectorAll('main > p')].some(p => p.textContent.startsWith('Next: '))") {
+			t.Errorf("%s has two links to the next page", name)
+		}
 	}
 	pages, _ := fs.Glob(os.DirFS("../../docs/book"), "[^.]*.md")
 	for _, file := range pages {
@@ -161,7 +170,8 @@ func testBookInBrowser(t *testing.T, dir string) {
 			t.Errorf("the links to the next page lead through %q, and miss %s", read, file)
 		}
 	}
-	if numbered := slices.DeleteFunc(read, func(name string) bool { return name[0] > '9' }); !slices.IsSorted(numbered) {
+	// Chapter 11 belongs to a step, so it comes before the chapters that are read as needed.
+	if numbered := slices.DeleteFunc(read, func(name string) bool { return name[0] > '9' || name == "11-one-write" }); !slices.IsSorted(numbered) {
 		t.Errorf("the numbered chapters are out of order: %q", numbered)
 	}
 	// The figures get their buttons, and the drawings their size, after the browser has found the anchor.

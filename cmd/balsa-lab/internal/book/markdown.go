@@ -30,7 +30,9 @@ var (
 	// figure matches the directive of a figure, its image, and its caption.
 	figure = regexp.MustCompile(`(?m)^<!-- figure: (?s:.*?)-->\n!\[.*\]\((.+)\)\n\n((?:.+\n)+)`)
 	// drawing matches the image of a drawing, and its caption.
-	drawing     = regexp.MustCompile(`(?m)^(!\[.*\]\(drawings/.+\)\n)\n((?:.+\n)+)`)
+	drawing = regexp.MustCompile(`(?m)^(!\[.*\]\(drawings/.+\)\n)\n((?:.+\n)+)`)
+	// nextLink matches a chapter's last line, which the site's own navigation replaces.
+	nextLink    = regexp.MustCompile(`\nNext: \[.+\]\(.+\)\n$`)
 	notInAnchor = regexp.MustCompile(`[^\pL\pN _-]`)
 )
 
@@ -38,6 +40,9 @@ var (
 var accessibleTables = strings.NewReplacer("<table>", `<table tabindex="0">`, "<th></th>", "<td></td>")
 
 func (p *page) renderMarkdown(source []byte) error {
+	if p.isInBook() {
+		source = nextLink.ReplaceAll(source, nil)
+	}
 	source = p.includeFigures(source)
 	source = drawing.ReplaceAll(source, []byte("<figure>\n\n$1\n<figcaption>\n\n$2\n</figcaption>\n</figure>\n"))
 	excerpts := excerptsOf(p.repository, source)

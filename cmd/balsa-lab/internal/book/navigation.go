@@ -12,7 +12,7 @@ var contentsLine = regexp.MustCompile(`(?m)^## (Step (\d): )?(.+)|^\| \[(.+?)\]\
 
 // part is a section of the contents that lists pages.
 type part struct {
-	// Step is the number of one of the reader's three steps, and "" for the parts after them.
+	// Step is the number of one of the reader's steps, and "" for the parts after them.
 	Step          string
 	Title, Anchor string
 	Entries       []entry
