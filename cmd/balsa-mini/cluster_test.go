@@ -15,10 +15,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"balsa/linearizability_test/testcluster"
+	"balsa/raft"
 	"balsa/raft/platform"
 )
 
@@ -59,15 +61,20 @@ type cluster struct {
 	env              map[int][]string
 	running          map[int]*testcluster.Process
 	explanation      string
+	hangs            atomic.Bool // whether a request has reached the client's timeout
 }
 
 func newCluster(t *testing.T) *cluster {
-	c := &cluster{
-		t: t, program: os.Args[0], dir: t.TempDir(), env: map[int][]string{}, running: map[int]*testcluster.Process{},
-		rpc: testcluster.FreeAddresses(t, 5), api: testcluster.FreeAddresses(t, 5), gossip: testcluster.FreeAddresses(t, 5),
-	}
 	if *copyFolder != "" {
-		c.program = buildCopy(t)
+		return newClusterOf(t, buildCopy(t))
+	}
+	return newClusterOf(t, os.Args[0])
+}
+
+func newClusterOf(t *testing.T, program string) *cluster {
+	c := &cluster{
+		t: t, program: program, dir: t.TempDir(), env: map[int][]string{}, running: map[int]*testcluster.Process{},
+		rpc: testcluster.FreeAddresses(t, 5), api: testcluster.FreeAddresses(t, 5), gossip: testcluster.FreeAddresses(t, 5),
 	}
 	t.Cleanup(func() {
 		if c.explanation != "" {
@@ -118,6 +125,10 @@ func (c *cluster) checkRunning() {
 		default:
 		}
 	}
+	if c.hangs.Load() {
+		c.explain("A request got no response for a minute. Every request needs a timeout, and every task must be run.\n" +
+			"The loop must not call inLoop, or block on the channel of a request that has timed out.")
+	}
 }
 
 // These stand for the status of a request that got no response.
@@ -139,6 +150,9 @@ func (c *cluster) request(id int, method, path, body string, headers ...string) 
 	if failure, ok := errors.AsType[*net.OpError](err); ok && failure.Op == "dial" {
 		return notSent, nil
 	} else if err != nil {
+		if os.IsTimeout(err) {
+			c.hangs.Store(true)
+		}
 		return noResponse, nil
 	}
 	defer response.Body.Close()
@@ -182,9 +196,11 @@ func (c *cluster) mustRead(id int, key, want string) {
 
 type view struct {
 	Role             string
+	Term             raft.Term
 	Voters, Learners []int
 	FirstIndex       int `json:"first_index"`
 	LastIndex        int `json:"last_index"`
+	AppliedIndex     int `json:"applied_index"`
 }
 
 func (c *cluster) view(id int) (v view) {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"balsa/cmd/balsa-mini/internal/testdisk"
@@ -66,6 +67,8 @@ func buildCopy(t *testing.T) string {
 
 // syncs is the test's side of package testdisk, for one server.
 type syncs struct {
+	failing atomic.Bool
+
 	mu      sync.Mutex
 	begun   int
 	waiting int
@@ -82,7 +85,10 @@ func (c *cluster) watchSyncs(id int) *syncs {
 }
 
 // ServeHTTP returns when the server may complete a sync.
-func (s *syncs) ServeHTTP(http.ResponseWriter, *http.Request) {
+func (s *syncs) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
+	if s.failing.Load() {
+		w.WriteHeader(http.StatusInternalServerError)
+	}
 	s.mu.Lock()
 	s.begun++
 	resume := s.resume

@@ -75,9 +75,16 @@ func TestResponsesAreThoseOfBalsaServe(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	c.start(1)
+	c.checkResponses()
+}
+
+// checkResponses sends unusual and bad requests to n1, which must be the only server.
+func (c *cluster) checkResponses() {
 	for _, key := range []string{"hello", "a/b", "a%2Fb", "../x", "100%", "ü ?#\x00", "applied", strings.Repeat("k", maxKey)} {
 		c.mustWrite(1, key, "<"+key+">")
-		c.mustRead(1, key, "<"+key+">")
+		if got := c.valueOf(1, key); got != "<"+key+">" {
+			c.explain("The key %.50q was set to %.50q, but has the value %.50q.", key, "<"+key+">", got)
+		}
 	}
 	c.mustWrite(1, "empty/value", "")
 
@@ -86,11 +93,11 @@ func TestResponsesAreThoseOfBalsaServe(t *testing.T) {
 		_, reply := c.request(1, "GET", path, "")
 		var got, want map[string]any
 		if json.Unmarshal(reply, real) != nil || json.Unmarshal(reply, &got) != nil || json.Unmarshal(toJSON(real), &want) != nil {
-			t.Fatalf("%s: cannot decode %s", path, reply)
+			c.explain("%s: cannot decode %s", path, reply)
 		}
 		for field := range got {
 			if !reflect.DeepEqual(got[field], want[field]) {
-				t.Errorf("%s: %s is %v, and in balsa serve %v", path, field, got[field], want[field])
+				c.explain("%s: %s is %v, and in balsa serve %v", path, field, got[field], want[field])
 			}
 		}
 	}
@@ -121,10 +128,10 @@ func TestResponsesAreThoseOfBalsaServe(t *testing.T) {
 		var got wire.Problem
 		if json.Unmarshal(reply, &got) != nil || got.Detail == "" || status != got.Status ||
 			!reflect.DeepEqual(&got, wire.NewProblem(bad.want, got.Detail)) {
-			t.Errorf("%s %s %.50s: got %d %s, want %s", bad.method, bad.path, bad.body, status, reply, bad.want)
+			c.explain("The request %s %s %.50s must fail with %s, but got a %d:\n%s", bad.method, bad.path, bad.body, bad.want, status, reply)
 		}
 	}
 	if after := c.view(1).LastIndex; after != before {
-		t.Errorf("bad requests have appended %d entries", after-before)
+		c.explain("Bad requests have appended %d entries. Reject them before Propose.", after-before)
 	}
 }

@@ -6,17 +6,18 @@ import (
 	"testing"
 )
 
-func TestRepairGroupCommit(t *testing.T) {
-	r := startRepair(t)
+func TestRepairGroupCommit(t *testing.T) { testRepair(t, groupCommit, (*repair).groupsWrites) }
+
+func (r *repair) groupsWrites() {
 	r.patiently(r.shareSync)
-	t.Log("waiting writes share a sync, are acknowledged after it, and survive a power failure")
+	r.t.Log("waiting writes share a sync, are acknowledged after it, and survive a power failure")
 
 	r.start(2, 3)
 	r.waitForVoters(1, 2, 3)
 	for range 3 { // an attempt shows nothing if the leader changes at that moment
 		r.holdFollowers()
 	}
-	t.Log("followers acknowledge entries only after their sync")
+	r.t.Log("followers acknowledge entries only after their sync")
 }
 
 // shareSync lets writes pile up behind the sync of a first one.
@@ -50,7 +51,7 @@ func (r *repair) shareSync(pause int) (complaint string) {
 		return fmt.Sprintf("%d writes arrived while the disk was busy, and then took %d syncs. They should need at most %d.\n"+
 			"The server saves some entries although further writes are waiting, and could share that sync.", writes, used, maxSyncs)
 	case len(acknowledged) < writes:
-		return fmt.Sprintf("Only %d of %d concurrent writes got a 200. Their statuses were %v.", len(acknowledged), writes, others.statuses)
+		return fmt.Sprintf("Only %d of %d concurrent writes got a 200. Their statuses were %v.", len(acknowledged), writes, others.statuses())
 	}
 
 	r.kill(1) // a power failure: see package testdisk

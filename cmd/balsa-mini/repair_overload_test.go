@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 )
@@ -10,14 +11,23 @@ import (
 // The reader chooses how many writes may wait, within these bounds.
 const lowestLimit, highestLimit = 20, 100
 
-func TestRepairOverload(t *testing.T) {
-	r := startRepair(t)
+func TestRepairOverload(t *testing.T) { testRepair(t, overload, (*repair).limitsWrites) }
+
+func (r *repair) limitsWrites() {
 	r.patiently(func(pause int) string { return r.overload(pause, 0) })
-	t.Log("writes beyond the limit get a 429 at once, and do not happen")
+	r.t.Log("writes beyond the limit get a 429 at once, and do not happen")
 
 	r.overload(10, requestTimeout) // the next run shows whether writes that time out still count
 	r.patiently(func(pause int) string { return r.overload(pause, 0) })
-	t.Log("the server accepts writes again when the overload is over")
+	r.t.Log("the server accepts writes again when the overload is over")
+
+	for _, bad := range []string{`{`, `{"key":"a"}`, `{"key":"` + strings.Repeat("k", maxKey+1) + `"}`} {
+		for i := range highestLimit + 1 {
+			if status, _ := r.request(1, "POST", "/api/write", bad); status == http.StatusTooManyRequests {
+				r.explain("One client sent invalid writes, one at a time, and write %d got a 429.\n"+stopCounting, i+1)
+			}
+		}
+	}
 
 	r.start(2, 3)
 	r.waitFor("n2 and n3 to join", func() bool { return len(r.view(2).Voters) == 3 && len(r.view(3).Voters) == 3 })
@@ -33,7 +43,7 @@ func TestRepairOverload(t *testing.T) {
 	r.pause(followers[0], 5)
 	r.syncs[leader].release()
 	r.checkOutcomes(b)
-	t.Log("forwarded writes get truthful answers, too")
+	r.t.Log("forwarded writes get truthful answers, too")
 }
 
 const stopCounting = "A write must stop counting towards the limit however it ends: also if it fails, times out or is forwarded."
@@ -44,9 +54,14 @@ func (r *repair) overload(pause int, stall time.Duration) (complaint string) {
 	b := r.startBurst(1, highestLimit+20)
 	r.pause(1, pause)
 	rejected := len(b.with(http.StatusTooManyRequests))
+	local, consistent := r.startRead(1, "/api/read/started"), r.startRead(1, "/api/consistent_read/started")
+	r.pause(1, 3)
 	time.Sleep(stall)
 	r.syncs[1].release()
 	r.checkOutcomes(b)
+	if <-local == http.StatusTooManyRequests || <-consistent == http.StatusTooManyRequests {
+		r.explain("A read got a 429 while too many writes were waiting. Limit only the writes.")
+	}
 
 	const sent = "The test held the disk, and sent %d writes. %d of them got a 429 at once, so %d were left waiting.\n"
 	switch waiting := b.size - rejected; {
@@ -73,15 +88,6 @@ func (r *repair) checkOutcomes(b *burst) {
 		}
 		return status == http.StatusOK
 	})
-	for _, key := range b.with(http.StatusTooManyRequests) {
-		if r.valueOf(1, key) != "" {
-			r.explain("The write of %s got a 429, and has happened anyway. Its client would retry it, and write twice.\n"+
-				"Reject a write before it is on its way to the loop. After Propose, nothing can take it back.", key)
-		}
-	}
-	for _, key := range b.with(http.StatusOK) {
-		if r.valueOf(1, key) == "" {
-			r.explain("The write of %s got a 200, but the key does not exist.", key)
-		}
-	}
+	r.catchUp(1)
+	r.compareWithStore(1, b, "The server was overloaded.")
 }

@@ -1,15 +1,15 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
 	"testing"
 )
 
-func TestRepairRetries(t *testing.T) {
-	r := startRepair(t)
+func TestRepairRetries(t *testing.T) { testRepair(t, retries, (*repair).recognizesRetries) }
+
+func (r *repair) recognizesRetries() {
 	first := r.aliceThenBob("12-9")
 	r.retry(first, "", "The store must recognize the session and the serial number, and only repeat its first answer.")
 	r.aliceThenBob("13-9")
@@ -18,7 +18,8 @@ func TestRepairRetries(t *testing.T) {
 		r.explain("A late copy of request 12-9 arrived after 12-10. It must get a 409, and leave Bob's value alone.\n"+
 			"It got a %d, and the value is now %q.", status, r.valueOf(1, keyOf(first.id)))
 	}
-	t.Log("a retry gets the first answer, and a late copy is refused")
+	r.retry(latest, "Then a late copy of request 12-9 got a 409. ", "A refused request must leave the session's record alone.")
+	r.t.Log("a retry gets the first answer, and a late copy is refused")
 
 	status, _ := r.sendAsAlice(1, "15-1")
 	r.kill(1)
@@ -28,7 +29,7 @@ func TestRepairRetries(t *testing.T) {
 			"If the session's record survives without the item, the restarted server takes the entry for a retry. Put both in one batch.", status)
 	}
 	r.retry(latest, "Then the server restarted. ", storeSessions)
-	t.Log("sessions survive a restart")
+	r.t.Log("sessions survive a restart")
 
 	r.start(2, 3)
 	r.waitForVoters(1, 2, 3)
@@ -39,7 +40,7 @@ func TestRepairRetries(t *testing.T) {
 	for session := 20; session < 23; session++ { // an attempt shows nothing if the leader changes at that moment
 		r.sendTwoCopiesAtOnce(fmt.Sprint(session, "-1"))
 	}
-	t.Log("a retry may go to any server, even before the first copy has been applied")
+	r.t.Log("a retry may go to any server, even before the first copy has been applied")
 
 	r.kill(3)
 	missed := []aliceWrite{r.aliceThenBob("12-15"), r.aliceThenBob("14-1")}
@@ -49,7 +50,7 @@ func TestRepairRetries(t *testing.T) {
 	for _, w := range missed {
 		r.retry(w, "n3 missed both writes, and caught up from a snapshot. ", "Sessions are part of the state, so a snapshot must carry them.")
 	}
-	t.Log("sessions survive a snapshot")
+	r.t.Log("sessions survive a snapshot")
 
 	// n3 gets an entry that n2 lacks, so it wins the next election, and answers from its own records.
 	r.kill(2)
@@ -59,7 +60,7 @@ func TestRepairRetries(t *testing.T) {
 	for _, w := range missed {
 		r.retry(w, "Then n2 compacted its log, n3 installed a snapshot, and both restarted. ", storeSessions)
 	}
-	t.Log("sessions survive a restart after their entries have been deleted")
+	r.t.Log("sessions survive a restart after their entries have been deleted")
 }
 
 const storeSessions = "A restart does not apply the whole log again. Store each session's record in the same batch as the items."
@@ -75,10 +76,8 @@ func keyOf(id string) string { return "owner-" + id }
 
 // attemptAsAlice sends one copy of a request.
 func (r *repair) attemptAsAlice(server int, id string) (status, revision int) {
-	status, reply := r.request(server, "POST", "/api/write", `{"key":"`+keyOf(id)+`","value":"alice"}`, "Idempotency-Key", id)
-	var body struct{ Revision int }
-	_ = json.Unmarshal(reply, &body) // an error has no revision
-	return status, body.Revision
+	a := r.post(server, keyOf(id), "alice", "Idempotency-Key", id)
+	return a.status, a.Revision
 }
 
 // sendAsAlice sends copies of a request until one gets a final answer. It gives up on a server that
@@ -100,6 +99,9 @@ func (r *repair) aliceThenBob(id string) aliceWrite {
 	if value := r.valueOf(1, keyOf(id)); status != http.StatusOK || value != "alice" {
 		r.explain("Request %s has the highest serial number of its session so far, so it must be executed.\n"+
 			"But it got a %d, and its key has the value %q.", id, status, value)
+	}
+	if stored := r.stored(1, keyOf(id)); stored.Revision != revision {
+		r.explain("Request %s got the revision %d, but a read of its key reports %d.\n"+ownResult, id, revision, stored.Revision)
 	}
 	r.mustWrite(1, keyOf(id), "bob")
 	if r.valueOf(1, keyOf(id)) != "bob" {
@@ -135,23 +137,20 @@ func (r *repair) sendTwoCopiesAtOnce(id string) {
 	for i := range 2 {
 		r.clients.Go(func() { statuses[i], revisions[i] = r.attemptAsAlice(leader, id) })
 	}
-	r.pause(leader, 10)
+	r.pause(leader, 5)
+	var late int // a request that fails, and is applied together with the two copies
+	r.clients.Go(func() { late, _ = r.attemptAsAlice(leader, "12-9") })
+	r.pause(leader, 5)
 	for _, follower := range followers {
 		r.syncs[follower].release()
 	}
 	r.clients.Wait()
+	if late == http.StatusOK || slices.Contains(statuses[:], http.StatusConflict) {
+		r.explain("Two copies of a new request and a late copy of request 12-9 were in progress together. They got %v and %d.\n"+
+			"The late copy must get a 409, and the others must not. "+ownResult, statuses, late)
+	}
 	if statuses == [2]int{http.StatusOK, http.StatusOK} && revisions[0] != revisions[1] {
 		r.explain("Two copies of a request reached the leader before either was applied, and got the revisions %d and %d.\n"+
 			"A check when the request arrives is not enough. Check when its entry is applied.", revisions[0], revisions[1])
 	}
-}
-
-// compactWithoutN3 writes until n1 and n2 have deleted all entries that they have now.
-func (r *repair) compactWithoutN3() {
-	end := max(r.view(1).LastIndex, r.view(2).LastIndex)
-	r.waitFor("compaction", func() bool {
-		r.startBurst(1, 8)
-		r.clients.Wait()
-		return min(r.view(1).FirstIndex, r.view(2).FirstIndex) > end
-	})
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"flag"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -13,15 +12,19 @@ import (
 // This file has what the tests of chapter 11's three repairs share. Each begins with one server, which
 // stays the leader however long its disk is held.
 
+const groupCommit, overload, retries = 0, 1, 2
+
 // repair is a cluster that runs the reader's copy.
 type repair struct {
 	*cluster
-	syncs   map[int]*syncs
-	clients sync.WaitGroup
-	keys    int // how many keys the bursts have used
+	syncs    map[int]*syncs
+	clients  sync.WaitGroup
+	keys     int  // how many keys the bursts have used
+	sessions bool // whether every other write of a burst has an Idempotency-Key
 }
 
-func startRepair(t *testing.T) *repair {
+// testRepair checks that the reader's copy solves a problem, and then that it still does what the original does.
+func testRepair(t *testing.T, problem int, solves func(*repair)) {
 	t.Helper()
 	if *copyFolder == "" {
 		const advice = "this test is for your own copy of the small server: add -copy exercises/mini"
@@ -30,13 +33,28 @@ func startRepair(t *testing.T) *repair {
 		}
 		t.Skip(advice)
 	}
-	r := &repair{cluster: newCluster(t), syncs: map[int]*syncs{}}
+	program := buildCopy(t)
+	if !t.Run("solved", func(t *testing.T) { solves(startRepair(t, program)) }) {
+		return
+	}
+	t.Run("as_before", func(t *testing.T) {
+		r := startRepair(t, program)
+		r.sessions = problem == retries
+		r.worksAsBefore()
+	})
+}
+
+func startRepair(t *testing.T, program string) *repair {
+	r := &repair{cluster: newClusterOf(t, program), syncs: map[int]*syncs{}}
 	t.Cleanup(r.clients.Wait) // runs after the servers have been killed
 	for id := 1; id <= 3; id++ {
 		r.syncs[id] = r.watchSyncs(id)
 	}
 	r.start(1)
 	r.mustWrite(1, "started", "yes")
+	if r.valueOf(1, "started") != "yes" {
+		r.explain("The first write got a 200, but had no effect. If Propose fails because there is no leader yet, the write must get a 503.")
+	}
 	return r
 }
 
@@ -66,47 +84,4 @@ func (r *repair) patiently(experiment func(pause int) (complaint string)) {
 		}
 	}
 	r.explain("%s", complaint)
-}
-
-// burst is a set of concurrent writes, each of which sets a new key to "written".
-type burst struct {
-	size     int
-	mu       sync.Mutex
-	statuses map[string]int // by key, once the write has ended
-}
-
-func (r *repair) startBurst(id, size int) *burst {
-	b := &burst{size: size, statuses: map[string]int{}}
-	for i := range size {
-		r.keys++
-		key := fmt.Sprint("key", r.keys)
-		r.clients.Go(func() {
-			status := r.write(id, key, "written")
-			b.mu.Lock()
-			defer b.mu.Unlock()
-			b.statuses[key] = status
-		})
-		if i%20 == 19 { // macOS queues at most 128 new connections
-			r.pause(id, 1)
-		}
-	}
-	return b
-}
-
-// with returns the keys whose writes have ended with a status so far.
-func (b *burst) with(status int) (keys []string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for key, got := range b.statuses {
-		if got == status {
-			keys = append(keys, key)
-		}
-	}
-	return keys
-}
-
-func (b *burst) hasEnded() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return len(b.statuses) == b.size
 }

@@ -1,5 +1,5 @@
-// Package testdisk lets a test count and hold the syncs of a reader's copy of the small server. The test
-// links this package into the copy, where it replaces vfs.Default, Pebble's default file system.
+// Package testdisk lets a test count, hold and fail the syncs of a reader's copy of the small server. The
+// test links this package into the copy, where it replaces vfs.Default, Pebble's default file system.
 //
 // Before each sync of a write-ahead log, the server asks the test for permission. Until then, the bytes
 // stay in the server's memory, so killing the process loses them, as a power failure would.
@@ -7,6 +7,7 @@ package testdisk
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"net/http"
 	"os"
@@ -59,6 +60,9 @@ func (f *writeAheadLog) Sync() error {
 		return err
 	}
 	permission.Body.Close()
+	if permission.StatusCode != http.StatusOK {
+		return errors.New("the test has made this sync fail")
+	}
 	_, err = io.Copy(f.File, &f.unsynced)
 	return err
 }
