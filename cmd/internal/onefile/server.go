@@ -236,7 +236,7 @@ func (s *server) handleAppendEntriesReply(peer raft.NodeID, reply *raft.AppendEn
 	if reply.Success {
 		// A late reply must not undo a newer one (rule:match.monotonic).
 		s.MatchIndex[peer] = max(s.MatchIndex[peer], reply.MatchIndex)
-		s.NextIndex[peer] = max(s.NextIndex[peer], s.MatchIndex[peer]+1)
+		s.NextIndex[peer] = s.MatchIndex[peer] + 1
 		s.maybeCommit()
 	} else {
 		s.stepBack(peer, reply.RejectedPrev)
@@ -252,6 +252,9 @@ func (s *server) handleAppendEntriesReply(peer raft.NodeID, reply *raft.AppendEn
 func (s *server) stepBack(peer raft.NodeID, rejectedPrev raft.Index) {
 	// Rejections can be late, too. This one counts only if it is about the Prev that
 	// we are trying now, and the follower has not acknowledged that entry since.
+	// The second condition also keeps NextIndex above 0. If logs began empty, as in the
+	// paper, a refusal from replyToOldTerm would look like a rejection of Prev 0, and
+	// sendAppendEntries would panic.
 	if rejectedPrev == s.NextIndex[peer]-1 && rejectedPrev > s.MatchIndex[peer] {
 		s.NextIndex[peer]--
 		s.sendAppendEntries(peer)

@@ -137,6 +137,10 @@ func blameStep(s step, r *rule) blame {
 		return blame{values: []value{commitIndex, sends}, wrong: true}
 	case sendsLastLog:
 		return blame{values: []value{sends}, field: "LastLog"}
+	case readsAtCommit:
+		return blame{values: []value{answers}}
+	case countsServers, needsNewRound:
+		return blame{corrected: passes, values: []value{answers}}
 	case freshReads:
 		if s.readIndex != s.now.CommitIndex {
 			return blame{values: []value{answers}, wrong: true}

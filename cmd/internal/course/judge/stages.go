@@ -45,14 +45,14 @@ var Stages = []Stage{
 	{"Reads", 6, []string{
 		"A leader's CommitIndex can be too low for two reasons: it is new and does not know what its predecessor has committed, or it has been replaced and does not know that.",
 		"A new leader appends a no-op, and answers no read before an entry of its term is committed.",
-		"In Read, increment a counter, remember the read with it, and send it as Round. Followers copy Round from requests of the current term. When a majority has replied in your term with that Round or a later one, answer with CommitIndex.",
+		"In Read, increment a counter, add the read to a list with this number, and send the counter as Round in every AppendEntries. Followers copy Round from requests of the current term. When a majority has replied in your term with that Round or a later one, answer with CommitIndex.",
 	}, readCases},
 }
 
 // laterHints are the rules that the first hint of their stage does not cover, by the index of the hint that does.
 var laterHints = [][]*rule{
 	1: {adoptsTerm, forgetsVote, oldTerm, termGrows, oneVote, checksPrev, keepsEntries, reportsMatch, restriction, sendsLastLog, executesOnce, repeatsResult, sendsSnapshot},
-	2: {needsMajority, wins, tracksMatch, nextInRange, commitsStored, commits, ownTerm, freshReads, matchesEntry, failsSurely, keepsSuffix, discardsLog, installs},
+	2: {needsMajority, wins, tracksMatch, nextInRange, commitsStored, commits, ownTerm, freshReads, countsServers, needsNewRound, readsAtCommit, remembersReads, repeatsRound, matchesEntry, failsSurely, keepsSuffix, discardsLog, installs},
 	3: {resetsTimer, keepsTimer},
 }
 

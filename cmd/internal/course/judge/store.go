@@ -13,8 +13,8 @@ import (
 // The exercise your-store continues the course with a [course.Store]. Its runs are those of
 // your-raft with more moves, and all rules of Raft still apply.
 //
-// Files: store.go (its part of a run), store_stages.go, store_cases.go and store_random.go (the
-// runs), store_rules.go (the checks of a step), store_history.go (the check of a whole run),
+// Files: store.go (its part of a run), store_stages.go, store_cases.go, store_random.go and
+// store_progress.go (the runs), store_rules.go (the checks of a step), store_history.go (the check of a whole run),
 // store_blame.go (the line of a mistake, and the summary).
 
 const apply sim.Verb = "apply"
@@ -75,6 +75,8 @@ type write struct {
 type attempt struct {
 	*write
 	step int
+	// term is the term of the leader that got the request.
+	term raft.Term
 	// entry is the one that Request has appended, if any.
 	entry raft.EntryID
 	// failed is the call of Fail, if its client has waited for it. ended is set by any answer.
@@ -188,7 +190,7 @@ func (r *storeRun) find(command course.Command) *write {
 func (r *storeRun) awaited(w *write) bool { return r.newest[w.Session] == w }
 
 // begin records a request.
-func (r *storeRun) begin(command course.Command, step int) *attempt {
+func (r *storeRun) begin(command course.Command, step int, term raft.Term) *attempt {
 	w := r.find(command)
 	if w == nil {
 		w = &write{Command: command}
@@ -197,7 +199,7 @@ func (r *storeRun) begin(command course.Command, step int) *attempt {
 	if newest := r.newest[w.Session]; newest == nil || newest.Serial < w.Serial {
 		r.newest[w.Session] = w
 	}
-	a := &attempt{write: w, step: step}
+	a := &attempt{write: w, step: step, term: term}
 	w.attempts, r.attempts[r.requests] = append(w.attempts, a), a
 	return a
 }

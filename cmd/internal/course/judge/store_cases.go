@@ -1,8 +1,6 @@
 package judge
 
 import (
-	"slices"
-
 	"balsa/raft"
 	"balsa/raft/course"
 	"balsa/raft/sim"
@@ -97,6 +95,40 @@ var clientCases = []testCase{
 		c.restart(c.nodes...)
 		c.recover()
 	}},
+	{"several requests at once", 3, func(c *cluster) {
+		c.elect(n1, n2)
+		c.request(n1, ann, bob, cay)
+		c.finishRequests(n1, n1, n2)
+	}},
+	{"requests and a read whose messages are lost", 3, requestsWith(loseRequests)},
+	{"requests and a read whose replies are lost", 3, requestsWith(loseReplies)},
+	{"a client that goes on before it has a result", 3, func(c *cluster) {
+		c.elect(n1, n2)
+		c.request(n1, ann, appendTo("x", "e", 1, 2), bob, ann)
+		c.finishRequests(n1, n1, n2)
+	}},
+	{"requests that one of four followers acknowledges many times", 5, func(c *cluster) {
+		c.elect(n1, n2, n3)
+		c.request(n1, ann)
+		c.commit(n1, n2, n3)
+		c.request(n1, bob, cay)
+		c.repeatReplies(n1, n2)
+		c.apply(n1, n2)
+		c.finishRequests(n1, n1, n2, n3)
+	}},
+}
+
+// requestsWith loses the messages of several requests and a read. No later request makes up for them.
+func requestsWith(lose fault) func(*cluster) {
+	return func(c *cluster) {
+		c.elect(n1, n2)
+		c.commit(n1, n2)
+		c.request(n1, ann, bob)
+		c.act(sim.Read, n1)
+		lose(c, n1, n2)
+		c.finishRequests(n1, n1, n2)
+		c.finishReads(n1, n1, n2)
+	}
 }
 
 var n1n2, n1n3, n2n3 = []raft.NodeID{n1, n2}, []raft.NodeID{n1, n3}, []raft.NodeID{n2, n3}
@@ -238,6 +270,48 @@ var snapshotCases = []testCase{
 		c.handle(sim.Deliver, c.nextSnapshot(n2, n1))
 		c.serve(n2, c.nodes, dan)
 	}},
+	{"Compact while requests are open", 3, func(c *cluster) {
+		c.elect(n1, n2)
+		c.serve(n1, n1n2, ann)
+		c.request(n1, bob)
+		c.commit(n1, n2)
+		c.request(n1, cay)
+		c.act(sim.Read, n1)
+		c.compact(n1)
+		c.finishRequests(n1, n1, n2)
+		c.finishReads(n1, n1, n2)
+	}},
+	{"snapshots for two followers that are lost", 5, snapshotsWith(loseRequests)},
+	{"snapshots for two followers whose replies are lost", 5, snapshotsWith(loseReplies)},
+	{"snapshots for two followers whose replies are repeated", 5, snapshotsWith((*cluster).repeatReplies)},
+	{"a reply to a snapshot that is older than the read", 3, func(c *cluster) {
+		c.leaveBehind()
+		c.handle(sim.Deliver, c.nextSnapshot(n1, n3))
+		old := c.between(n3, n1)
+		c.elect(n2, n3)
+		c.serve(n2, n2n3, dan)
+		c.act(sim.Read, n1)
+		c.deliverTwice(old...)
+		c.read(n2, n2, n3)
+	}},
+}
+
+// snapshotsWith lets a request and a read depend on two followers that both need a snapshot.
+func snapshotsWith(disturb fault) func(*cluster) {
+	return func(c *cluster) {
+		c.elect(n1, n2, n3)
+		c.serve(n1, c.nodes[:3], ann)
+		c.compact(n1)
+		c.delay()
+		c.request(n1, bob)
+		c.act(sim.Read, n1)
+		for _, follower := range []raft.NodeID{n4, n5} {
+			c.nextSnapshot(n1, follower)
+			disturb(c, n1, follower)
+		}
+		c.finishRequests(n1, n1, n4, n5)
+		c.finishReads(n1, n1, n4, n5)
+	}
 }
 
 // raftCasesForStore returns the cases of the first five stages, because the student may have changed
@@ -247,7 +321,7 @@ func raftCasesForStore() (all []testCase) {
 	for _, stage := range Stages {
 		for _, test := range stage.cases {
 			all = append(all, testCase{test.name, test.nodes, func(c *cluster) {
-				if test.run(c); c.failure != nil && c.failure.expected && c.failure.rule != answersReads {
+				if test.run(c); c.failure != nil && c.failure.expected && c.failure.rule.chapter != answersReads.chapter {
 					c.failure = nil
 				}
 			}})
@@ -319,66 +393,4 @@ func (c *cluster) nextSnapshot(leader, to raft.NodeID) *flight {
 		}
 	}
 	return c.find(leader, to, installSnapshot)
-}
-
-// serve lets a leader answer commands, one after the other, and lets some servers apply them.
-func (c *cluster) serve(leader raft.NodeID, group []raft.NodeID, commands ...course.Command) {
-	followers := slices.DeleteFunc(slices.Clone(group), func(id raft.NodeID) bool { return id == leader })
-	for _, command := range commands {
-		c.request(leader, command)
-		sent, id := len(c.moves), c.store.requests
-		c.await(leader, group, func() *failure {
-			if c.apply(group...); c.failure != nil {
-				return nil
-			}
-			if f := c.lagging(leader, followers); f != nil {
-				return f
-			}
-			w := c.store.find(command)
-			switch n := len(w.answers); {
-			case n > 0 && w.answers[n-1].step >= sent:
-				return nil
-			case w.executed.Index == 0:
-				return proposes.broken("%s has got request %d, but its log lacks the command", leader, id)
-			}
-			return answersClients.broken("%s has applied %s, but does not Reply to request %d", leader, describeCommand(command), id)
-		})
-	}
-}
-
-// lagging finds a follower that lacks an entry of its leader, or does not know that it is committed.
-func (c *cluster) lagging(leader raft.NodeID, followers []raft.NodeID) *failure {
-	l := c.states[leader]
-	f := c.uncommitted(leader, followers)
-	for _, id := range followers {
-		s := c.states[id]
-		equal := common(s.Log, l.Log)
-		switch behind := equal < lastOf(l).Index; {
-		case behind && equal < l.Snapshot.Last.Index:
-			return sendsSnapshot.broken("%s lacks entries that its leader %s has compacted", id, leader)
-		case behind && equal == l.Snapshot.Last.Index && s.Snapshot.Last.Index > 0:
-			return sendsSnapshot.broken("%s has the snapshot of %s, but does not get the entries after it", id, leader)
-		case f == nil && s.CommitIndex < l.CommitIndex:
-			f = learnsCommit.broken("%s has committed entry %d, but the CommitIndex of %s is %d", leader, l.CommitIndex, id, s.CommitIndex)
-		}
-	}
-	return f
-}
-
-// serveClients ends a run: each client retries its last command, and a new client writes and
-// reads. Porcupine then judges all that the clients have seen.
-func (c *cluster) serveClients(leader raft.NodeID) {
-	c.serve(leader, c.nodes, appendTo("y", "z", newClient, 1))
-	for _, w := range slices.Clone(c.store.writes) {
-		if c.store.awaited(w) && w.Session != newClient {
-			c.serve(leader, c.nodes, w.Command)
-		}
-	}
-	for key := range storeKeys {
-		c.do(move{verb: sim.Read, node: leader, number: key}, nil)
-		c.await(leader, c.nodes, func() *failure { return c.unanswered(leader) })
-	}
-	if c.failure == nil && !c.isLinearizable() {
-		c.fail(linearizable.broken("No order of the writes and reads explains all of their results"))
-	}
 }

@@ -19,7 +19,7 @@ var (
 	returnsResult  = &rule{7, "", "The result of a command is the value that its key had before the command."}
 	repeatsResult  = &rule{7, "", "Every server records the result of the last command of each session. A retry is not executed, but gets a Reply with that result."}
 	failsSurely    = &rule{7, "", "Fail a request only when a committed entry rules out its own. Another server may have the entry and commit it, even if you have stepped down or your copy was overwritten."}
-	answersClients = &rule{7, "", "A leader replies to a request when it applies the request's entry. That includes a retry, which gets the recorded result."}
+	answersClients = &rule{7, "", "A leader replies to a request when it applies the request's entry. That includes a retry, which gets the recorded result under its own id. Several requests can be open at once, so remember each until its entry is applied."}
 	linearizable   = &rule{7, "", "Each write and each read must appear to take effect at one moment between its first request and its answer."}
 
 	compacts       = &rule{9, "State Machine Safety", "Compact saves a Snapshot of the state machine as it is. Its Last is the entry at LastApplied, which can be behind CommitIndex."}
@@ -58,7 +58,7 @@ func (s step) checkRequest() *failure {
 	if s.move.verb != sim.Write {
 		return nil
 	}
-	a, appended := s.c.store.begin(s.move.command, len(s.c.moves)), s.now.Log[min(len(s.before.Log), len(s.now.Log)):]
+	a, appended := s.c.store.begin(s.move.command, len(s.c.moves), s.before.CurrentTerm), s.now.Log[min(len(s.before.Log), len(s.now.Log)):]
 	for _, e := range appended {
 		if s.c.store.commands[e.ID()] == a.Command {
 			a.entry = e.ID()

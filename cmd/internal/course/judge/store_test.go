@@ -156,11 +156,32 @@ func TestMistakesOfRaftAreFoundInStore(t *testing.T) {
 		useStore(storeSolution(snapshotStage))
 		figure2.Mistake = name
 		seeds := Seeds{First: 1}
-		if name == "term-unsaved" || name == "stale-reply" { // these have no case
+		if name == "term-unsaved" { // it has no case
 			seeds = DefaultSeeds
 		}
 		if r := Check(StoreExercise, seeds, func(int) {}, func(run func()) { run() }); r.Failure == nil || name == "figure-8" && r.Failure.Rule != want.rule.text {
 			t.Errorf("%s: %s", name, show(r))
+		}
+	}
+}
+
+// These mistakes need several open requests, or a lost or late message.
+func TestCasesFindMistakesOfStores(t *testing.T) {
+	level.CI(t)
+	for name, want := range map[string]verdict{
+		"latest-request-only":        {stage: 6, rule: answersClients},
+		"one-waiter-per-session":     {stage: 6, rule: answersClients},
+		"replies-after-loop":         {stage: 6, rule: answersClients},
+		"open-retry-ignored":         {stage: 6, rule: answersClients},
+		"compact-forgets-requests":   {stage: 7, rule: answersClients},
+		"snapshot-sent-once":         {stage: 7, rule: sendsSnapshot},
+		"snapshot-confirms-read":     {stage: 7, rule: freshReads},
+		"snapshot-matches-whole-log": {stage: 7, rule: tracksMatch},
+	} {
+		create := storeSolution(snapshotStage)
+		figure2.Mistake = name
+		if r := checkStore(create, 0); clientStage+r.Passed != want.stage || r.Failure.Rule != want.rule.text {
+			t.Errorf("%s: want the rule %q in stage %d: %s", name, want.rule.text, want.stage, show(r))
 		}
 	}
 }

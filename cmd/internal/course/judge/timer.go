@@ -28,6 +28,7 @@ func (h countingHost) Send(to raft.NodeID, body raft.Body) {
 func (h countingHost) AnswerRead(id uint64, index raft.Index) {
 	h.c.latest.answers++
 	h.c.latest.readIndex = index
+	h.c.latest.readID = max(h.c.latest.readID, id)
 	h.Host.AnswerRead(id, index)
 }
 
