@@ -48,8 +48,8 @@ type student struct {
 
 	// leader sent the latest AppendEntries of this term.
 	leader raft.NodeID
-	// Read literally, Figure 2 lets a late message lower commitIndex and matchIndex. That is
-	// safe, so the oracle sees their highest values.
+	// Figure 2 says that commitIndex and matchIndex increase monotonically. A server that lets a
+	// late message lower them loses no data here, so the oracle sees their highest values.
 	commit raft.Index
 	match  map[raft.NodeID]raft.Index
 

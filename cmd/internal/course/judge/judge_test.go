@@ -70,7 +70,7 @@ func (l *lax) call(method func()) {
 func TestCorrectServersPass(t *testing.T) {
 	r := check(solution(5, ""), seedsForCorrect())
 	if r.Passed != 5 || len(r.Advice) == 0 {
-		t.Errorf("Figure 2, read literally: want all stages, and advice: %s", show(r))
+		t.Errorf("a server whose indexes can decrease: want all stages, and advice: %s", show(r))
 	}
 	for _, frugal.Eager = range []bool{false, true} {
 		if r := check(frugal.New, seedsForCorrect()); r.Passed != 5 || len(r.Advice) != 1 || !strings.Contains(r.Advice[0], "election timer") {

@@ -1,4 +1,4 @@
-// Package yourraft follows Figure 2 literally. The tests select a stage or a mistake.
+// Package yourraft follows Figure 2, but lets indexes decrease. The tests select a stage or a mistake.
 package yourraft
 
 import (
