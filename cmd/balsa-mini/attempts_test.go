@@ -116,10 +116,17 @@ var attempts = map[string]struct {
 	"keeps-slot-if-replaced":    {overload, "must stop counting", keepSlotAfter("err == errReplaced")},
 	"keeps-slot-if-invalid":     {overload, "sent invalid writes", append(keepSlotAfter("false"), edit{"http.go", "!ok { <-slots", "!ok {"})},
 	"busy-without-leader":       {overload, "must get a 503", []edit{{"http.go", "fail(w, noLeader,", "fail(w, busy,"}}},
-	"limits-reads": {overload, "Limit only the writes", []edit{
+	"limits-reads-too": {overload, "", []edit{
+		{"http.go", "limit(30, s.handleWrite)", "s.handleWrite"},
+		{"http.go", "(address, router)", "(address, limit(30, router.ServeHTTP))"},
+	}},
+	"limits-forwarded-writes-too": {overload, "", []edit{
 		{"http.go", "slots := make(chan struct{}, n)", ""},
-		{"http.go", "var busy", "var slots = make(chan struct{}, 30); var busy"},
-		{"http.go", "s.handleConsistentRead)", "limit(30, s.handleConsistentRead))"},
+		{"http.go", "var busy", "var slots = make(chan struct{}, 20); var busy"},
+		{"http.go", "case errors.Is(err, errUnknown):", `case err != nil && err.Error() == "busy": fail(w, busy, ""); case errors.Is(err, errUnknown):`},
+		{"network.go", "switch index, err :=", `select { case slots <- struct{}{}: defer func() { <-slots }(); default: reply.Refusal = "busy"; return nil }
+			time.Sleep(10 * time.Millisecond) // as on a busy machine
+			switch index, err :=`},
 	}},
 	"loses-refusal": {overload, "no longer leads", []edit{{"network.go", `reply.Refusal != ""`, `reply.Refusal == "busy"`}}},
 	"lowest-limit":  {overload, "", []edit{{"http.go", "limit(30", "limit(20"}}},

@@ -10,8 +10,9 @@ import (
 // These checks end a request in each way in which it can fail. Some repeat the failure more often than
 // the highest limit on waiting writes, to see whether a failed write still counts.
 
-// fewWrites can wait together, whichever limit the reader has chosen.
-const fewWrites = 16
+// fewWrites can wait together, whichever limit the reader has chosen. That limit may also count reads,
+// and may count a write twice if n1 forwards it to itself.
+const fewWrites = lowestLimit / 2
 
 func (p *peer) failAsFollower() {
 	p.mustRefuse("n1 had no leader", func() {})

@@ -54,14 +54,9 @@ func (r *repair) overload(pause int, stall time.Duration) (complaint string) {
 	b := r.startBurst(1, highestLimit+20)
 	r.pause(1, pause)
 	rejected := len(b.with(http.StatusTooManyRequests))
-	local, consistent := r.startRead(1, "/api/read/started"), r.startRead(1, "/api/consistent_read/started")
-	r.pause(1, 3)
 	time.Sleep(stall)
 	r.syncs[1].release()
 	r.checkOutcomes(b)
-	if <-local == http.StatusTooManyRequests || <-consistent == http.StatusTooManyRequests {
-		r.explain("A read got a 429 while too many writes were waiting. Limit only the writes.")
-	}
 
 	const sent = "The test held the disk, and sent %d writes. %d of them got a 429 at once, so %d were left waiting.\n"
 	switch waiting := b.size - rejected; {
