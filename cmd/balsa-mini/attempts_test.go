@@ -129,6 +129,7 @@ var attempts = map[string]struct {
 			switch index, err :=`},
 	}},
 	"loses-refusal": {overload, "no longer leads", []edit{{"network.go", `reply.Refusal != ""`, `reply.Refusal == "busy"`}}},
+	"reports-limit": {overload, "", []edit{{"http.go", `"role":`, `"write_limit": 30, "role":`}}},
 	"lowest-limit":  {overload, "", []edit{{"http.go", "limit(30", "limit(20"}}},
 	"throttle-of-chi": {overload, "", []edit{
 		{"http.go", `Post("/api/write", limit(30, s.handleWrite))`, `With(middleware.Throttle(100)).Post("/api/write", s.handleWrite)`},

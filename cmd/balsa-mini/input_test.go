@@ -76,6 +76,20 @@ func TestResponsesAreThoseOfBalsaServe(t *testing.T) {
 	c := newCluster(t)
 	c.start(1)
 	c.checkResponses()
+
+	// Every field must survive a round trip through the real server's type.
+	for path, real := range map[string]any{"/api/cluster": &wire.ClusterStatus{}, "/api/read/empty/value": &wire.ReadResult{}} {
+		_, reply := c.request(1, "GET", path, "")
+		var got, want map[string]any
+		if json.Unmarshal(reply, real) != nil || json.Unmarshal(reply, &got) != nil || json.Unmarshal(toJSON(real), &want) != nil {
+			t.Fatalf("%s: cannot decode %s", path, reply)
+		}
+		for field := range got {
+			if !reflect.DeepEqual(got[field], want[field]) {
+				t.Errorf("%s: %s is %v, and in balsa serve %v", path, field, got[field], want[field])
+			}
+		}
+	}
 }
 
 // checkResponses sends unusual and bad requests to n1, which must be the only server.
@@ -87,20 +101,6 @@ func (c *cluster) checkResponses() {
 		}
 	}
 	c.mustWrite(1, "empty/value", "")
-
-	// Every field must survive a round trip through the real server's type.
-	for path, real := range map[string]any{"/api/cluster": &wire.ClusterStatus{}, "/api/read/empty/value": &wire.ReadResult{}} {
-		_, reply := c.request(1, "GET", path, "")
-		var got, want map[string]any
-		if json.Unmarshal(reply, real) != nil || json.Unmarshal(reply, &got) != nil || json.Unmarshal(toJSON(real), &want) != nil {
-			c.explain("%s: cannot decode %s", path, reply)
-		}
-		for field := range got {
-			if !reflect.DeepEqual(got[field], want[field]) {
-				c.explain("%s: %s is %v, and in balsa serve %v", path, field, got[field], want[field])
-			}
-		}
-	}
 
 	before := c.view(1).LastIndex
 	for _, bad := range []struct{ method, path, body, want string }{
