@@ -132,6 +132,10 @@ var readCases = []testCase{
 		c.handle(sim.Deliver, replies...)
 		c.read(n1, n1, n2)
 	}},
+	{"a read that two of four followers confirm", 5, func(c *cluster) {
+		c.establish()
+		c.read(n1, n1, n2, n3)
+	}},
 	{"a read that one of four followers confirms many times", 5, func(c *cluster) {
 		c.establish()
 		c.readFromMinority()
