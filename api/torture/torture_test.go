@@ -114,7 +114,7 @@ func TestFaultyNodeIsDetected(t *testing.T) {
 		"a stale read is invented":   {"stale", invent, "this value was never written"},
 		"time runs backwards":        {"stale", past(), "but the state had applied only"},
 		"a transfer is done in part": {"transfers", halve, "have the sum"},
-		"a transfer is done twice":   {"transfers", denyTransaction, "no client made the change"},
+		"a transfer is done twice":   {"transfers", denyTransaction, "but its outcome was recorded as"},
 		"one of many workloads":      {"mixed", forget, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -18,15 +18,23 @@ func (c *Contradiction) nameRefusedWrite(v Verdict) {
 		}
 	}
 	// Before the key's first successful write, an unexplained value is more likely the key's initial value than the effect
-	// of a write that reported a conflict.
+	// of a write that reported a conflict. An initial value has no revision.
 	isWritten := slices.ContainsFunc(v.operations, func(op *Operation) bool {
 		return !op.Input.Kind.reads() && op.Output.Outcome == OK && op.Return < c.Last.Call
 	})
-	if write == nil || write.Output.Outcome == Conflict && !isWritten {
+	if write == nil || write.Output.Outcome == Conflict && !isWritten && write.Output.Revision == 0 {
 		return
 	}
-	c.addReason(fmt.Sprintf("%s wrote %s, but its outcome was recorded as %s. If that is not certain, record it as unknown",
-		write.client(), write.Input.Value.quoted(), write.Output.Outcome))
+	c.addReason(write.explainRefusal())
+}
+
+// explainRefusal describes a refused write that took effect.
+func (o *Operation) explainRefusal() string {
+	cause := "The store or its client reported that nothing was done, while the outcome was still unknown"
+	if o.Output.Outcome == Conflict {
+		cause = "The store or its client may have repeated the write after it had taken effect"
+	}
+	return fmt.Sprintf("%s wrote %s, but its outcome was recorded as %s. %s", o.client(), o.Input.Value.quoted(), o.Output.Outcome, cause)
 }
 
 func (o *Operation) isRefused() bool {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sort"
+	"sync"
 )
 
 // Change is a change of one key, as a watch of the store has reported it.
@@ -106,17 +107,36 @@ func (c *changeChecker) checkWrites(operations []Operation) {
 			}
 		}
 	}
+	byValue := sync.OnceValue(func() writesByValue { return c.writesByValue(operations) })
 	for key, versions := range c.versions {
 		for _, v := range versions {
 			effect := writtenState{key, v.Value, v.Deleted}
 			if v.explained {
 				continue
 			}
-			if unknown[effect]--; unknown[effect] < 0 {
+			if unknown[effect]--; unknown[effect] >= 0 {
+				continue
+			}
+			if reason := byValue().explain(keyValue{key, v.Value}, maxTime); reason != "" && !v.Deleted {
+				c.wrong("no response explains the change of %q at revision %d: %s", key, v.Revision, reason)
+			} else {
 				c.wrong("no client made the change of %q at revision %d (value %q, deleted %v)", key, v.Revision, v.Value, v.Deleted)
 			}
 		}
 	}
+}
+
+// writesByValue includes the revisions that only the changes show.
+func (c *changeChecker) writesByValue(operations []Operation) writesByValue {
+	all := writesByValueOf(operations)
+	for key, versions := range c.versions {
+		for _, v := range versions {
+			if !v.Deleted {
+				all.addRevision(keyValue{key, v.Value}, v.Revision)
+			}
+		}
+	}
+	return all
 }
 
 // placed is an operation with the lowest revision at which it can have taken place.

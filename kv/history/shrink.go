@@ -25,7 +25,7 @@ type Contradiction struct {
 	// others. It is empty if none was found, or if Last is not a read.
 	PossibleReads []Output `json:"valid_outputs,omitempty"`
 	// Reason explains what is wrong with Last if it is a stale read or the release of a lock, has a
-	// wrong element, or has seen a write that was recorded as failed.
+	// wrong element, or has seen a write that was recorded as failed or that took effect twice.
 	Reason string `json:"reason,omitempty"`
 	// Minimal reports that none of the operations can be left out. It is false if the
 	// time was not sufficient to prove that. The first operations may then stand for all
@@ -73,10 +73,20 @@ func (v Verdict) ContradictionContext(ctx context.Context) (Contradiction, bool)
 	c, found := v.contradiction(ctx)
 	c.times = v.times
 	if found {
-		c.nameRefusedWrite(v)
+		c.nameCause(v)
 		c.addReason(v.assumption)
 	}
 	return c, found
+}
+
+// nameCause completes c.Reason with what only the whole history shows.
+func (c *Contradiction) nameCause(v Verdict) {
+	if !v.onlyStale {
+		c.nameRefusedWrite(v)
+		c.nameRepeatedWrite(v)
+	} else if i := slices.IndexFunc(v.Stale, func(b BrokenRead) bool { return b.Operation == c.Last }); i >= 0 && c.Reason == neverWritten {
+		c.Reason = v.Stale[i].Reason
+	}
 }
 
 func (c *Contradiction) addReason(reason string) {

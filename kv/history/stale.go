@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sync"
 )
 
 // BrokenRead is a stale read that violates its guarantees.
@@ -14,6 +15,8 @@ type BrokenRead struct {
 }
 
 func (b BrokenRead) String() string { return b.Operation.String() + ": " + b.Reason }
+
+const neverWritten = "this value was never written"
 
 // StaleReads returns the stale reads that violate their guarantees. A stale read must
 // return a state that existed, and that is not older than the client required:
@@ -33,13 +36,15 @@ func StaleReads(h History) []BrokenRead {
 	}
 	var broken []BrokenRead
 	written, marks := versionsOf(h.Operations), revisionFactsOf(h.Operations)
+	byValue := sync.OnceValue(func() writesByValue { return writesByValueOf(h.Operations) })
 	for _, op := range h.Operations {
 		if op.Input.Kind != StaleGet || op.Output.Outcome != OK {
 			continue
 		}
 		isInitial := h.Initial != nil && op.Output.Found && op.Output.Value == *h.Initial
 		if !isInitial && written.neverWritten(op) {
-			broken = append(broken, BrokenRead{op, "this value was never written"})
+			reason := byValue().explain(keyValue{op.Input.Key, op.Output.Value}, op.Return)
+			broken = append(broken, BrokenRead{op, cmp.Or(reason, neverWritten)})
 		} else if reason := marks[op.Input.Key].contradict(op); reason != "" {
 			broken = append(broken, BrokenRead{op, reason})
 		}
