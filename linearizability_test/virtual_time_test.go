@@ -26,7 +26,7 @@ func TestGuaranteesHoldInVirtualTime(t *testing.T) {
 		t.Run(scenario.Name, func(t *testing.T) {
 			t.Parallel()
 			o := scenario.Run(t, seed())
-			if len(o.Violations) > 0 {
+			if len(o.Failures) > 0 {
 				failureOf(o).report(t)
 				return
 			}
@@ -59,7 +59,7 @@ func TestRandomFaultsInVirtualTime(t *testing.T) {
 				run.Skip("another seed has failed")
 			}
 			o := simulation.RandomFaults(run, first+i, simulation.Bugs{})
-			if seen.Add(o.Seen); len(o.Violations) > 0 {
+			if seen.Add(o.Seen); len(o.Failures) > 0 {
 				failureOf(o).report(run)
 			} else {
 				run.Log(o.Verdict)
@@ -70,10 +70,10 @@ func TestRandomFaultsInVirtualTime(t *testing.T) {
 
 const randomRuns = 36
 
-// maxViolations limits the log of a failed scenario. Later violations are usually consequences of the first.
-const maxViolations = 3
+// maxFailures limits the log of a failed scenario. Later failures are usually consequences of the first.
+const maxFailures = 3
 
 func failureOf(o simulation.Outcome) failure {
-	summary := strings.Join(o.Violations[:min(len(o.Violations), maxViolations)], "\n")
-	return failure{summary, o.History, o.Verdict, map[string]string{"nodes.log": strings.Join(o.Log, "\n")}}
+	summary := strings.Join(o.Failures[:min(len(o.Failures), maxFailures)], "\n")
+	return failure{summary: summary, history: o.History, verdict: o.Verdict, logs: map[string]string{"nodes.log": strings.Join(o.Log, "\n")}}
 }

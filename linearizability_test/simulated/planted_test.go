@@ -12,7 +12,7 @@ import (
 )
 
 // otherClients matches what watches and sessions report if a server has lost a command.
-const otherClients = "the watch|answers its retry|no fault explains"
+const otherClients = "the watch|answers its retry|no fault explains|before the end of its session"
 
 // planted maps bugs to patterns that the output of a failed run must match.
 var planted = map[string]struct {
@@ -67,8 +67,8 @@ func TestWithPlantedBug(t *testing.T) {
 		t.Skip("part of TestSimulationFindsPlantedBugs")
 	}
 	for seed := range uint64(30) {
-		if o := simulation.RandomFaults(t, seed+1, bug.bugs); len(o.Violations) > 0 {
-			t.Fatalf("seed %d:\n%s", seed+1, strings.Join(o.Violations, "\n"))
+		if o := simulation.RandomFaults(t, seed+1, bug.bugs); len(o.Failures) > 0 {
+			t.Fatalf("seed %d:\n%s", seed+1, strings.Join(o.Failures, "\n"))
 		}
 	}
 }

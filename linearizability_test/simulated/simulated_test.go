@@ -86,10 +86,10 @@ func (b *batch) run(t *testing.T, n int) {
 					b.undecided.Add(1)
 					t.Log(o.Verdict)
 				}
-				if len(o.Violations) > 0 {
+				if len(o.Failures) > 0 {
 					b.failed.Add(1)
-					t.Errorf("seed %d (it may pass in another run; try -hostseed=%d -hostseeds=50)\nlog:\n%s\nviolations:\n%s",
-						seed, seed, strings.Join(o.Log, "\n"), strings.Join(o.Violations, "\n"))
+					t.Errorf("seed %d (it may pass in another run; try -hostseed=%d -hostseeds=50)\nlog:\n%s\nfailures:\n%s",
+						seed, seed, strings.Join(o.Log, "\n"), strings.Join(o.Failures, "\n"))
 				}
 			})
 		}

@@ -61,7 +61,7 @@ func (p *process) audit(saved *savedBatch) {
 	}
 	p.w.audited.Store(saved.kind, true)
 	if err := saved.findIn(remains, p.id); err != nil {
-		p.w.violation("n%d reports a write to its log as durable, but a power failure would lose it: %v", p.id, err)
+		p.w.fail("n%d reports a write to its log as durable, but a power failure would lose it: %v", p.id, err)
 	}
 }
 

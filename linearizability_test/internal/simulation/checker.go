@@ -62,11 +62,11 @@ func (c *checker) applied(p *process, entries []raft.Entry) {
 		case !ok:
 			c.entries[e.Index] = e
 			if holders, suffice := c.onDisks.committed(e); !suffice {
-				c.w.violation("n%d applies %s %s before a majority has stored it, so an acknowledged write can be lost; it is on the disks of %v",
+				c.w.fail("n%d applies %s %s before a majority has stored it, so an acknowledged write can be lost; it is on the disks of %v",
 					p.id, e.Kind, e.ID(), holders)
 			}
 		case known.Term != e.Term || !bytes.Equal(known.Encoded(), e.Encoded()):
-			c.w.violation("n%d applies %s %s, but another server has applied %s %s", p.id, e.Kind, e.ID(), known.Kind, known.ID())
+			c.w.fail("n%d applies %s %s, but another server has applied %s %s", p.id, e.Kind, e.ID(), known.Kind, known.ID())
 		}
 	}
 }
@@ -75,7 +75,7 @@ func (c *checker) leads(id raft.NodeID, term raft.Term) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if other, ok := c.leaders[term]; ok && other != id {
-		c.w.violation("n%d and n%d both lead in term %d", other, id, term)
+		c.w.fail("n%d and n%d both lead in term %d", other, id, term)
 	}
 	c.leaders[term] = id
 	c.w.recorder.Annotate(id.String(), fmt.Sprintf("elected in term %d", term))
@@ -101,7 +101,7 @@ func (c *checker) restarts(p *process, stored raft.HardState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if vote, voted := c.votes[p.id]; voted && stored.CurrentTerm <= vote.CurrentTerm && stored != vote {
-		c.w.violation("n%d has forgotten its vote for n%d in term %d, so two leaders can be elected in that term", p.id, vote.VotedFor, vote.CurrentTerm)
+		c.w.fail("n%d has forgotten its vote for n%d in term %d, so two leaders can be elected in that term", p.id, vote.VotedFor, vote.CurrentTerm)
 	}
 }
 
@@ -194,12 +194,12 @@ func (p *process) checkState() {
 	got, err := hashOf(p.state)
 	if err != nil {
 		if !p.stopped.Load() && p.diskFailure.Load() == nil {
-			p.w.violation("n%d cannot read its state: %v", p.id, err)
+			p.w.fail("n%d cannot read its state: %v", p.id, err)
 		}
 		return
 	}
 	if want, known := p.w.checker.replay(last); known && got != want && !p.stopped.Load() {
-		p.w.violation("n%d has state %s after entry %s, but a replay of the log leads to %s", p.id, got, last, want)
+		p.w.fail("n%d has state %s after entry %s, but a replay of the log leads to %s", p.id, got, last, want)
 	} else if known {
 		p.w.seen.statesChecked.Add(1)
 	}

@@ -45,7 +45,7 @@ func (c *client) run() {
 		c.act(ctx, p)
 		cancel()
 		if took := time.Since(began); took > requestTimeout+time.Second {
-			c.w.violation("n%d took %v to answer a request with a timeout of %v", p.id, took, requestTimeout)
+			c.w.fail("n%d took %v to answer a request with a timeout of %v", p.id, took, requestTimeout)
 		}
 	}
 }

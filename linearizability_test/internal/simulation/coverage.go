@@ -20,6 +20,10 @@ type Coverage struct {
 	transactions, conflicts                                     atomic.Int64 // responses to transactions, and failed comparisons
 	watchesChecked, sessionsChecked, backupsChecked             atomic.Int64
 	renewals, expired                                           atomic.Int64 // of expiring keys
+	openWrites                                                  atomic.Int64 // that open_writes.go has sent
+
+	// These count how open writes have ended, unless a leader has answered them.
+	writesOfDeposed, writesDropped, writesTimedOut, writesStopped, writesInSnapshot atomic.Int64
 }
 
 // Add adds the counters of another run.
@@ -53,21 +57,26 @@ func (s *Coverage) Summary() string {
 func (s *Coverage) Missing() []string {
 	var lacking []string
 	for what, n := range map[string]int64{
-		"crashes that hit a write":     min(s.crashesAtWrite.Load(), s.crashesInSave.Load()),
-		"faults at an event":           s.aimedFaults.Load(),
-		"former leaders elected":       s.recalls.Load(),
-		"messages held back":           s.heldMessages.Load(),
-		"snapshots installed":          s.snapshots.Load(),
-		"changes of leader":            s.leaderChanges.Load(),
-		"membership changes":           s.changes.Load(),
-		"disk failures":                s.diskFailures.Load(),
-		"states compared":              s.statesChecked.Load(),
-		"watches checked":              s.watchesChecked.Load(),
-		"partitions":                   s.partitions.Load(),
-		"acknowledged writes checked":  s.acknowledged.Load(),
-		"repeated requests in the log": min(s.repeated.Load(), s.copies.Load()),
-		"transactions":                 min(s.transactions.Load(), s.conflicts.Load()),
-		"expired keys":                 min(s.renewals.Load(), s.expired.Load()),
+		"crashes that hit a write":              min(s.crashesAtWrite.Load(), s.crashesInSave.Load()),
+		"faults at an event":                    s.aimedFaults.Load(),
+		"former leaders elected":                s.recalls.Load(),
+		"messages held back":                    s.heldMessages.Load(),
+		"snapshots installed":                   s.snapshots.Load(),
+		"changes of leader":                     s.leaderChanges.Load(),
+		"membership changes":                    s.changes.Load(),
+		"disk failures":                         s.diskFailures.Load(),
+		"states compared":                       s.statesChecked.Load(),
+		"watches checked":                       s.watchesChecked.Load(),
+		"partitions":                            s.partitions.Load(),
+		"acknowledged writes checked":           s.acknowledged.Load(),
+		"repeated requests in the log":          min(s.repeated.Load(), s.copies.Load()),
+		"transactions":                          min(s.transactions.Load(), s.conflicts.Load()),
+		"expired keys":                          min(s.renewals.Load(), s.expired.Load()),
+		"writes that a successor has committed": s.writesOfDeposed.Load(),
+		"dropped writes":                        s.writesDropped.Load(),
+		"writes that have timed out":            s.writesTimedOut.Load(),
+		"writes that a stop has ended":          s.writesStopped.Load(),
+		"writes that a snapshot has ended":      s.writesInSnapshot.Load(),
 	} {
 		if n == 0 {
 			lacking = append(lacking, what)

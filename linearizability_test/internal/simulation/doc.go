@@ -29,6 +29,6 @@
 //	process.go         how a server is assembled, and how it crashes
 //	clients.go         the clients
 //	scenario_power.go  three scenarios; scenario.go and sample.go have their building blocks
-//	search.go          how a random run aims its faults; late.go holds back messages
+//	search.go          how a random run aims its faults; late.go holds back messages, and open_writes.go responses
 //	faults.go          the random faults; operator.go has the actions of an operator
 package simulation

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"balsa/kv"
+	"balsa/raft"
 )
 
 // expiringKey is a key that belongs to a session with a lifetime. Its client renews the session a
@@ -22,26 +23,30 @@ type expiringKey struct {
 	// until is the time before which the session must not end.
 	until time.Time
 	ended bool
+	// former is the last session that has lost the key to a later write, or 0.
+	former uint64
 }
 
 // letKeysExpire writes expiring keys until clientsStop is closed, and then a last one, in a cluster
 // without faults. It waits until the key has expired, or replaces it soon: then it must not be
 // deleted together with its former session.
 func (w *world) letKeysExpire(client int) {
-	rng, n := w.source(), 0
+	rng, n, former := w.source(), 0, uint64(0)
 	for last := false; !last; {
 		select {
 		case <-w.clientsStop:
 			last = true
 		case <-time.After(time.Duration(rng.Int64N(int64(time.Second)))):
 		}
-		k := &expiringKey{w: w, rng: rng, key: fmt.Appendf(nil, "expiring/%d/%d", client, n)}
+		k := &expiringKey{w: w, rng: rng, key: fmt.Appendf(nil, "expiring/%d/%d", client, n), former: former}
 		k.lifetime = kv.MinLifetime + time.Duration(rng.IntN(4000))*time.Millisecond
 		switch {
 		case !k.write():
-			n++ // this write may still take effect, and replace a later one
+			n, former = n+1, 0 // this write may still take effect, and replace a later one
 		case last || rng.IntN(3) > 0:
 			k.renewAndExpire()
+		default:
+			former = k.session
 		}
 	}
 }
@@ -124,11 +129,30 @@ func (k *expiringKey) ask(request func(context.Context, *process) error) bool {
 		return false
 	case errors.Is(err, kv.ErrSessionNotFound), errors.Is(err, kv.ErrSessionEnded):
 		if early := time.Until(k.until); early > 0 {
-			k.w.violation("%s expired at least %v too early, with a lifetime of %v", k.key, early, k.lifetime)
+			k.reportEarlyEnd(early)
 		}
 		k.ended = true
 	case err != nil && !temporary(p, err):
 		k.w.violation("n%d returned an undocumented error for %s: %v", p.id, k.key, err)
 	}
 	return err == nil
+}
+
+// reportEarlyEnd asks for the session, to tell a wrong clock from a key that was deleted for another reason.
+func (k *expiringKey) reportEarlyEnd(early time.Duration) {
+	err := errUnreachable
+	if p := k.w.leaderSoon(raft.None); p != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+		defer cancel()
+		_, err = p.store.Session(ctx, k.session)
+	}
+	switch {
+	case errors.Is(err, kv.ErrSessionNotFound) && time.Now().Before(k.until):
+		k.w.violation("%s expired at least %v too early, with a lifetime of %v", k.key, early, k.lifetime)
+	case k.former != 0:
+		k.w.violation("%s is missing before the end of its session %d; session %d, which owned the key until it was overwritten, may have deleted it",
+			k.key, k.session, k.former)
+	default:
+		k.w.violation("%s is missing before the end of its session %d", k.key, k.session)
+	}
 }

@@ -138,11 +138,13 @@ func (w *world) diskIsSlow(p *process) {
 }
 
 // cut cuts links for a random time, or until the next cut replaces them.
-func (w *world) cut(what string, cuts []link) {
+func (w *world) cut(what string, cuts []link) { w.cutFor(w.upTo(3*time.Second), what, cuts) }
+
+func (w *world) cutFor(length time.Duration, what string, cuts []link) {
 	w.logf("cut: %s", what)
 	end, n := w.recorder.Annotate("network", "cut: "+what), w.seen.partitions.Add(1)
 	w.net.setCuts(cuts)
-	time.AfterFunc(w.upTo(3*time.Second), func() {
+	time.AfterFunc(length, func() {
 		if end(); w.seen.partitions.Load() == n {
 			w.logf("cut ends: %s", what)
 			w.net.setCuts(nil)

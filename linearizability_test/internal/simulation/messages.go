@@ -61,7 +61,7 @@ func (n *network) carry(l link, encoded []byte) {
 func (n *network) deliver(l link, encoded []byte) {
 	m, err := raft.DecodeMessage(encoded)
 	if err != nil {
-		n.w.violation("cannot decode a message from n%d to n%d: %v", l.from, l.to, err)
+		n.w.fail("cannot decode a message from n%d to n%d: %v", l.from, l.to, err)
 		return
 	}
 	n.mu.Lock()

@@ -128,7 +128,7 @@ func (w *world) startProcess(id raft.NodeID, d *disk) (*process, error) {
 	if err != nil {
 		return p, errors.Join(err, p.rpc.stop(), p.state.Close(), p.log.Close())
 	}
-	p.store = kv.NewStore(p.state, p.node, peers, kv.StoreOptions{})
+	p.store = kv.NewStore(p.state, proposerOf{p.node, p}, peers, kv.StoreOptions{})
 	p.api = sync.OnceValue(func() http.Handler { return p.newAPI(logger) })
 	return p, nil
 }
@@ -170,7 +170,7 @@ func (p *process) failDisk(path string, unsyncedPercent int, err error) {
 		select {
 		case <-p.exited:
 		case <-time.After(10 * time.Second):
-			p.w.violation("n%d continued after its disk had failed: %v", p.id, err)
+			p.w.fail("n%d continued after its disk had failed: %v", p.id, err)
 			p.crash(100)
 		}
 	})
@@ -181,7 +181,7 @@ func (p *process) failDisk(path string, unsyncedPercent int, err error) {
 func (p *process) fatal(message string) {
 	remains := p.diskFailure.Load()
 	if remains == nil {
-		p.w.violation("n%d exited without a disk failure: %s", p.id, message)
+		p.w.fail("n%d exited without a disk failure: %s", p.id, message)
 		p.crash(100)
 		return
 	}
@@ -201,7 +201,7 @@ func (p *process) runClock(ctx context.Context) {
 	})
 }
 
-// watch reports a violation if a node stops by itself. Only a disk failure may cause
+// watch fails the run if a node stops by itself. Only a disk failure may cause
 // that.
 func (p *process) watch() {
 	select {
@@ -217,7 +217,7 @@ func (p *process) watch() {
 		p.die(*remains)
 		return
 	}
-	p.w.violation("n%d stopped without a reason: %v", p.id, cmp.Or(p.divergence.Err(), p.node.Err()))
+	p.w.fail("n%d stopped without a reason: %v", p.id, cmp.Or(p.divergence.Err(), p.node.Err()))
 	p.crash(100)
 }
 
@@ -233,7 +233,7 @@ func (p *process) end() {
 	}
 	if p.stopped.CompareAndSwap(false, true) {
 		if err != nil {
-			p.w.violation("n%d failed to shut down: %v", p.id, err)
+			p.w.fail("n%d failed to shut down: %v", p.id, err)
 		}
 		p.diskAfter = p.disk.mem
 		close(p.exited)

@@ -53,7 +53,7 @@ func (w *world) run(faults func(*world)) {
 func (w *world) raiseVersion() {
 	for end := time.Now().Add(testTimeout); !w.failed.Load(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(end) {
-			w.violation("the new cluster accepts no write within %v of virtual time", testTimeout)
+			w.fail("the new cluster accepts no write within %v of virtual time", testTimeout)
 		}
 		leader := w.leader()
 		if leader == nil {
@@ -92,7 +92,7 @@ func (w *world) finish() {
 		ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 		value := fmt.Sprintf("last/%d", p.id)
 		if result, err := p.store.Put(ctx, []byte(value), []byte(value)); err != nil {
-			w.violation("n%d rejects a write after the end of the faults: %v", p.id, err)
+			w.fail("n%d rejects a write after the end of the faults: %v", p.id, err)
 		} else {
 			w.checker.acknowledge(value, value, result.Revision)
 		}
@@ -106,11 +106,11 @@ func (w *world) finish() {
 		p.checkState()
 		w.checker.checkAcknowledged(p)
 		if reader.listShared(context.Background(), p) == nil {
-			w.violation("n%d rejects a list after the end of the faults", p.id)
+			w.fail("n%d rejects a list after the end of the faults", p.id)
 		}
 		for _, key := range append(w.api.Keys(), "absent") {
 			if !w.send(p, routes.For(history.Get)[0], history.Input{Kind: history.Get, Key: key}) {
-				w.violation("n%d rejects a read after the end of the faults", p.id)
+				w.fail("n%d rejects a read after the end of the faults", p.id)
 				return
 			}
 		}
@@ -127,7 +127,7 @@ func (w *world) waitForAgreement(when string) []*process {
 			break
 		}
 		if time.Now().After(end) || w.failed.Load() {
-			w.violation("%s, and after %v: %s", when, testTimeout, message)
+			w.fail("%s, and after %v: %s", when, testTimeout, message)
 			return nil
 		}
 	}
@@ -135,13 +135,13 @@ func (w *world) waitForAgreement(when string) []*process {
 	for i, p := range members {
 		hash, err := hashOf(p.state)
 		if err != nil {
-			w.violation("%s, n%d cannot read its state: %v", when, p.id, err)
+			w.fail("%s, n%d cannot read its state: %v", when, p.id, err)
 		}
 		if i == 0 {
 			first = hash
 		}
 		if hash != first {
-			w.violation("%s, n%d has the state %s, n%d has %s", when, members[0].id, first, p.id, hash)
+			w.fail("%s, n%d has the state %s, n%d has %s", when, members[0].id, first, p.id, hash)
 		}
 	}
 	return members

@@ -35,14 +35,14 @@ func (s Scenario) Run(t *testing.T, seed uint64) Outcome {
 	o := simulate(t, seed, s.plan, Bugs{}, func(w *world) {
 		for done, tried := 0, 0; done < s.Rounds && !w.failed.Load(); tried++ {
 			if tried == 20*s.Rounds {
-				w.violation("this run proves nothing: in only %d of %d rounds, %s", done, tried, s.Shows)
+				w.fail("this run proves nothing: in only %d of %d rounds, %s", done, tried, s.Shows)
 			} else if w.play(s, done) {
 				done++
 			}
 		}
 	})
-	if len(o.Violations) == 0 && o.Verdict.Result == history.Undecided {
-		o.Violations = []string{"this run proves nothing: " + o.Verdict.String()}
+	if len(o.Failures) == 0 && o.Verdict.Result == history.Undecided {
+		o.Failures = []string{"this run proves nothing: " + o.Verdict.String()}
 	}
 	return o
 }
@@ -77,7 +77,7 @@ func (w *world) play(s Scenario, n int) (counts bool) {
 func (w *world) await(what string, holds func() bool) {
 	for began := time.Now(); !holds(); time.Sleep(timeStep + time.Since(began)/20) {
 		if time.Since(began) > testTimeout {
-			w.violation("waited in vain for %s, for %v of virtual time", what, testTimeout)
+			w.fail("waited in vain for %s, for %v of virtual time", what, testTimeout)
 			runtime.Goexit()
 		}
 	}

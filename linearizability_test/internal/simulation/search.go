@@ -62,7 +62,7 @@ func (w *world) search() {
 	for end := time.Now().Add(w.plan.duration); time.Now().Before(end) && !w.failed.Load(); {
 		w.load.quiet.Store(w.below(4) == 0) // some shortcuts apply only in an idle cluster
 		f := w.plan.faults[w.below(len(w.plan.faults))]
-		switch n, p := w.below(6), w.victim(); {
+		switch n, p := w.below(7), w.victim(); {
 		case n < 4:
 			c := causes[w.below(len(causes))]
 			if (c.event == elected || c.event == electedAgain) && w.below(2) == 0 {
@@ -71,6 +71,8 @@ func (w *world) search() {
 			w.strikeAt(c.event, f, c.cause)
 		case n < 5:
 			w.holdMessage()
+		case n < 6:
+			w.endOpenWrites()
 		case p != nil:
 			w.strike(p, f)
 		}

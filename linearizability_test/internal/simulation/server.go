@@ -43,7 +43,7 @@ func (s *server) run() {
 	for {
 		p, err := w.startProcess(s.id, newDisk(s.mem, w.source(), w.bugs.DisksIgnoreSync))
 		if err != nil {
-			w.violation("n%d does not start: %v", s.id, err)
+			w.fail("n%d does not start: %v", s.id, err)
 			return
 		}
 		pause := s.live(p, w.upTo(w.plan.downtime))

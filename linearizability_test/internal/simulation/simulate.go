@@ -18,8 +18,8 @@ import (
 
 // Outcome is the result of a run.
 type Outcome struct {
-	// Violations begins with the verdict if the history is not linearizable. An undecided verdict is not a violation.
-	Violations []string
+	// Failures begins with the verdict if the history is not linearizable. An undecided verdict is not a failure.
+	Failures []string
 	// History contains the operations on single keys, unless only the transactions are wrong.
 	History history.History
 	Verdict history.Verdict
@@ -46,14 +46,14 @@ func simulate(t *testing.T, seed uint64, newPlan func(*rand.Rand) plan, b Bugs, 
 	w, hasEnded := runInBubble(t, func() *world {
 		w := newWorld(seed, newPlan, b, output)
 		// The log of a test is lost if a server panics, or if the timeout of go test ends the process.
-		w.onFirstViolation = func(text string) { fmt.Printf("first violation in %s: %s\n", t.Name(), text) }
+		w.onFirstFailure = func(kind, text string) { fmt.Printf("first %s in %s: %s\n", kind, t.Name(), text) }
 		return w
 	}, faults)
 	if hasEnded {
 		defer w.forget()
 	}
 	w.mu.Lock()
-	o := Outcome{Violations: slices.Clone(w.violations), History: routes.WithoutImpliedReads(w.recorder.History()), Log: slices.Clone(w.lines), Seen: &w.seen, Answers: w.api.Answers()}
+	o := Outcome{Failures: slices.Clone(w.failures), History: routes.WithoutImpliedReads(w.recorder.History()), Log: slices.Clone(w.lines), Seen: &w.seen, Answers: w.api.Answers()}
 	w.mu.Unlock()
 	transactions := w.transactions.History()
 	transactions.Model = history.Transactions
@@ -70,16 +70,16 @@ func simulate(t *testing.T, seed uint64, newPlan func(*rand.Rand) plan, b Bugs, 
 		}
 	}
 	if o.Verdict.Result == history.NotLinearizable {
-		o.Violations = slices.Insert(o.Violations, 0, subject+o.Verdict.String())
+		o.Failures = slices.Insert(o.Failures, 0, subject+o.Verdict.String())
 	}
 	if err := history.Write(io.Discard, o.History); err != nil { // Check only calls an invalid history undecided
-		o.Violations = append(o.Violations, "an impossible response: "+err.Error())
+		o.Failures = append(o.Failures, "an impossible response: "+err.Error())
 	}
 	return o
 }
 
 // runInBubble performs a run in virtual time. It abandons a run that does not end, so that the caller can still
-// report the violations.
+// report the failures.
 func runInBubble(t *testing.T, newWorld func() *world, faults func(*world)) (w *world, hasEnded bool) {
 	ended, stuck := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -95,7 +95,7 @@ func runInBubble(t *testing.T, newWorld func() *world, faults func(*world)) (w *
 			w = newWorld()
 			// Servers have timers, so synctest cannot detect a deadlock. Limit the virtual time instead.
 			limit := time.AfterFunc(w.plan.duration+5*testTimeout, func() {
-				w.violation("the run does not end: a request or a server ignores its deadline")
+				w.fail("the run does not end: a request or a server ignores its deadline")
 				close(stuck)
 				<-ended // blocking on a channel from outside the bubble stops virtual time for good
 			})

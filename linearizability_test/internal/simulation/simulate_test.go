@@ -13,13 +13,13 @@ func smallPlan(rng *rand.Rand) plan {
 	return p
 }
 
-func TestRunThatDoesNotEndReportsItsViolations(t *testing.T) {
+func TestRunThatDoesNotEndReportsItsFailures(t *testing.T) {
 	o := simulate(t, 1, smallPlan, Bugs{}, func(w *world) {
 		w.violation("the first")
 		w.clients.Go(func() { select {} })
 	})
-	if len(o.Violations) != 2 || o.Violations[0] != "the first" || !strings.Contains(o.Violations[1], "does not end") {
-		t.Errorf("violations: %q", o.Violations)
+	if len(o.Failures) != 2 || o.Failures[0] != "the first" || !strings.Contains(o.Failures[1], "does not end") {
+		t.Errorf("failures: %q", o.Failures)
 	}
 }
 
@@ -30,7 +30,7 @@ func TestEndOfFaultsResumesPausedLeader(t *testing.T) {
 		leader.paused.Store(true)
 		time.Sleep(100 * time.Millisecond)
 	})
-	if len(o.Violations) > 0 {
-		t.Errorf("violations: %q", o.Violations)
+	if len(o.Failures) > 0 {
+		t.Errorf("failures: %q", o.Failures)
 	}
 }

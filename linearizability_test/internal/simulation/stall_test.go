@@ -41,8 +41,8 @@ func TestStoreOutlastsStalledStateMachine(t *testing.T) {
 				t.Errorf("a write through n%d, 2 s after the leader has stalled: %v", p.id, err)
 			}
 		}
-		if len(w.violations) > 0 {
-			t.Error(w.violations)
+		if len(w.failures) > 0 {
+			t.Error(w.failures)
 		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,14 +33,14 @@ type world struct {
 	transactions *history.Recorder
 	began        time.Time
 
-	mu         sync.Mutex
-	rng        *rand.Rand // seeds all other generators; guarded by mu
-	servers    []*server  // in order of their creation, including retired ones
-	lines      []string
-	output     *os.File
-	violations []string
-	// onFirstViolation may be nil.
-	onFirstViolation func(text string)
+	mu       sync.Mutex
+	rng      *rand.Rand // seeds all other generators; guarded by mu
+	servers  []*server  // in order of their creation, including retired ones
+	lines    []string
+	output   *os.File
+	failures []string
+	// onFirstFailure may be nil.
+	onFirstFailure func(kind, text string)
 	// leaked are the processes whose log has failed. Their goroutines end only with the
 	// process, which is the test.
 	leaked []*process
@@ -53,7 +54,7 @@ type world struct {
 
 	audited sync.Map // contains each batchKind that was audited
 
-	failed   atomic.Bool // violations is not empty
+	failed   atomic.Bool // failures is not empty
 	healing  atomic.Bool // no new faults are injected
 	changing atomic.Bool // a membership change is in progress
 	updating atomic.Bool // see client.update
@@ -110,15 +111,23 @@ func (w *world) logf(format string, args ...any) {
 	}
 }
 
-// violation records a violation of a guarantee.
+// violation fails the run because a client has received a wrong response.
 func (w *world) violation(format string, args ...any) {
-	text := fmt.Sprintf(format, args...)
-	w.logf("VIOLATION: %s", text)
+	w.addFailure("violation", fmt.Sprintf(format, args...))
+}
+
+// fail fails the run for any other reason, such as a server that does not recover.
+func (w *world) fail(format string, args ...any) {
+	w.addFailure("failure", fmt.Sprintf(format, args...))
+}
+
+func (w *world) addFailure(kind, text string) {
+	w.logf("%s: %s", strings.ToUpper(kind), text)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.violations = append(w.violations, text)
-	if !w.failed.Swap(true) && w.onFirstViolation != nil {
-		w.onFirstViolation(text)
+	w.failures = append(w.failures, text)
+	if !w.failed.Swap(true) && w.onFirstFailure != nil {
+		w.onFirstFailure(kind, text)
 	}
 }
 

@@ -1,6 +1,8 @@
 package simulation
 
 import (
+	"context"
+	"errors"
 	"time"
 
 	"balsa/kv"
@@ -99,6 +101,33 @@ func (t transportOf) Send(messages []raft.Message) {
 			(*hook)(m)
 		}
 	}
+}
+
+// proposerOf is the node of a process. It counts the ways in which open writes end.
+type proposerOf struct {
+	*node.Node
+	p *process
+}
+
+func (n proposerOf) ProposeAll(ctx context.Context, commands [][]byte) []node.Outcome {
+	outcomes, seen := n.Node.ProposeAll(ctx, commands), &n.p.w.seen
+	for _, o := range outcomes {
+		switch {
+		case n.p.stopped.Load(): // no client receives this outcome
+		case o.Err == nil && n.Leader() != n.p.id:
+			seen.writesOfDeposed.Add(1)
+		case errors.Is(o.Err, node.ErrDropped):
+			seen.writesDropped.Add(1)
+		case !errors.Is(o.Err, node.ErrOutcomeUnknown):
+		case ctx.Err() != nil:
+			seen.writesTimedOut.Add(1)
+		case n.p.stopping.Load() || n.p.diskFailure.Load() != nil:
+			seen.writesStopped.Add(1)
+		default:
+			seen.writesInSnapshot.Add(1)
+		}
+	}
+	return outcomes
 }
 
 // machineOf is the state machine of a process, with checks.
