@@ -6,6 +6,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"balsa/rpc/ports/portstest"
 )
 
 // withBadClientLinks puts a proxy between each node and the clients of the workload. Now and then, it breaks a
@@ -14,21 +16,28 @@ import (
 func withBadClientLinks(c *cluster) {
 	for _, p := range c.nodes {
 		host, _, _ := net.SplitHostPort(p.API) // the node's certificate names it
-		l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
-		if err != nil {
-			c.t.Fatal(err)
-		}
-		p.badAddress = l.Addr().String()
-		var carriers sync.WaitGroup
-		carriers.Go(func() {
-			for client, err := l.Accept(); err == nil; client, err = l.Accept() {
-				carriers.Go(func() { carryBadly(client, p.API) })
+		p.badAddress = portstest.Reserve(c.t, host)
+		var acceptor, carriers sync.WaitGroup
+		// The proxy listens only while its node runs. Otherwise, the clients of a dead node would begin one TLS handshake
+		// after another, which leaves a slow machine no time for the cluster.
+		p.afterStart = func() {
+			acceptor.Wait()
+			l, err := net.Listen("tcp", p.badAddress)
+			if err != nil {
+				c.t.Fatal(err)
 			}
-		})
-		c.cleanups = append(c.cleanups, func() {
-			l.Close()
-			carriers.Wait()
-		})
+			exited := p.Exited()
+			acceptor.Go(func() {
+				<-exited
+				l.Close()
+			})
+			acceptor.Go(func() {
+				for client, err := l.Accept(); err == nil; client, err = l.Accept() {
+					carriers.Go(func() { carryBadly(client, p.API) })
+				}
+			})
+		}
+		c.cleanups = append(c.cleanups, acceptor.Wait, carriers.Wait)
 	}
 }
 

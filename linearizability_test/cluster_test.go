@@ -16,9 +16,10 @@ import (
 // cluster is a cluster of real processes on this machine. Only the goroutine of the test may
 // use it.
 type cluster struct {
-	t     *testing.T
-	nodes []*process
-	links links // the network between the nodes; nil if they connect directly
+	t       *testing.T
+	secrets credentials
+	nodes   []*process
+	links   links // the network between the nodes; nil if they connect directly
 
 	cleanups []func() // called when all nodes have stopped
 }
@@ -35,10 +36,17 @@ func startCluster(t *testing.T, n int, flags ...string) *cluster {
 // change them. The first node has no seeds; the others have all other nodes as seeds.
 func prepareCluster(t *testing.T, n int, flags ...string) *cluster {
 	t.Helper()
-	c := &cluster{t: t}
+	return prepareClusterWith(t, secrets, n, flags...)
+}
+
+func prepareClusterWith(t *testing.T, secrets credentials, n int, flags ...string) *cluster {
+	t.Helper()
+	c := &cluster{t: t, secrets: secrets}
 	for _, node := range testcluster.New(t, n, flags...) {
-		node.Flags = append(securityFlags(t, node), node.Flags...)
-		c.nodes = append(c.nodes, &process{Node: node, t: t})
+		if secrets.client != nil {
+			node.Flags = append(securityFlags(t, node), node.Flags...)
+		}
+		c.nodes = append(c.nodes, &process{Node: node, t: t, secrets: secrets})
 	}
 	t.Cleanup(func() {
 		for _, p := range c.nodes {
@@ -166,7 +174,7 @@ func (c *cluster) addresses() []string {
 // newClient returns a client of all nodes.
 func (c *cluster) newClient() *client.Client {
 	c.t.Helper()
-	all, err := client.New(client.Config{Addresses: c.addresses(), TLS: secrets.client, Token: secrets.token})
+	all, err := client.New(client.Config{Addresses: c.addresses(), TLS: c.secrets.client, Token: c.secrets.token})
 	if err != nil {
 		c.t.Fatal(err)
 	}

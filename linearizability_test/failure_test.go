@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"balsa/api/torture"
 	"balsa/kv/history"
 	"balsa/kv/history/timeline"
 )
@@ -20,6 +21,8 @@ type failure struct {
 	history history.History
 	verdict history.Verdict
 	logs    map[string]string // by file name
+	// isViolation means that a response was wrong. A run also fails if the cluster stops working, or is too slow.
+	isViolation bool
 }
 
 // explain returns the text that balsa torture prints for such a run.
@@ -50,9 +53,16 @@ func (f failure) report(t *testing.T) {
 // test times out during a later test.
 func (f failure) reportAtOnce(t *testing.T) {
 	t.Helper()
-	first, _, _ := strings.Cut(f.summary, "\n")
-	fmt.Printf("first violation in %s: %s\n", t.Name(), first)
+	fmt.Println(f.headline(t.Name()))
 	f.report(t)
+}
+
+func (f failure) headline(test string) string {
+	first, _, _ := strings.Cut(f.summary, "\n")
+	if f.isViolation {
+		return fmt.Sprintf("first violation in %s: %s", test, first)
+	}
+	return fmt.Sprintf("first failure in %s: %s; no wrong response was found", test, first)
 }
 
 func (f failure) save(dir string, c history.Contradiction) error {
@@ -66,4 +76,23 @@ func (f failure) save(dir string, c history.Contradiction) error {
 		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), []byte(log), 0o600))
 	}
 	return err
+}
+
+func TestOnlyWrongResponsesAreViolations(t *testing.T) {
+	early, lost := errors.New("ended early"), fmt.Errorf("%w: a lost write", torture.ErrViolated)
+	for _, c := range []struct {
+		report  torture.Report
+		problem error
+		want    string
+	}{
+		{torture.Report{}, early, "first failure in T: ended early"},
+		{torture.Report{Inconclusive: []string{"too few reads"}}, nil, "first failure in T: " + torture.ErrInconclusive.Error()},
+		{torture.Report{Violations: []string{"a stale read"}}, early, "first violation in T: a stale read"},
+		{torture.Report{}, lost, "first violation in T: " + lost.Error()},
+	} {
+		s := &testRun{cluster: &cluster{t: t}, run: &torture.Run{}, report: c.report}
+		if got := s.findFailure(c.problem).headline("T"); !strings.HasPrefix(got, c.want) {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
+	}
 }

@@ -51,6 +51,7 @@ type life struct {
 func lifeOf(name string, founders, newcomers int, live func(*life)) nemesis {
 	return nemesis{
 		name: name, nodes: founders, spares: newcomers, stopsMajority: true, maxRate: 800,
+		timeout: lightLoad.timeout, // the machine may become busy during such a long run
 		// A short log makes nodes catch up from snapshots. The test promotes learners, not the autopilot.
 		flags: []string{"--log-retention", "16", "--stabilization-time", "1h", "--shutdown-timeout", "300ms"},
 		prepare: func(c *cluster) {
@@ -143,7 +144,7 @@ func (l *life) outage(behind *process, first, rest ending) {
 	l.sample.change()
 	l.sample.ask(behind)
 	l.end(first, behind)
-	l.waitForWrites(50)
+	l.waitForWrites(l.load.writes)
 	l.sample.change()
 	l.end(rest, holder, last)
 
@@ -190,7 +191,7 @@ func (l *life) makeLeader(p *process) {
 
 // restartAlone restarts the only node.
 func (l *life) restartAlone(how ending) {
-	l.waitForWrites(50)
+	l.waitForWrites(l.load.writes)
 	l.sample.change()
 	l.end(how, l.voters[0])
 	l.resume(l.voters[0])
@@ -219,7 +220,7 @@ func (l *life) waitUntilAnswers(p *process) {
 
 func (l *life) waitFor(goal string, isReached func() bool) {
 	l.t.Helper()
-	for end := time.Now().Add(readyTimeout); !isReached(); load.Pause(l.t.Context(), 20*time.Millisecond) {
+	for end := time.Now().Add(readyTimeout); !isReached(); load.Pause(l.t.Context(), 2*l.load.pause) {
 		for _, p := range l.nodes {
 			if err := p.died(); err != nil {
 				l.t.Fatal(err)

@@ -65,7 +65,8 @@ func (p requirement) String() string {
 // testRun is a cluster under load, with one nemesis.
 type testRun struct {
 	*cluster
-	rng *rand.Rand
+	rng  *rand.Rand
+	load clientLoad
 
 	run             *torture.Run
 	report          torture.Report // of run, when it has stopped
@@ -86,7 +87,7 @@ func (s *testRun) fault(description string, victims ...*process) (recovered func
 		names = append(names, fmt.Sprintf("n%d", p.ID))
 		hitsLeader = hitsLeader || p == leader
 	}
-	if stats := s.run.Load(); stats.InFlight > 0 && stats.Writes > 0 {
+	if s.awaitOperation() {
 		s.faults.Add(1)
 		if hitsLeader {
 			s.leaders.Add(1)
@@ -96,6 +97,15 @@ func (s *testRun) fault(description string, victims ...*process) (recovered func
 	return func() {
 		end()
 		s.run.FaultEnded()
+	}
+}
+
+// awaitOperation reports whether an operation is in flight. It waits briefly, because a light load has gaps.
+func (s *testRun) awaitOperation() bool {
+	for end := time.Now().Add(5 * s.load.pause); ; time.Sleep(100 * time.Microsecond) {
+		if stats := s.run.Load(); stats.InFlight > 0 || time.Now().After(end) {
+			return stats.InFlight > 0 && stats.Writes > 0
+		}
 	}
 }
 

@@ -28,7 +28,7 @@ var (
 		s.split(minority, s.others(minority...))
 	})
 	// leaderReceivesNothing blocks all messages to the leader, but not its heartbeats. It must
-	// step down, or no write would ever succeed again.
+	// step down, or no write would ever succeed again. Its successor commits the writes that it could not answer.
 	//
 	// Fault 42.
 	leaderReceivesNothing = partitionNemesis("leader receives nothing", 1, func(s *testRun) {
@@ -164,9 +164,9 @@ func (n nemesis) with(nodes int) nemesis {
 }
 
 var proxyNemeses = []combination{
-	{workload: "lists", quick: true, nemesis: throughProxies(leaderIsolated)},
+	{workload: "lists", sample: true, nemesis: throughProxies(leaderIsolated)},
 	{workload: "registers", nemesis: throughProxies(leaderIsolated.with(5))},
-	{workload: "registers", nemesis: throughProxies(leaderReceivesNothing)},
+	{workload: "registers", quick: true, nemesis: throughProxies(leaderReceivesNothing)},
 	{workload: "counters", nemesis: throughProxies(leaderSendsNothing)},
 	{workload: "followers", nemesis: throughProxies(onlyRPCCut)},
 	{workload: "stale", nemesis: throughProxies(followerReceivesNothing)},

@@ -7,6 +7,7 @@ const (
 	threeFounders = "During/life_of_three_founders"
 	oneFounder    = "During/life_of_one_founder"
 	tooFewCopies  = "before a majority has stored it"
+	wrongEnding   = "but its outcome was recorded as|taken effect twice"
 )
 
 // plantedForSearch lists bugs that need random faults or real processes. Most follow the report of a bug in another store.
@@ -50,6 +51,31 @@ var plantedForSearch = []plantedBug{
 		New: `	latest, _ := s.Applied()
 	page.Revision = max(page.Revision, uint64(latest.Index))
 	return page, nil`,
+	}},
+	{randomFaults, wrongEnding, mutants.Mutant{
+		Name: "writes-in-snapshot-count-as-dropped", File: "raft/node/waiters.go",
+		Old: `fmt.Errorf("%w: a snapshot has replaced the log", ErrOutcomeUnknown)`,
+		New: `ErrDropped`,
+	}},
+	{randomFaults, wrongEnding, mutants.Mutant{
+		Name: "stop-refuses-open-writes", File: "raft/node/waiters.go",
+		Old: `fmt.Errorf("%w: the node stopped", ErrOutcomeUnknown)`,
+		New: `ErrStopped`,
+	}},
+	{randomFaults, wrongEnding, mutants.Mutant{
+		Name: "abandoned-command-counts-as-unsent", File: "rpc/forward.go",
+		Old: `return nil, true, lostAfterSending(errAbandoned)`,
+		New: `return nil, false, lostAfterSending(errAbandoned)`,
+	}},
+	{randomFaults, wrongEnding, timeoutWithoutLeader},
+	{"During/leader_receives_nothing/registers", "not linearizable", timeoutWithoutLeader},
+	{randomFaults, "until it was overwritten, may have deleted it", mutants.Mutant{
+		Name: "session-deletes-overwritten-key", File: "kv/apply.go",
+		Old: `	next := keyVersion{revision: i, owner: c.owner}`,
+		New: `	next := keyVersion{revision: i, owner: c.owner}
+	if current.owner != 0 && s.canOwn(current.owner) {
+		next.owner = current.owner
+	}`,
 	}},
 	{"SyncsReachTheDisk", "synced bytes", mutants.Mutant{
 		Name: "file-system-skips-syncs", File: "gossip/internal/disk/files.go",
@@ -103,11 +129,19 @@ var plantedForSearch = []plantedBug{
 		}
 		update := updateOf(changes)`,
 	}},
-	{threeFounders, "not linearizable|no client made the change", mutants.Mutant{
+	{threeFounders, "not linearizable|no client made the change|no response explains", mutants.Mutant{
 		Name: "retry-hides-unknown-outcome", File: "api/client/do.go",
 		Old: `cmp.Or(lost, reason, err)`,
 		New: `cmp.Or(reason, lost, err)`,
 	}},
+}
+
+var timeoutWithoutLeader = mutants.Mutant{
+	Name: "timeout-without-leader-counts-as-refused", File: "kv/submit.go",
+	Old: `		if sub.maybeApplied && !sub.outcome.wasApplied() {`,
+	New: `		if sub.outcome.code == outcomeUnknown && ctx.Err() != nil && s.proposer.Leader() == raft.None {
+			sub.outcome.code = outcomeNotLeader
+		} else if sub.maybeApplied && !sub.outcome.wasApplied() {`,
 }
 
 var keepsMatchIndex = mutants.Mutant{

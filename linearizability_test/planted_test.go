@@ -58,7 +58,7 @@ var planted = []struct {
 		// A transaction that took effect is repeated, and then reports a conflict.
 		combination: combination{workload: "transfers", nemesis: throughProxies(connectionsReset), untilViolated: true},
 		bug:         mutantNamed("store-executes-retries"),
-		expected:    "not linearizable|no client made the change",
+		expected:    "not linearizable|no client made the change|no response explains",
 	},
 	{
 		// The replicated clock counts time from before a session was opened. New leaders would hide it.
@@ -74,7 +74,7 @@ var planted = []struct {
 		// A node reports changes that another leader replaces.
 		combination: combination{workload: "watches", nemesis: leaderDisconnected},
 		bug:         mutantNamed("applies-before-commit"),
-		expected:    "the watch that prefers .*: (no client made the change|.* but this change was not reported)",
+		expected:    "the watch that prefers .*: (no client made the change|no response explains|.* but this change was not reported)",
 	},
 	{
 		// After a restart, a node claims to have one change more than it has.

@@ -17,7 +17,8 @@ import (
 // nemesis has caused fails the test.
 type process struct {
 	*testcluster.Node
-	t *testing.T
+	t       *testing.T
+	secrets credentials
 
 	proxyAddress string // API address for clients, if it differs from API
 	badAddress   string // faulty proxy for the clients that use all nodes, or "": see withBadClientLinks
@@ -25,6 +26,8 @@ type process struct {
 	// client sends requests only to this node.
 	client *client.Client
 	disk   *disk // nil if it does not have its own
+	// afterStart, unless it is nil, is called each time when the process has been started.
+	afterStart func()
 
 	started, paused bool
 }
@@ -39,9 +42,12 @@ func (p *process) start() {
 func (p *process) noteStart() {
 	p.t.Helper()
 	p.started = true
+	if p.afterStart != nil {
+		p.afterStart()
+	}
 	if p.client == nil {
 		var err error
-		p.client, err = client.New(client.Config{Addresses: []string{p.address()}, TLS: secrets.client, Token: secrets.token})
+		p.client, err = client.New(client.Config{Addresses: []string{p.address()}, TLS: p.secrets.client, Token: p.secrets.token})
 		if err != nil {
 			p.t.Fatal(err)
 		}

@@ -166,8 +166,8 @@ const (
 func (n *proxies) carry(tcp net.Conn, to *process) {
 	defer tcp.Close()
 	dialed := tcp
-	if !*plain {
-		dialed = tlsConn{tls.Server(tcp, secrets.peers[to.ID])}
+	if to.secrets.peers != nil {
+		dialed = tlsConn{tls.Server(tcp, to.secrets.peers[to.ID])}
 	}
 	hello := make([]byte, helloSize)
 	_ = dialed.SetReadDeadline(time.Now().Add(10 * time.Second))
@@ -197,8 +197,8 @@ func (n *proxies) carry(tcp net.Conn, to *process) {
 		// By default, the kernel would buffer several more megabytes.
 		_ = c.(*net.TCPConn).SetReadBuffer(256 << 10)
 	}
-	if !*plain {
-		node = tlsConn{tls.Client(node, secrets.peers[there.from])}
+	if to.secrets.peers != nil {
+		node = tlsConn{tls.Client(node, to.secrets.peers[there.from])}
 	}
 	if _, err := node.Write(hello); err != nil {
 		return

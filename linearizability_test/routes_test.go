@@ -22,6 +22,7 @@ import (
 type routeClients struct {
 	*routes.Clients
 	recorder, events *history.Recorder
+	pause            time.Duration
 	transport        *http.Transport
 	ctx              context.Context // ends when the clients stop
 	cancel           context.CancelFunc
@@ -34,8 +35,8 @@ type routeClients struct {
 // If there are read-modify-write routes, each node gets two more clients for them.
 func (s *testRun) startRouteClients(seed uint64) *routeClients {
 	r := &routeClients{
-		recorder: s.run.Recorder().Sibling(), events: s.run.Recorder(),
-		transport: &http.Transport{TLSClientConfig: secrets.client, MaxIdleConnsPerHost: len(routes.All)},
+		recorder: s.run.Recorder().Sibling(), events: s.run.Recorder(), pause: s.load.pause,
+		transport: &http.Transport{TLSClientConfig: s.secrets.client, MaxIdleConnsPerHost: len(routes.All)},
 	}
 	r.Clients = routes.NewClients(r.recorder, func(n routes.Node, err error) {
 		if errors.Is(err, routes.ErrImpossible) {
@@ -53,7 +54,7 @@ func (s *testRun) startRouteClients(seed uint64) *routeClients {
 	lister := s.newClient()
 	r.running.Go(func() {
 		defer lister.Close()
-		for rng := rand.New(rand.NewPCG(seed, 0)); r.ctx.Err() == nil; load.Pause(r.ctx, 20*time.Millisecond) {
+		for rng := rand.New(rand.NewPCG(seed, 0)); r.ctx.Err() == nil; load.Pause(r.ctx, 2*r.pause) {
 			r.ListExactly(r.ctx, lister, r.RandomKey(rng, 1))
 		}
 	})
@@ -62,10 +63,10 @@ func (s *testRun) startRouteClients(seed uint64) *routeClients {
 
 func (r *routeClients) endpoint(p *process) routes.Node {
 	scheme := "https://"
-	if secrets.client == nil {
+	if p.secrets.client == nil {
 		scheme = "http://"
 	}
-	return routes.Node{ID: uint64(p.ID), URL: scheme + p.API, Token: secrets.token, Transport: r.transport}
+	return routes.Node{ID: uint64(p.ID), URL: scheme + p.API, Token: p.secrets.token, Transport: r.transport}
 }
 
 // readTimeout is short, so that a node that is cut off gives up on each read quickly and receives many reads.
@@ -73,7 +74,7 @@ const readTimeout = 50 * time.Millisecond
 
 // use is one client.
 func (r *routeClients) use(ctx context.Context, n routes.Node, rng *rand.Rand, onlyReads bool) {
-	for ; ctx.Err() == nil; load.Pause(ctx, 10*time.Millisecond) {
+	for ; ctx.Err() == nil; load.Pause(ctx, r.pause) {
 		in := r.RandomOperation(rng, r.RandomKey(rng, 2))
 		if onlyReads {
 			in, n.Timeout = history.Input{Kind: history.Get, Key: in.Key}, readTimeout
@@ -87,7 +88,7 @@ func (r *routeClients) use(ctx context.Context, n routes.Node, rng *rand.Rand, o
 // update is one client of the read-modify-write routes. All of these clients send at the same moments, so that their
 // requests overlap even on a fast machine.
 func (r *routeClients) update(n routes.Node, rng *rand.Rand) {
-	const interval = 40 * time.Millisecond
+	interval := 4 * r.pause
 	for ; r.ctx.Err() == nil; load.Pause(r.ctx, time.Until(time.Now().Truncate(interval).Add(interval))) {
 		ctx, cancel := context.WithTimeout(r.ctx, 5*time.Second)
 		if rng.IntN(4) == 0 {

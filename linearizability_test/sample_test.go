@@ -77,7 +77,7 @@ func (s *sample) ask(nodes ...*process) {
 	var reads sync.WaitGroup
 	defer reads.Wait()
 	for _, p := range nodes {
-		for end := time.Now().Add(readyTimeout); p.Running() && time.Now().Before(end); load.Pause(s.t.Context(), 5*time.Millisecond) {
+		for end := time.Now().Add(readyTimeout); p.Running() && time.Now().Before(end); load.Pause(s.t.Context(), s.load.pause/2) {
 			if status, err := p.status(s.t.Context()); err == nil && status.State != "starting" {
 				break
 			}

@@ -17,7 +17,10 @@ import (
 
 // secrets are what proves to the nodes of all clusters who a node or client is. They are the zero
 // value with -plain.
-var secrets struct {
+var secrets credentials
+
+// credentials are empty for a cluster without TLS, gossip key and access control.
+type credentials struct {
 	dir    string              // contains the CA, and a directory for each node
 	peers  map[int]*tls.Config // those of the nodes, for both ends of a connection
 	client *tls.Config
@@ -70,9 +73,6 @@ func tokenFile() string { return filepath.Join(secrets.dir, "tokens") }
 // the node finds its secrets.
 func securityFlags(t *testing.T, n *testcluster.Node) []string {
 	t.Helper()
-	if *plain {
-		return nil
-	}
 	ca := t.TempDir() // a CA has one directory for each ID, but every cluster has other addresses
 	for _, name := range []string{"ca.crt", "ca.key", certs.GossipKeyFile} {
 		content, err := os.ReadFile(filepath.Join(secrets.dir, name))

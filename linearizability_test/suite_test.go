@@ -14,6 +14,7 @@ import (
 
 	"balsa/api/load"
 	"balsa/api/torture"
+	"balsa/kv/history"
 	"balsa/linearizability_test/level"
 )
 
@@ -176,7 +177,8 @@ func (c combination) run(t *testing.T, seed uint64) (*testRun, *failure) {
 	}
 	t.Logf("seed %d", seed)
 	bootstrapNodes := cmp.Or(c.nodes, 3)
-	s := &testRun{cluster: prepareCluster(t, bootstrapNodes+c.spares, c.flags...), rng: rand.New(rand.NewPCG(seed, 0))}
+	s := &testRun{rng: rand.New(rand.NewPCG(seed, 0)), load: c.chooseLoad(t)}
+	s.cluster = prepareClusterWith(t, s.load.secrets, bootstrapNodes+c.spares, c.flags...)
 	if c.prepare != nil {
 		c.prepare(s.cluster)
 	}
@@ -203,13 +205,21 @@ func (c combination) run(t *testing.T, seed uint64) (*testRun, *failure) {
 }
 
 // findFailure adds the findings of the clients to other problems. It returns nil if there are none.
+// The summary begins with a wrong response, if there is one.
 func (s *testRun) findFailure(problems error) *failure {
 	f := &failure{history: s.report.History, verdict: s.report.Verdict, logs: s.logs()}
-	if s.report.Err() != nil && s.run != nil {
-		problems = errors.Join(errors.New(s.report.String()), problems)
+	f.isViolation = errors.Is(problems, torture.ErrViolated)
+	if err := s.report.Err(); errors.Is(err, torture.ErrViolated) {
+		f.isViolation, problems = true, errors.Join(errors.New(s.report.String()), problems)
+	} else if err != nil && s.run != nil {
+		problems = errors.Join(problems, err, errors.New(s.report.String()))
 	}
-	if h, verdict, err := s.routes.check(s.t.Context()); err != nil && len(s.report.Violations) == 0 {
-		f.history, f.verdict, problems = h, verdict, errors.Join(err, problems)
+	switch h, verdict, err := s.routes.check(s.t.Context()); {
+	case err == nil || len(s.report.Violations) > 0:
+	case verdict.Result == history.Undecided && s.routes.wrong.Load() == nil:
+		problems = errors.Join(problems, err)
+	default:
+		f.history, f.verdict, f.isViolation, problems = h, verdict, true, errors.Join(err, problems)
 	}
 	if problems == nil {
 		return nil
@@ -222,12 +232,12 @@ func (s *testRun) findFailure(problems error) *failure {
 // returns an error if an acknowledged write is missing.
 func (s *testRun) execute(c combination, seed uint64) (lost error) {
 	s.t.Helper()
-	written := s.startWriteLog()
+	written := s.startWriteLog(s.load.pause)
 	defer written.close()
 	var err error
 	s.run, err = torture.Start(s.t.Context(), torture.Config{
-		Addresses: s.addresses(), TLS: secrets.client, Token: secrets.token, Workload: c.workload, Seed: seed,
-		Clients: 24, Keys: 8, Timeout: cmp.Or(c.timeout, time.Second), MaxPerSecond: cmp.Or(c.maxRate, maxRate()),
+		Addresses: s.addresses()[:cmp.Or(s.load.nodes, len(s.nodes))], TLS: s.secrets.client, Token: s.secrets.token, Workload: c.workload, Seed: seed,
+		Clients: s.load.clients, Keys: 8, Timeout: s.load.timeout, MaxPerSecond: s.load.perSecond,
 	})
 	if err != nil {
 		s.t.Fatal(err)
@@ -239,7 +249,7 @@ func (s *testRun) execute(c combination, seed uint64) (lost error) {
 		defer s.routes.stop()
 	}
 
-	s.waitForWrites(50)
+	s.waitForWrites(s.load.writes)
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var clock sync.WaitGroup
 	defer clock.Wait()
@@ -252,7 +262,7 @@ func (s *testRun) execute(c combination, seed uint64) (lost error) {
 	c.inject(ctx, s)
 	s.writesPerSecond = float64(s.run.Load().Writes-before) / time.Since(began).Seconds()
 	s.waitReady()
-	s.waitForWrites(50)
+	s.waitForWrites(s.load.writes)
 	s.routes.waitForAllRoutes(s.t)
 	written.close()
 	return written.check(s.t.Context(), s.cluster)

@@ -8,6 +8,7 @@ import (
 
 	"balsa/api/client"
 	"balsa/api/load"
+	"balsa/api/torture"
 )
 
 // writeLog writes keys that no other client uses, and remembers the acknowledged ones. At the
@@ -20,7 +21,7 @@ type writeLog struct {
 	acknowledged map[string]uint64 // key -> revision; used only by the writer until it has stopped
 }
 
-func (c *cluster) startWriteLog() *writeLog {
+func (c *cluster) startWriteLog(pause time.Duration) *writeLog {
 	c.t.Helper()
 	all := c.newClient()
 	l := &writeLog{client: all, acknowledged: map[string]uint64{}}
@@ -35,7 +36,7 @@ func (c *cluster) startWriteLog() *writeLog {
 			if err == nil {
 				l.acknowledged[key] = revision
 			}
-			load.Pause(ctx, 10*time.Millisecond)
+			load.Pause(ctx, pause)
 		}
 	})
 	return l
@@ -64,7 +65,8 @@ func (l *writeLog) check(ctx context.Context, c *cluster) error {
 		}
 		for key, revision := range l.acknowledged {
 			if item := items[key]; item.Revision != revision || string(item.Value) != key {
-				return fmt.Errorf("%s was acknowledged at revision %d; n%d has %q at revision %d", key, revision, p.ID, item.Value, item.Revision)
+				return fmt.Errorf("%w: %s was acknowledged at revision %d; n%d has %q at revision %d",
+					torture.ErrViolated, key, revision, p.ID, item.Value, item.Revision)
 			}
 		}
 	}

@@ -17,7 +17,8 @@ import (
 // repeats the write. Other faults seldom show that: they strike few open writes, whose keys are soon overwritten.
 
 // openWriteFaults has a fault for each way in which the open writes of a leader can end. The leader has appended the
-// writes, and no follower has received them yet. With each fault, some writes also time out or lose their clients.
+// writes, and no follower has received them yet. With each fault, some writes also time out. A fault that often misses
+// its ending is listed twice.
 var openWriteFaults = []func(w *world, leader *process){
 	(*world).successorReplaces,
 	(*world).replacedButCommitted,
@@ -25,6 +26,7 @@ var openWriteFaults = []func(w *world, leader *process){
 	whileDeposed((*world).compactPast),
 	whileDeposed((*world).compactPast),
 	whileDeposed(func(w *world, former, _ *process) { w.stopped(former) }),
+	whileDeposed((*world).endForwarding),
 	whileDeposed((*world).endForwarding),
 	func(w *world, leader *process) { // the writes are committed, but not applied
 		leader.stall(time.Second)
@@ -44,10 +46,8 @@ func (w *world) endOpenWrites() {
 	for _, l := range out {
 		w.net.hold(l, 2*trip)
 	}
-	for _, p := range []*process{leader, w.anyProcess(w.source())} {
-		for i := 0; i < 3 && p != nil; i++ {
-			w.clients.Go(func() { w.writeNewKey(p, leader, i == 0) })
-		}
+	for _, p := range append(w.running(), leader, leader) {
+		w.clients.Go(func() { w.writeNewKey(p, leader) })
 	}
 	time.Sleep(trip)
 	pick(w.source(), openWriteFaults...)(w, leader)
@@ -55,19 +55,19 @@ func (w *world) endOpenWrites() {
 
 // writeNewKey writes a key that no other client changes, so that the reads at the end of the run show the true outcome.
 // It also reads the key from the leader's successor, because a second copy of the write would hide the first.
-func (w *world) writeNewKey(p, leader *process, givesUp bool) {
+func (w *world) writeNewKey(p, leader *process) {
 	rng := w.source()
-	value := w.api.NewValue(rng)
-	in := history.Input{Kind: pick(rng, history.Put, history.CompareAndSet), Key: history.Text(fmt.Sprint("open/", w.seen.openWrites.Add(1))), Value: value}
+	key := history.Text(fmt.Sprint("open/", w.seen.openWrites.Add(1)))
+	in := history.Input{Kind: pick(rng, history.Put, history.CompareAndSet), Key: key, Value: w.api.NewValue(rng)}
 	w.clients.Go(func() {
 		if successor := w.leaderSoon(leader.id); successor != nil {
-			w.send(successor, routes.For(history.Get)[0], history.Input{Kind: history.Get, Key: in.Key})
+			w.send(successor, routes.For(history.Get)[0], history.Input{Kind: history.Get, Key: key})
 		}
 	})
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	n := p.endpoint()
-	if givesUp {
+	if rng.IntN(3) == 0 {
 		n.Timeout = time.Millisecond + w.upTo(time.Second)
 	}
 	w.api.Do(ctx, n, routes.RandomRoute(rng, in.Kind), in)
@@ -103,12 +103,10 @@ func (w *world) compactPast(former, successor *process) {
 // endForwarding ends the writes that followers have forwarded to the former leader.
 func (w *world) endForwarding(former, _ *process) {
 	for _, p := range w.running() {
-		if p.rpc != nil && w.below(3) > 0 {
+		if p.rpc != nil {
 			p.rpc.transport.AbandonForwarded(former.id) // as gossip/cluster does
 		}
 	}
-	time.Sleep(time.Millisecond)
-	w.connectionsBreak(former)
 }
 
 // successorReplaces lets no follower receive the writes.
