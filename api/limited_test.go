@@ -215,7 +215,7 @@ func TestLimitedClientStaysWithinItsPrefixes(t *testing.T) {
 	// The same requests work with its own keys and sessions.
 	for _, use := range all {
 		s.must(s.shop, "PUT /api/kv/shop/a v")
-		s.must(s.shop, "PUT /api/kv/shop/b v")
+		s.must(s.shop, "PUT /api/kv/shop/b 1")
 		session := s.must(s.shop, `POST /api/sessions {"ttl":"1h"}`)
 		s.must(s.shop, strings.NewReplacer("KEY", "shop/b", "PREFIX", "prices/", "SESSION", session).Replace(use))
 	}
