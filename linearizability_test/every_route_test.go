@@ -33,7 +33,7 @@ func TestEveryRouteIsChecked(t *testing.T) {
 		t.Errorf("%v\nCorrect its handler, or its entry in %s.", err, folder)
 	}
 	report := t.Logf
-	if isMaintainer {
+	if isMaintainer() {
 		report = t.Errorf
 	}
 	for _, route := range coverage.Unchecked {

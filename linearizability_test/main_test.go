@@ -37,8 +37,12 @@ func aloneAtNightUnless(t *testing.T, sample bool) {
 }
 
 // isMaintainer reports that TEST_LEVEL was set, and not only implied by a flag. Only then do tests demand that
-// the source code still has the lines into which they plant bugs.
-var isMaintainer = os.Getenv("TEST_LEVEL") != ""
+// every route is checked, and that the source code still has the lines into which they plant bugs.
+func isMaintainer() bool {
+	return os.Getenv("TEST_LEVEL") != "" && startedWithLevel // the cache of go test notices only what a test reads
+}
+
+var startedWithLevel = os.Getenv("TEST_LEVEL") != ""
 
 // raiseLevel makes the flags of this package work without TEST_LEVEL, because testers have them in their CI.
 func raiseLevel(f *flag.Flag) {

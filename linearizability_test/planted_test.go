@@ -108,7 +108,7 @@ func mutantNamed(name string) mutants.Mutant {
 
 // Most of the bugs are built only at night, long after a change has outdated them.
 func TestPlantedBugsMatchTheCode(t *testing.T) {
-	if !isMaintainer {
+	if !isMaintainer() {
 		t.Skip("run it with: TEST_LEVEL=ci go test ./linearizability_test -run " + t.Name())
 	}
 	var bugs []mutants.Mutant
@@ -129,7 +129,7 @@ func TestPlantedBugsMatchTheCode(t *testing.T) {
 func TestPlantedBugsAreFound(t *testing.T) {
 	for _, p := range planted {
 		t.Run(p.bug.Name+"/"+p.workload, func(t *testing.T) {
-			aloneAtNightUnless(t, p.sample && isMaintainer)
+			aloneAtNightUnless(t, p.sample && isMaintainer())
 			program := buildMutant(t, p.bug)
 			prepare := p.prepare
 			p.prepare = func(c *cluster) {

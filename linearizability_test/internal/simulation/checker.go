@@ -184,6 +184,8 @@ func hashOf(s *kv.State) (string, error) {
 	return fmt.Sprintf("%x", hash.Sum(nil)[:8]), nil
 }
 
+const whyStatesDiffer = "check snapshots and recovery, and that no command's effect depends on the node or on how entries are batched"
+
 // checkState compares the state that a server has loaded from its disk, or received as
 // a snapshot, with a replay of the log up to the same entry.
 func (p *process) checkState() {
@@ -199,7 +201,7 @@ func (p *process) checkState() {
 		return
 	}
 	if want, known := p.w.checker.replay(last); known && got != want && !p.stopped.Load() {
-		p.w.fail("n%d has state %s after entry %s, but a replay of the log leads to %s", p.id, got, last, want)
+		p.w.fail("n%d has state %s after entry %s, but a replay of the log leads to %s; %s", p.id, got, last, want, whyStatesDiffer)
 	} else if known {
 		p.w.seen.statesChecked.Add(1)
 	}

@@ -141,7 +141,7 @@ func (w *world) waitForAgreement(when string) []*process {
 			first = hash
 		}
 		if hash != first {
-			w.fail("%s, n%d has the state %s, n%d has %s", when, members[0].id, first, p.id, hash)
+			w.fail("%s, n%d has the state %s, n%d has %s; %s", when, members[0].id, first, p.id, hash, whyStatesDiffer)
 		}
 	}
 	return members
