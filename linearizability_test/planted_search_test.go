@@ -70,12 +70,9 @@ var plantedForSearch = []plantedBug{
 	{randomFaults, wrongEnding, timeoutWithoutLeader},
 	{"During/leader_receives_nothing/registers", "not linearizable", timeoutWithoutLeader},
 	{randomFaults, "until it was overwritten, may have deleted it", mutants.Mutant{
-		Name: "session-deletes-overwritten-key", File: "kv/apply.go",
-		Old: `	next := keyVersion{revision: i, owner: c.owner}`,
-		New: `	next := keyVersion{revision: i, owner: c.owner}
-	if current.owner != 0 && s.canOwn(current.owner) {
-		next.owner = current.owner
-	}`,
+		Name: "session-deletes-overwritten-key", File: "kv/deletion.go",
+		Old: `	if current.owner == session {`,
+		New: `	if current.revision != 0 {`,
 	}},
 	{"SyncsReachTheDisk", "synced bytes", mutants.Mutant{
 		Name: "file-system-skips-syncs", File: "gossip/internal/disk/files.go",
