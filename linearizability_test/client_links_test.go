@@ -5,8 +5,12 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"syscall"
+	"testing"
 	"time"
 
+	"balsa/raft/platform"
+	"balsa/rpc/ports"
 	"balsa/rpc/ports/portstest"
 )
 
@@ -22,7 +26,7 @@ func withBadClientLinks(c *cluster) {
 		// after another, which leaves a slow machine no time for the cluster.
 		p.afterStart = func() {
 			acceptor.Wait()
-			l, err := net.Listen("tcp", p.badAddress)
+			l, err := listenAgain(p.badAddress)
 			if err != nil {
 				c.t.Fatal(err)
 			}
@@ -39,6 +43,31 @@ func withBadClientLinks(c *cluster) {
 		}
 		c.cleanups = append(c.cleanups, acceptor.Wait, carriers.Wait)
 	}
+}
+
+// listenAgain listens on an address whose last listener may just have been closed. That does not free the port at once
+// if another test is starting a process, which has copies of all sockets for a moment.
+func listenAgain(address string) (net.Listener, error) {
+	for end := time.Now().Add(readyTimeout); ; time.Sleep(time.Millisecond) {
+		l, err := net.Listen("tcp", address)
+		if !platform.IsErrno(err, syscall.EADDRINUSE) || time.Now().After(end) {
+			return l, err
+		}
+	}
+}
+
+func TestProxyWaitsForItsPort(t *testing.T) {
+	address := portstest.Reserve(t, ports.Localhost)
+	old, err := listenAgain(address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	time.AfterFunc(20*time.Millisecond, func() { old.Close() })
+	l, err := listenAgain(address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.Close()
 }
 
 // carryBadly forwards a connection until a random fault breaks it, or either end closes it.
