@@ -34,7 +34,7 @@ const (
 
 var buildDisk = sync.OnceValues(func() (string, error) {
 	path := filepath.Join(scratchDir, "faulty")
-	if out, err := exec.Command("go", "build", "-o", path, diskPackage).CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-buildvcs=false", "-o", path, diskPackage).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("%w\n%s", err, out)
 	}
 	return path, nil

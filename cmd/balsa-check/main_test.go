@@ -71,7 +71,7 @@ func TestCISeesResult(t *testing.T) {
 
 // The build of the server takes minutes on a small machine.
 func TestProgramContainsNoServer(t *testing.T) {
-	out, err := exec.Command("go", "list", "-deps", ".").Output()
+	out, err := exec.Command("go", "list", "-buildvcs=false", "-deps", ".").Output()
 	if err != nil {
 		t.Fatal(err)
 	}

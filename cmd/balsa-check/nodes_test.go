@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 func buildStore(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "store")
-	if out, err := exec.Command("go", "build", "-o", path, "./testdata/store").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-buildvcs=false", "-o", path, "./testdata/store").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	return path

@@ -74,7 +74,7 @@ func (f folder) buildWithServer(ctx context.Context, dir string, arguments []str
 
 // build runs "go build" in the root of the module.
 func (f folder) build(ctx context.Context, arguments []string) error {
-	build := exec.CommandContext(ctx, "go", append([]string{"build"}, arguments...)...)
+	build := exec.CommandContext(ctx, "go", append([]string{"build", "-buildvcs=false"}, arguments...)...)
 	build.Dir = f.Root
 	if messages, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build: %w\n%s", err, messages)

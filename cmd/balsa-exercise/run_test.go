@@ -343,7 +343,7 @@ func TestRunRefusesWhatCannotRun(t *testing.T) {
 // provideChecker stands in for balsa, which tells exercise torture where it is.
 func provideChecker(t *testing.T) {
 	checker := filepath.Join(t.TempDir(), "balsa-check") // it has the same command, and builds faster
-	if out, err := exec.Command("go", "build", "-o", checker, "../balsa-check").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-buildvcs=false", "-o", checker, "../balsa-check").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	t.Setenv("_BALSA_PROGRAM", checker)

@@ -26,7 +26,7 @@ type course struct {
 
 func newCourse(t *testing.T) course {
 	c := course{t, filepath.Join(t.TempDir(), "exercise.exe"), t.TempDir()}
-	if _, err := goCommand(t.Context(), nil, "build", "-o", c.program, "../balsa-exercise"); err != nil {
+	if _, err := goCommand(t.Context(), nil, "build", "-buildvcs=false", "-o", c.program, "../balsa-exercise"); err != nil {
 		t.Fatal(err)
 	}
 	return c

@@ -126,7 +126,7 @@ func buildSimulator(ctx context.Context, root, dir, overlay, exercise string, re
 		tags += "recorded"
 	}
 	_, err = goCommand(ctx, []string{"PWD=" + root, "GOOS=js", "GOARCH=wasm"},
-		"build", "-C", root, "-overlay", overlay, "-trimpath", link, tags,
+		"build", "-C", root, "-buildvcs=false", "-overlay", overlay, "-trimpath", link, tags,
 		"-o", filepath.Join(dir, "lab.wasm"), "./cmd/balsa-lab/wasm")
 	return err
 }

@@ -17,7 +17,7 @@ import (
 func TestCounterIsLinearizable(t *testing.T) {
 	level.CI(t)
 	bin := t.TempDir()
-	if out, err := exec.Command("go", "build", "-o", bin, "./counter", "./driver").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-buildvcs=false", "-o", bin, "./counter", "./driver").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	node := bin + "/counter -id {id} -dir {dir} -http {api} -rpc {rpc} -advertise {proxy} -gossip {gossip} -expect 3 -seed {gossip1}"

@@ -96,7 +96,7 @@ func compareWithAdded(today names, released []string, added string) (problems []
 // the names that it can use in them.
 func exportedNames(t *testing.T, dir string) names {
 	t.Helper()
-	public := slices.DeleteFunc(lines(mustRun(t, dir, "go", "list", "-f", `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`, "./...")),
+	public := slices.DeleteFunc(lines(mustRun(t, dir, "go", "list", "-buildvcs=false", "-f", `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`, "./...")),
 		func(path string) bool { return slices.Contains(strings.Split(path, "/"), "internal") })
 	exportData := map[string]string{}
 	for _, line := range lines(mustRun(t, dir, "go", append([]string{"list", "-export", "-f", "{{.ImportPath}} {{.Export}}"}, public...)...)) {

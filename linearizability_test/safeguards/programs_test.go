@@ -91,7 +91,7 @@ func forBothPrograms(t *testing.T, test func(t *testing.T, p *program, path stri
 
 func build(t *testing.T, source string) string {
 	path := filepath.Join(t.TempDir(), filepath.Base(source))
-	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", path, source).CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", path, source).CombinedOutput(); err != nil {
 		t.Fatalf("cannot build %s: %v\n%s", source, err, out)
 	}
 	// The cache of go test notices changes only in files that the test has looked at. Those of

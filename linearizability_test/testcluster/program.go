@@ -50,7 +50,8 @@ var buildOnce = sync.OnceValues(func() (string, error) {
 		path += ".exe"
 	}
 	// Without debug information, linking takes half as long. Stack traces do not need it.
-	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", path, mainPackage).CombinedOutput(); err != nil {
+	// A version stamp needs Git, which refuses to work if another user owns the checkout.
+	if out, err := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", path, mainPackage).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("%w\n%s", err, out)
 	}
 	return path, statSources()
@@ -62,7 +63,7 @@ var buildOnce = sync.OnceValues(func() (string, error) {
 func statSources() error {
 	const files = `{{if and .Module .Module.Main}}{{.Module.GoMod}}{{"\n"}}{{.Dir}}{{"\n"}}` +
 		`{{range .GoFiles}}{{$.Dir}}/{{.}}{{"\n"}}{{end}}{{range .EmbedFiles}}{{$.Dir}}/{{.}}{{"\n"}}{{end}}{{end}}`
-	out, err := exec.Command("go", "list", "-deps", "-f", files, mainPackage).Output()
+	out, err := exec.Command("go", "list", "-buildvcs=false", "-deps", "-f", files, mainPackage).Output()
 	if err != nil {
 		return fmt.Errorf("listing its sources: %w", err)
 	}

@@ -74,7 +74,7 @@ func (r *Runner) BuildWith(overlay, name, pkg string) (*Program, error) {
 	p := &Program{runner: r, pkg: pkg, path: filepath.Join(r.Dir, platform.Program(name+"."+strings.ReplaceAll(pkg, "/", "-")))}
 	arguments := []string{"test", "-c", "-vet=off"}
 	if strings.HasPrefix(pkg, "cmd/") {
-		arguments = []string{"build"}
+		arguments = []string{"build", "-buildvcs=false"}
 	}
 	// Most of the time of a check goes into its build. Omitting debug information saves a fifth.
 	arguments = append(arguments, "-overlay="+overlay, "-gcflags=./...=-dwarf=false", "-ldflags=-s -w", "-o", p.path, "./"+pkg)

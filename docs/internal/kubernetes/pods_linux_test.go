@@ -50,7 +50,7 @@ func isolated(t *testing.T) bool {
 		t.Skip("needs root, to start pods")
 	}
 	program := filepath.Join(t.TempDir(), "balsa")
-	run(t, "go", "build", "-C", "../../..", "-o", program, "./cmd/balsa")
+	run(t, "go", "build", "-C", "../../..", "-buildvcs=false", "-o", program, "./cmd/balsa")
 	t.Setenv(programVariable, program)
 	cmd := exec.Command("unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc",
 		os.Args[0], "-test.v", "-test.timeout=25m", "-test.run=^"+t.Name()+"$")

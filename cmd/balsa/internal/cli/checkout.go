@@ -44,7 +44,7 @@ func runFromCheckout(cmd *cobra.Command, pkg string, arguments []string) error {
 	// "go run" would be simpler, but always exits with code 1 if the program fails.
 	program := filepath.Join(dir, platform.Program("program"))
 	// With -trimpath from GOFLAGS, the program would not find the standard library.
-	for _, command := range [][]string{{"go", "build", "-trimpath=false", "-o", program, pkg}, append([]string{program}, arguments...)} {
+	for _, command := range [][]string{{"go", "build", "-buildvcs=false", "-trimpath=false", "-o", program, pkg}, append([]string{program}, arguments...)} {
 		c := exec.Command(command[0], command[1:]...)
 		c.Dir = source.root
 		c.Env = append(c.Environ(), environment...)
