@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"balsa/cmd/internal/course/judge"
 	"balsa/raft/lab/instrument"
@@ -54,17 +55,16 @@ func (f folder) buildWithServer(ctx context.Context, dir string, arguments []str
 	}
 	skeleton := filepath.Join(root, filepath.FromSlash(goDir))
 	replace := map[string]string{filepath.Join(skeleton, "server.go"): "", filepath.Join(skeleton, "store.go"): ""}
-	for name, text := range files {
-		files[name] = fmt.Sprintf("//line %s:1\n%s", filepath.Join(server, name), text) // for a debugger
+	for name := range files {
+		if !strings.HasSuffix(name, "_test.go") {
+			replace[filepath.Join(skeleton, name)] = filepath.Join(dir, "plain-"+name) // from Generate
+		}
 	}
 	create := map[string]string{judge.Exercise: "New(state_, host_)", judge.StoreExercise: "NewStore(state_, host_.(course_.StoreHost))"}
-	files["balsa_probes.go"] = fmt.Sprintf(setServer, packageOf(files), create[f.Rule])
-	for name, text := range files {
-		plain := filepath.Join(dir, "plain-"+name)
-		if err := os.WriteFile(plain, []byte(text), 0o600); err != nil {
-			return err
-		}
-		replace[filepath.Join(skeleton, name)] = plain
+	added := filepath.Join(dir, "set_server.go")
+	replace[filepath.Join(skeleton, "balsa_probes.go")] = added
+	if err := os.WriteFile(added, fmt.Appendf(nil, setServer, packageOf(files), create[f.Rule]), 0o600); err != nil {
+		return err
 	}
 	if err := writeOverlay(overlay, replace); err != nil {
 		return err

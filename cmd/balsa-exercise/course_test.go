@@ -186,6 +186,33 @@ func TestFolderWorksInPartnersClone(t *testing.T) {
 	vet()
 }
 
+// A student may start with the archive of a release, and be graded with its published repository, or the other way round.
+func TestFolderOfAnotherModulePathWorks(t *testing.T) {
+	level.CI(t)
+	s := newStudent(t)
+	f := courseFolder(root, options{dir: s.dir})
+	const other = "example.com/team/fork"
+	s.write(strings.ReplaceAll(s.read("../internal/course/judge/testdata/figure2/server.go"), `"balsa/raft`, `"`+other+"/raft"))
+	writeFile(t, f.path("more.go"), packageClause.FindString(s.read(s.file()))+"\nimport \""+other+"/raft\"\nvar _ raft.Term\n")
+	writeFile(t, f.path("go.mod"), "module yourraft\n\nreplace "+other+" => ./_balsa\n")
+	if out, err := s.run("check", "your-raft", "--seeds", "1"); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	if err := f.buildWithServer(t.Context(), t.TempDir(), []string{"./" + goDir}); err != nil {
+		t.Errorf("the build for run and replay: %v", err)
+	}
+	store, err := f.addGoSkeleton()
+	if err != nil || !strings.Contains(s.read(f.path(store)), `"`+other+`/raft/course"`) {
+		t.Errorf("the skeleton of the store does not import %s (%v)", other, err)
+	}
+
+	s = newStudent(t)
+	s.writeTimeout(`_ "github.com/hashicorp/raft";`, "")
+	if out, _ := s.run("check", "your-raft"); !strings.Contains(out, "cannot import github.com/hashicorp/raft") {
+		t.Errorf("another Raft is taken for balsa:\n%s", out)
+	}
+}
+
 func TestHelpIsNoError(t *testing.T) {
 	for _, arguments := range []string{"run --help", "run your-raft -- --help", "-h"} {
 		var out strings.Builder

@@ -50,7 +50,8 @@ type Build struct {
 	// place. The build then has no mutants, whose changes would show the original, and
 	// the conditions in the copies decide the steps.
 	Copies map[string]string
-	// Server is a folder with the server of a student (package course), or empty.
+	// Server is a folder with the server of a student (package course), or empty. For builds without probes,
+	// Generate also writes each of its source files as plain-NAME, with imports that fit this module.
 	Server string
 }
 

@@ -10,13 +10,12 @@ import (
 	"go/token"
 	"go/types"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"balsa/raft/platform"
 )
 
 // skeleton is the package that a student's files replace.
@@ -35,7 +34,11 @@ func (l *loader) addServer(o *overlay, folder string) error {
 	flow := newDataFlow(p)
 	for _, f := range p.files {
 		f.flow = flow
-		if err := o.write(skeleton+"/"+filepath.Base(f.path), "//line "+f.token.Name()+":1\n"+l.instrument(p, f)); err != nil {
+		name, origin := filepath.Base(f.path), "//line "+f.token.Name()+":1\n"
+		if err := os.WriteFile(filepath.Join(o.dir, "plain-"+name), []byte(origin+f.text), 0o600); err != nil {
+			return err
+		}
+		if err := o.write(skeleton+"/"+name, origin+l.instrument(p, f)); err != nil {
 			return err
 		}
 	}
@@ -51,23 +54,15 @@ func (l *loader) addServer(o *overlay, folder string) error {
 // loadServer reads a student's package, and checks that it compiles and that the simulator
 // can repeat its runs.
 func (l *loader) loadServer(folder string) (*goPackage, error) {
-	entries, err := os.ReadDir(folder)
+	texts, err := readServer(folder)
 	if err != nil {
 		return nil, err
 	}
 	p := &goPackage{info: types.Info{Types: map[ast.Expr]types.TypeAndValue{}, Uses: map[*ast.Ident]types.Object{}, Defs: map[*ast.Ident]types.Object{}}}
 	var problems scanner.ErrorList
 	var syntax []*ast.File
-	for _, entry := range entries {
-		name := entry.Name()
-		if !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") || name[0] == '.' || name[0] == '_' { // like the go command
-			continue
-		}
-		text, err := platform.ReadText(filepath.Join(folder, name))
-		if err != nil {
-			return nil, err
-		}
-		f := &file{path: filepath.Base(folder) + "/" + name, text: string(text), info: &p.info, student: true}
+	for _, name := range slices.Sorted(maps.Keys(texts)) {
+		f := &file{path: filepath.Base(folder) + "/" + name, text: texts[name], info: &p.info, student: true}
 		if err := l.parse(f, filepath.Join(folder, name)); err != nil {
 			return nil, err
 		}
