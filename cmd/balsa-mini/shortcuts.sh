@@ -44,7 +44,7 @@ build() {
 		echo "{\"Replace\": {\"$folder/disk.go\": \"balsa-mini-data/slow-disk\"}}" >|balsa-mini-data/overlay
 		set -- -overlay balsa-mini-data/overlay "$@"
 	fi
-	go build "$@"
+	go build -buildvcs=false "$@"
 }
 
 # create N starts a server without seeds. If it has no data, it creates a cluster.

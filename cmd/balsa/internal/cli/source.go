@@ -107,8 +107,8 @@ func (s source) environment() ([]string, error) {
 	if !s.released {
 		return nil, nil
 	}
-	// The archive may lie in a workspace or a repository of the user, which it is no part of.
-	query := exec.Command("go", "env", "GOPROXY", "GOFLAGS")
+	// The archive may lie in a workspace of the user, which it is no part of.
+	query := exec.Command("go", "env", "GOPROXY")
 	query.Dir, query.Env = s.root, append(os.Environ(), "GOWORK=off")
 	var problem strings.Builder // such as a version of Go that is too old
 	query.Stderr = &problem
@@ -116,8 +116,7 @@ func (s source) environment() ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("go env: %w: %s", err, strings.TrimSpace(problem.String()))
 	}
-	proxy, flags, _ := strings.Cut(strings.TrimSuffix(string(out), "\n"), "\n")
 	modules := url.URL{Scheme: "file", Path: filepath.ToSlash(filepath.Join(filepath.Dir(s.root), archiveModules))}
 	first := strings.ReplaceAll(modules.String(), ",", "%2C") // a comma separates proxies
-	return []string{"GOWORK=off", "GOFLAGS=" + flags + " -buildvcs=false", "GOPROXY=" + first + "," + proxy}, nil
+	return []string{"GOWORK=off", "GOPROXY=" + first + "," + strings.TrimSpace(string(out))}, nil
 }
