@@ -5,7 +5,6 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -14,8 +13,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-
-	"balsa/raft/platform"
 )
 
 // sections contains all sections and figures of the paper and the dissertation, and the two other
@@ -41,37 +38,6 @@ var (
 	citationPattern = regexp.MustCompile(`§[0-9.]*[0-9]|thesis (?:[0-9]+(?:\.[0-9]+)*)`)
 	rowPattern      = regexp.MustCompile("^\\| `([a-z]+\\.[a-z-]+)` \\| ([^|]+) \\| ([^|]+) \\|")
 )
-
-// goFiles calls f with the path and the lines of every Go file in the module.
-func goFiles(t *testing.T, f func(path string, lines []string)) {
-	t.Helper()
-	for _, path := range projectFiles(t, "..") {
-		if strings.HasSuffix(path, ".go") {
-			f(strings.TrimPrefix(filepath.ToSlash(path), "../"), strings.Split(readText(t, path), "\n"))
-		}
-	}
-}
-
-// projectFiles returns the paths of the files below root. It leaves out what is not part of the project:
-// hidden folders, stray files, and the reader's work on "balsa exercise".
-func projectFiles(t *testing.T, root string) (paths []string) {
-	t.Helper()
-	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-		switch {
-		case err != nil || path == root:
-			return err
-		case d.IsDir() && (platform.IsStray(path) || d.Name() == "exercises" || d.Name() == "node_modules"):
-			return filepath.SkipDir
-		case !d.IsDir() && !platform.IsStray(path):
-			paths = append(paths, path)
-		}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return paths
-}
 
 func TestRulesAreCovered(t *testing.T) {
 	table, err := os.ReadFile("design/rules.md")

@@ -25,10 +25,9 @@ func TestLinksToRunsHaveTheSiteAddress(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	top, _ := fs.Glob(repository, "[^.]*.md")
 	guides, _ := fs.Glob(repository, "docs/*/[^.]*.md")
 	links := 0
-	for _, file := range slices.Concat(top, []string{"docs/README.md"}, guides) {
+	for _, file := range slices.Concat([]string{"README.md", "CONTRIBUTING.md", "docs/README.md"}, guides) {
 		content, err := fs.ReadFile(repository, file)
 		if err != nil {
 			t.Fatal(err)

@@ -1,0 +1,129 @@
+package docs_test
+
+import (
+	"io/fs"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"balsa/linearizability_test/level"
+	"balsa/raft/platform"
+)
+
+// topLevel lists all that the project has in its root, except for hidden files.
+var topLevel = []string{"raft", "rpc", "gossip", "kv", "api", "cmd", "linearizability_test", "docs",
+	"go.mod", "go.sum", "README.md", "CONTRIBUTING.md", "LICENSE"}
+
+// goFiles calls f with the path and the lines of every Go file in the project.
+func goFiles(t *testing.T, f func(path string, lines []string)) {
+	t.Helper()
+	for _, path := range projectFiles(t, "..") {
+		if strings.HasSuffix(path, ".go") {
+			f(strings.TrimPrefix(filepath.ToSlash(path), "../"), strings.Split(readText(t, path), "\n"))
+		}
+	}
+}
+
+// projectFiles returns the paths of the project's files. It leaves out what a reader may have added: anything else in
+// the root, stray files, and folders in which Git tracks nothing. A contributor's new file in an old folder counts.
+func projectFiles(t *testing.T, root string) (paths []string) {
+	t.Helper()
+	tracked := trackedPaths(root)
+	err := fs.WalkDir(os.DirFS(root), ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || name == "." {
+			return err
+		}
+		top, _, _ := strings.Cut(name, "/")
+		own := slices.Contains(topLevel, top) && !platform.IsStray(name) && d.Name() != "exercises" && d.Name() != "node_modules"
+		switch {
+		case d.IsDir() && (!own || tracked != nil && !tracked[name]):
+			return fs.SkipDir
+		case !d.IsDir() && own:
+			paths = append(paths, filepath.Join(root, name))
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return paths
+}
+
+// trackedPaths returns the files that Git tracks, and their folders. It returns nil if Git cannot tell, as in an archive.
+func trackedPaths(root string) map[string]bool {
+	_, _ = os.Stat(filepath.Join(root, ".git", "index")) // so that "git add" ends the life of a cached result
+	out, err := exec.Command("git", "-C", root, "ls-files", "-z").Output()
+	tracked := map[string]bool{}
+	for name := range strings.SplitSeq(string(out), "\x00") {
+		for name = path.Clean(name); name != "."; name = path.Dir(name) {
+			tracked[name] = true
+		}
+	}
+	if err != nil || !tracked["go.mod"] {
+		return nil
+	}
+	return tracked
+}
+
+func TestFilesOfReadersAreNotJudged(t *testing.T) {
+	level.CI(t)
+	root := t.TempDir()
+	write := func(names ...string) {
+		for _, name := range names {
+			if err := os.CopyFS(root, fstest.MapFS{name: {}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	expect := func(names ...string) {
+		t.Helper()
+		if got := projectFiles(t, root); !slices.EqualFunc(got, names, func(got, name string) bool { return got == filepath.Join(root, name) }) {
+			t.Errorf("got %q, want %q", got, names)
+		}
+	}
+	write("cmd/old/main.go", "go.mod", "try/main.go", "vendor/a/README.md", "NOTES.md", "main.go")
+	expect("cmd/old/main.go", "go.mod")
+
+	if out, err := exec.Command("sh", "-c", `cd "$0" && git init -q && git add .`, root).CombinedOutput(); err != nil {
+		t.Skipf("the rest needs git: %v: %s", err, out)
+	}
+	write("cmd/mine/main.go", "cmd/old/new.go")
+	expect("cmd/old/main.go", "cmd/old/new.go", "go.mod")
+}
+
+// Readers may commit whatever they like, so this is left to the project's CI.
+func TestTopLevelHasOnlyItsEightParts(t *testing.T) {
+	level.CI(t)
+	tracked := trackedPaths("..")
+	if tracked == nil {
+		t.Skip("needs git, and a clone that it trusts")
+	}
+	for name := range tracked {
+		if top, _, _ := strings.Cut(name, "/"); path.Ext(name) == ".go" && !slices.Contains(topLevel, top) {
+			t.Errorf("move %s into one of %v", name, topLevel[:8])
+		}
+	}
+}
+
+// Go asks Git for the stamp, and Git refuses if another user owns the checkout, as in many CI containers.
+func TestInnerBuildsHaveNoVersionStamp(t *testing.T) {
+	stamps, builds := regexp.MustCompile(`"build"[,}]|"list", "-(deps|f)"`), 0
+	goFiles(t, func(file string, lines []string) {
+		for i, line := range lines {
+			if strings.Contains(line, `"-buildvcs=false"`) {
+				builds++
+			} else if stamps.MatchString(line) {
+				t.Errorf("%s:%d: add -buildvcs=false to this go command", file, i+1)
+			}
+		}
+	})
+	if builds < 10 {
+		t.Errorf("found only %d builds", builds)
+	}
+}
