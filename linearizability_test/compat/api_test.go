@@ -24,29 +24,33 @@ func TestExportedNamesRemain(t *testing.T) {
 func TestRemovalOfExportedNameIsNoticed(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
-	module := func(declarations string) string {
+	module := func(path, declarations string) moduleAPI {
 		dir := t.TempDir()
-		writeFile(t, filepath.Join(dir, "go.mod"), "module balsa\n")
+		writeFile(t, filepath.Join(dir, "go.mod"), "module "+path+"\n")
 		writeFile(t, filepath.Join(dir, "balsa.go"), "package balsa\n"+declarations)
 		return exportData(t, dir)
 	}
-	got := incompatible(t, module("func Kept() {}; func Gone() {}"), module("func Kept() {}; func Added() {}"))
+	got := incompatible(t, module("balsa", "func Kept() {}; func Gone() {}"), module("example.com/fork", "func Kept() {}; func Added() {}"))
 	if want := []string{"Gone: removed"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
-// exportData returns a file with the exported names of the module in a directory.
-func exportData(t *testing.T, dir string) string {
+// moduleAPI is a module's path, and apidiff's file with its exported names.
+type moduleAPI struct{ path, file string }
+
+func exportData(t *testing.T, dir string) moduleAPI {
 	t.Helper()
-	file := filepath.Join(t.TempDir(), "api")
-	mustRun(t, dir, "go", "run", apidiff, "-m", "-w", file, "balsa")
-	return file
+	m := moduleAPI{modulePath(t, dir), filepath.Join(t.TempDir(), "api")}
+	mustRun(t, dir, "go", "run", apidiff, "-m", "-w", m.file, m.path)
+	return m
 }
 
-func incompatible(t *testing.T, before, after string) (changes []string) {
+// incompatible names all packages with the module path of the release, so that accepted-api.txt also fits a renamed copy.
+func incompatible(t *testing.T, release, today moduleAPI) (changes []string) {
 	t.Helper()
-	for _, line := range lines(mustRun(t, "", "go", "run", apidiff, "-m", "-incompatible", before, after)) {
+	report := mustRun(t, "", "go", "run", apidiff, "-m", "-incompatible", release.file, today.file)
+	for _, line := range lines(strings.ReplaceAll(report, today.path+"/", release.path+"/")) {
 		changes = append(changes, strings.TrimPrefix(strings.TrimPrefix(line, "- "), "./"))
 	}
 	return changes

@@ -13,8 +13,8 @@ import (
 // directory, and runs it against a node.
 func runUserProgram(t *testing.T, module string, n *testcluster.Node) {
 	t.Helper()
-	source, err := filepath.Abs(releases[0].file("program/main.go"))
-	check(t, err)
+	source, text := filepath.Join(t.TempDir(), "main.go"), readFile(t, releases[0].file("program/main.go"))
+	writeFile(t, source, strings.ReplaceAll(text, `"balsa/`, `"`+modulePath(t, module)+"/"))
 	mustRun(t, module, "go", "run", source, n.API)
 }
 

@@ -12,20 +12,26 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"balsa/linearizability_test/level"
 )
 
+// Both files omit the module path, so that they also fit a renamed copy.
 const (
 	exportedFile = "exported.txt"
 	addedFile    = "testdata/added-api.txt"
-	// modulePrefix is omitted in both files, so that they also fit a copy with another module path.
-	modulePrefix = "balsa/"
 )
 
 // Unlike apidiff, this test builds no release, and also sees the names inside a new type or package.
 func TestExportedNamesMatchTheLists(t *testing.T) {
 	t.Parallel()
-	today, released := exportedNames(t, repository), lines(readFile(t, newestRelease().file(exportedFile)))
-	for _, problem := range compareWithAdded(today, released, readFile(t, addedFile)) {
+	released, added := lines(readFile(t, newestRelease().file(exportedFile))), readFile(t, addedFile)
+	// An unlisted package may be a reader's own, so only the project's CI judges it.
+	packages := slices.DeleteFunc(publicPackages(t, repository), func(path string) bool {
+		return level.Pick(true, false, false) && !slices.Contains(released, path) && !strings.Contains(added, "\n"+path+":")
+	})
+	today := exportedNames(t, repository, packages)
+	for _, problem := range compareWithAdded(today, released, added) {
 		t.Errorf("%s: %s", addedFile, problem)
 	}
 	// The first two releases have no exportedFile. Their surviving names are covered by the later releases' files.
@@ -39,9 +45,9 @@ func TestUnlistedExportedNameIsNoticed(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for path, text := range map[string]string{
-		"go.mod": "module " + strings.TrimSuffix(modulePrefix, "/") + "\ngo 1.26",
+		"go.mod": "module example.com/m\ngo 1.26",
 		"old/old.go": `package old
-			import "balsa/internal/hidden"
+			import "example.com/m/internal/hidden"
 			type Old struct{ Field, private int; embedded }
 			type embedded struct{}
 			type Alias = hidden.Aliased
@@ -57,7 +63,7 @@ func TestUnlistedExportedNameIsNoticed(t *testing.T) {
 		check(t, os.MkdirAll(filepath.Join(dir, filepath.Dir(path)), 0o777))
 		writeFile(t, filepath.Join(dir, path), text)
 	}
-	got := compareWithAdded(exportedNames(t, dir), []string{"old", "old.Old", "old.Interface"},
+	got := compareWithAdded(exportedNames(t, dir, publicPackages(t, dir)), []string{"old", "old.Old", "old.Interface"},
 		"old.Listed: a reason\nold.NoReason:\nold.Gone: a reason\nold.Old: a reason")
 	want := []string{"old.NoReason has no reason", "old.Gone is no new name", "old.Old is no new name"}
 	for name := range strings.FieldsSeq(`fresh fresh.Variable internal/hidden.Aliased.Field old.Alias old.Interface.Method
@@ -92,23 +98,35 @@ func compareWithAdded(today names, released []string, added string) (problems []
 	return problems
 }
 
-// exportedNames returns the packages that a program can import from the module in a directory, and
-// the names that it can use in them.
-func exportedNames(t *testing.T, dir string) names {
+// publicPackages returns the packages that a program can import from the module in a directory, without the module path.
+func publicPackages(t *testing.T, dir string) (public []string) {
 	t.Helper()
-	public := slices.DeleteFunc(lines(mustRun(t, dir, "go", "list", "-buildvcs=false", "-f", `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`, "./...")),
-		func(path string) bool { return slices.Contains(strings.Split(path, "/"), "internal") })
+	prefix := modulePath(t, dir) + "/"
+	for _, path := range lines(mustRun(t, dir, "go", "list", "-buildvcs=false", "-e", "-f", `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`, "./...")) {
+		if path = strings.TrimPrefix(path, prefix); !slices.Contains(strings.Split(path, "/"), "internal") {
+			public = append(public, path)
+		}
+	}
+	return public
+}
+
+// exportedNames returns such packages, and the names that a program can use in them.
+func exportedNames(t *testing.T, dir string, public []string) names {
+	t.Helper()
+	w := typeWalker{names: names{}, seen: map[*types.Named]bool{}, modulePrefix: modulePath(t, dir) + "/"}
+	list := []string{"list", "-export", "-f", "{{.ImportPath}} {{.Export}}"}
+	for _, path := range public {
+		list = append(list, "./"+path)
+	}
 	exportData := map[string]string{}
-	for _, line := range lines(mustRun(t, dir, "go", append([]string{"list", "-export", "-f", "{{.ImportPath}} {{.Export}}"}, public...)...)) {
+	for _, line := range lines(mustRun(t, dir, "go", list...)) {
 		path, file, _ := strings.Cut(line, " ")
 		exportData[path] = file
 	}
 	packages := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(exportData[path]) })
-	w := typeWalker{names: names{}, seen: map[*types.Named]bool{}}
 	for _, path := range public {
-		p, err := packages.Import(path)
+		p, err := packages.Import(w.modulePrefix + path)
 		check(t, err)
-		path = strings.TrimPrefix(path, modulePrefix)
 		w.add(path)
 		for _, name := range p.Scope().Names() {
 			w.addObject(path, p.Scope().Lookup(name))
@@ -121,7 +139,8 @@ func exportedNames(t *testing.T, dir string) names {
 // it cannot name, such as the unexported result of an exported function.
 type typeWalker struct {
 	names
-	seen map[*types.Named]bool
+	seen         map[*types.Named]bool
+	modulePrefix string
 }
 
 func (w typeWalker) addObject(owner string, o types.Object) {
@@ -140,11 +159,11 @@ func (w typeWalker) addType(owner string, t types.Type) {
 			w.addType(owner, argument)
 		}
 		t = t.Origin()
-		if p := t.Obj().Pkg(); p == nil || !strings.HasPrefix(p.Path(), modulePrefix) || w.seen[t] {
+		if p := t.Obj().Pkg(); p == nil || !strings.HasPrefix(p.Path(), w.modulePrefix) || w.seen[t] {
 			return
 		}
 		w.seen[t] = true
-		owner = strings.TrimPrefix(t.Obj().Pkg().Path(), modulePrefix) + "." + t.Obj().Name()
+		owner = strings.TrimPrefix(t.Obj().Pkg().Path(), w.modulePrefix) + "." + t.Obj().Name()
 		for method := range types.NewMethodSet(types.NewPointer(t)).Methods() {
 			w.addObject(owner, method.Obj())
 		}

@@ -32,7 +32,9 @@ func TestRecord(t *testing.T) {
 	if i < 2 {
 		return // the first two releases lack features that the following files need
 	}
-	t.Run("exported", func(t *testing.T) { writeFile(t, r.file(exportedFile), exportedNames(t, r.source(t)).String()) })
+	t.Run("exported", func(t *testing.T) {
+		writeFile(t, r.file(exportedFile), exportedNames(t, r.source(t), publicPackages(t, r.source(t))).String())
+	})
 	t.Run("secure", func(t *testing.T) { recordSecure(t, program, r.file(secureArchive)) })
 	t.Run("replica", func(t *testing.T) { recordReplica(t, r.source(t), r.file(replicaArchive)) })
 	t.Run("exercises", func(t *testing.T) { recordExercises(t, program, r.source(t), r.file(exercisesArchive)) })

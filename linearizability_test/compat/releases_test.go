@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 
@@ -40,6 +41,12 @@ func init() {
 
 // repository is the root of the module.
 const repository = "../.."
+
+// modulePath returns the path of the module in a directory. After .ci/rename, it differs from that of earlier releases.
+func modulePath(t *testing.T, dir string) string {
+	t.Helper()
+	return strings.Fields(readFile(t, filepath.Join(dir, "go.mod")))[1]
+}
 
 func newestRelease() release { return releases[len(releases)-1] }
 
@@ -81,7 +88,7 @@ func (r release) source(t *testing.T) string {
 		level.Night(t)
 	}
 	if err := exec.Command("git", "cat-file", "-e", r.commit+"^{commit}").Run(); err != nil {
-		t.Skipf("commit %s is not in the git history (%v): use a full clone, or run git fetch --unshallow", r, err)
+		t.Skipf("needs the releases: Git does not find commit %s (%v); in a shallow clone, run git fetch --unshallow", r, err)
 	}
 	cache, err := os.UserCacheDir()
 	check(t, err)
