@@ -17,7 +17,7 @@ func TestMemoryHighLimitsTheDefault(t *testing.T) {
 		{"slice", service, map[string]string{"system.slice/balsa.service/": "200\n", "system.slice/": "100\n"}, 100},
 		{"container", "0::/\n", map[string]string{"": "300\n"}, 300},
 		{"another unit", service, map[string]string{"system.slice/other.service/": "200\n"}, math.MaxInt},
-		{"version 1", "4:memory:/balsa\n", map[string]string{"balsa/": "200\n"}, math.MaxInt},
+		{"version 1", "4:memory:/node\n", map[string]string{"node/": "200\n"}, math.MaxInt},
 	} {
 		root := fstest.MapFS{"proc/self/cgroup": {Data: []byte(test.groups)}}
 		for group, limit := range test.high {
