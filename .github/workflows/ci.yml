@@ -34,7 +34,7 @@ jobs:
           go-version: "1.26" # go.mod names the oldest patch that works
           check-latest: true
       # The scripts in .ci use micromamba to install the linters and Kubernetes.
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       # Network namespaces, a small disk and injected disk errors need root.

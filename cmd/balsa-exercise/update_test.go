@@ -67,7 +67,7 @@ func TestSolutionsOfReleasesAreCarriedOver(t *testing.T) {
 		for _, commit := range releases {
 			solution, err := exec.Command("git", "show", commit+":"+f.Mutant.File).Output()
 			if err != nil {
-				t.Skipf("needs commit %s in the git history: %v", commit, err)
+				t.Skipf("needs the releases: Git does not find commit %s (%v)", commit, err)
 			}
 			writeFile(t, f.path(f.Mutant.File), string(windowsText(solution)))
 			if u, err := f.findUpdate(); err != nil {
@@ -91,7 +91,7 @@ func TestOtherRepairsOfReleasesStillPass(t *testing.T) {
 	const commit = "c.commitTo(min(request.LeaderCommit, verified))"
 	solution, err := exec.Command("git", "show", "8c431278:raft/follower.go").Output()
 	if err != nil {
-		t.Skipf("needs commit 8c431278 in the git history: %v", err)
+		t.Skipf("needs the releases: Git does not find commit 8c431278 (%v)", err)
 	}
 	before, after, found := strings.Cut(string(solution), commit)
 	if !found {

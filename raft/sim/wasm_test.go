@@ -56,7 +56,8 @@ func TestBrowserRunIsIdentical(t *testing.T) {
 		t.Fatal(err)
 	}
 	program := filepath.Join(t.TempDir(), "sim.wasm")
-	build := exec.Command("go", "test", "-c", "-o", program, ".")
+	// The lab is built with -trimpath, too. Without it, Go would compile its library for wasm twice.
+	build := exec.Command("go", "test", "-c", "-trimpath", "-o", program, ".")
 	build.Env = append(os.Environ(), "GOOS=js", "GOARCH=wasm", "CGO_ENABLED=0", "GOFLAGS=")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("go test -c for js/wasm: %v\n%s", err, out)

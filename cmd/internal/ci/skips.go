@@ -11,7 +11,8 @@ import (
 	"strings"
 )
 
-var errSkipped = errors.New("the tests marked FAIL must run here: check that .ci/run selects them, and that they find its programs and the whole git history")
+var errSkipped = errors.New("the tests marked FAIL must run here: " +
+	"install a missing program with bash .ci/run tools, fetch missing releases with git fetch --unshallow, or check that .ci/run selects the test")
 
 var levels = []string{"first", "ci", "night"}
 
@@ -50,7 +51,7 @@ func reportSkips(out io.Writer, in io.Reader, level string, installed []string) 
 }
 
 // lacksOneOf reports whether a test was skipped because one of the programs is missing. Before the
-// reason's first colon, any mention of a program counts, even "the git history". The text after
+// reason's first colon, any mention of a program counts; .ci/run may name the "releases" as one. The text after
 // the colon may be an error from an installed program, so only two fixed phrases count there.
 func lacksOneOf(reason string, programs []string) bool {
 	lacking, _, _ := strings.Cut(reason, ":")

@@ -48,7 +48,7 @@ func TestSkipsAreListedOrRefused(t *testing.T) {
 		{"first", []string{"install Node.js", ci}, "FAIL: install Node.js" + test},
 		{"ci", []string{"FUSE: it needs the program fusermount3"}, "FAIL: FUSE: it needs the program fusermount3" + test},
 		{"ci", []string{`exec: "ip": not found`}, `FAIL: exec: "ip": not found` + test},
-		{"ci", []string{"not in the git history"}, "FAIL: not in the git history" + test},
+		{"ci", []string{"needs the releases: Git does not find them"}, "skipped: needs the releases: Git does not find them" + test},
 	} {
 		var out strings.Builder
 		err := reportSkips(&out, runsOfTest(c.reasons), c.level, []string{"node", "ip", "git", "fusermount3"})
