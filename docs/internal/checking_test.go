@@ -70,6 +70,7 @@ func TestWorkflowFindsStaleCache(t *testing.T) {
 			t.Error(err)
 		}
 	}
+	checkAllIgnored(t, dir, "go.mod", "main.go")
 }
 
 // The commands in the shell blocks of the page test real stores under all faults.

@@ -49,6 +49,7 @@ func TestBackupCommands(t *testing.T) {
 			const list = `for key in added changed deleted expiring $'\xfe' $'\xff'; do
 				if value=$(balsa get "app/$key" 2>/dev/null); then printf '%s=%s ' "$key" "$value"; fi; done`
 			shown{command: list, output: c.want}.run(t, dir, replace, env)
+			checkAllIgnored(t, dir)
 		})
 	}
 }

@@ -152,6 +152,32 @@ func TestCommandsCanBePastedIntoZsh(t *testing.T) {
 	}
 }
 
+// outputOfCommand matches the relative paths that a command visibly writes.
+var outputOfCommand = regexp.MustCompile(`(?: >>? ?|go build \./\S+/|(?:balsa backup|mkdir(?: -p)?|` +
+	` -(?:o|dir|copy|-dir|-data-dir|-certs-dir|-token-file|-out|-record|-visualize|-counterexample|-junit)) +)` +
+	`(?:\./)?([a-z][\w./-]*)`)
+
+// This covers the pages whose commands no test can run in full.
+func TestOutputsOfCommandsAreIgnored(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	var outputs []string
+	for _, file := range projectFiles(t, "..") {
+		if filepath.Ext(file) != ".md" {
+			continue
+		}
+		commands := strings.Join(pastedCommands(file, readText(t, file)), "\n")
+		commands = strings.ReplaceAll(commands, " -o yaml", "") // kubectl's -o names a format
+		for _, m := range outputOfCommand.FindAllStringSubmatch(commands, -1) {
+			outputs = append(outputs, m[1]+"/") // it may be a folder
+		}
+	}
+	if len(outputs) < 50 {
+		t.Errorf("found only %d outputs", len(outputs))
+	}
+	checkIgnored(t, outputs)
+}
+
 func TestPasteFindsWhatFailsInZsh(t *testing.T) {
 	level.CI(t)
 	t.Parallel()

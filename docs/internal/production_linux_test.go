@@ -72,6 +72,7 @@ func testProductionCommands(t *testing.T, shell string) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	runOnMachines(t, shell, dir, script)
+	checkAllIgnored(t, dir, "docs")
 }
 
 // productionCommands returns the commands of the page as one script, with the events that they expect.

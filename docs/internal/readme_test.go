@@ -220,6 +220,7 @@ func TestNodesStartByHand(t *testing.T) {
 	shown{command: "./balsa put --timeout 20s key value"}.runOnCluster(t, dir, strings.NewReplacer(), env)
 	shown{command: "./balsa get key", output: "value"}.runOnCluster(t, dir, strings.NewReplacer(), env)
 	waitForVoters(t, dir, env, 3)
+	checkAllIgnored(t, dir)
 }
 
 func TestAPIPageBatchAndWatch(t *testing.T) {
