@@ -2,6 +2,7 @@ package history
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -26,17 +27,23 @@ type publicHistory struct {
 	path    string
 	want    Result
 	initial *Text
+	lines   int // if not 0, only this many lines of the EDN vector are read
 }
 
 // porcupineHistories returns the histories that come with the Porcupine module. Their
 // results are those that the tests of that module expect.
 func porcupineHistories(t *testing.T) []publicHistory {
 	t.Helper()
-	module, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/anishathalye/porcupine").Output()
-	if err != nil {
-		t.Fatalf("cannot find the Porcupine module: %v", err)
+	// Unlike "go list", this also finds the whole module after "go mod vendor", which omits test data.
+	out, err := exec.Command("go", "mod", "download", "-json", "github.com/anishathalye/porcupine").Output()
+	var module struct{ Dir string }
+	if err := errors.Join(err, json.Unmarshal(out, &module)); err != nil {
+		if _, noVendor := os.Stat("../../vendor"); noVendor == nil {
+			t.Skipf("the vendor folder lacks Porcupine's histories: run \"go mod download\" with a network (%v)", err)
+		}
+		t.Fatalf("cannot find the Porcupine module: %v\n%s", err, out)
 	}
-	data := filepath.Join(strings.TrimSpace(string(module)), "test_data")
+	data := filepath.Join(module.Dir, "test_data")
 	var all []publicHistory
 	for _, clients := range []string{"c01", "c10", "c50"} {
 		all = append(all,
@@ -57,13 +64,19 @@ func porcupineHistories(t *testing.T) []publicHistory {
 	return all
 }
 
-// knossosHistories returns the histories of Knossos. It skips the test if they are not on
-// this machine.
+// knossosHistories returns the histories of Knossos, the Jepsen project's checker, or skips the test.
+// They are under the Eclipse Public License 1.0, so this repository does not include them. The folder
+// knossos must be a copy of that project's folder data, with cas-register, multi-register and mutex:
+//
+//	git clone https://github.com/jepsen-io/knossos ../histories/source
+//	cp -r ../histories/source/data ../histories/knossos
+//	TEST_LEVEL=ci go test ./kv/history -run PublicHistories -histories "$PWD/../histories"
 func knossosHistories(t *testing.T) []publicHistory {
 	t.Helper()
 	data := filepath.Join(*publicHistories, "knossos")
 	if _, err := os.Stat(data); err != nil {
-		t.Skipf("the histories of Knossos are missing (%v); name the folder that contains knossos with -histories", err)
+		t.Skipf("the histories of Knossos are missing: copy the folder data of https://github.com/jepsen-io/knossos "+
+			"to DIR/knossos, and pass -histories DIR (%v)", err)
 	}
 	var all []publicHistory
 	for folder, want := range map[string]Result{"good": Linearizable, "bad": NotLinearizable} {
@@ -77,8 +90,8 @@ func knossosHistories(t *testing.T) []publicHistory {
 	}
 	zero := Text("0")
 	return append(all,
-		// This file ends before the wrong response, in the middle of a line.
-		publicHistory{path: filepath.Join(data, "mutex/bad/etcd.edn"), want: Linearizable},
+		// The wrong response comes after these lines.
+		publicHistory{path: filepath.Join(data, "mutex/bad/etcd.edn"), want: Linearizable, lines: 1040},
 		publicHistory{path: filepath.Join(data, "multi-register/good/multi-register.edn"), want: Linearizable, initial: &zero})
 }
 
@@ -90,8 +103,8 @@ func readPublic(t testing.TB, p publicHistory) History {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if strings.Contains(p.path, "mutex") {
-		text = append(text[:bytes.LastIndexByte(text, '\n')], ']')
+	if p.lines > 0 {
+		text = append(slices.Concat(slices.Collect(bytes.Lines(text))[:p.lines]...), ']')
 	}
 	h, err := ReadAny(bytes.NewReader(text))
 	if err != nil && !strings.Contains(err.Error(), "no client operations") {
