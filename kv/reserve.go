@@ -17,10 +17,12 @@ import (
 const (
 	// reservedPerSession is enough for a client that sends a renewal again before it has a response.
 	reservedPerSession = 8
-	// reservedRenewals and reservedLockWrites are the share of each client.
-	reservedRenewals   = 512
+	// reservedRenewals limits one client's commands that renew or close a session.
+	reservedRenewals = 512
+	// reservedLockWrites limits one client's commands that acquire a lock. The same limit applies
+	// separately to releasing locks and to opening sessions with a lifetime.
 	reservedLockWrites = 128
-	// reservedClients is the number of these shares that the reserve has.
+	// reservedClients is the number of clients that can reach their limits before the reserve is full.
 	reservedClients = 8
 
 	// maxLockWrite is the length of the longest command that counts as the write of a lock, in

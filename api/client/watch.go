@@ -115,9 +115,10 @@ type watch struct {
 	shortcut bool
 }
 
-// outage is the time in which no node has served a watch.
+// outage records a watch's failed attempts since a node last served it.
 type outage struct {
-	// waited is the time that the client has waited, without that in which the caller was busy.
+	// waited is the time spent on failed attempts and the pauses between them. It excludes the time
+	// that the caller takes to handle an update, so that a slow caller cannot cause a timeout.
 	waited   time.Duration
 	failures int
 	pause    time.Duration

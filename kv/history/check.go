@@ -56,7 +56,7 @@ type Verdict struct {
 	// The rest is for explaining the result.
 	times      fileTimes
 	assumption string // see History
-	onlyStale  bool   // only stale reads are wrong
+	onlyStale  bool   // the violation was found by StaleReads, not by Porcupine
 	store      store
 	operations []*Operation // on the object of Key, in the order of their calls
 	refutation *refutation  // nil if the wrong response can be any of them

@@ -142,7 +142,8 @@ type contradictionSearch struct {
 	operations []*Operation
 	sets       []uint64 // the revisions that writes of values returned, ascending
 	anyWrite   bool     // see [observations]
-	// stale reports that only stale reads are wrong.
+	// stale is set if the violation is in a read of kind [StaleGet]. Such reads need not be
+	// linearizable, so the search tests operations with [StaleReads] instead of Porcupine.
 	stale bool
 	// suspects are the operations around the wrong response, or nil if it can be anywhere.
 	suspects map[*Operation]bool
