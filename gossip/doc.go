@@ -31,8 +31,12 @@
 // For memberlist, each start of a node is a new member: its name contains a random number.
 // With the same name, memberlist would reject a node that returns at another address until
 // the old one has been dead for a while. And if another process used the old address and
-// answered to the name, it would reject the node for as long as that process runs. claims.go
-// decides which run counts if several claim an ID.
+// answered to the name, it would reject the node for as long as that process runs.
+//
+// Several runs can therefore claim one ID. After a restart, the newer run counts immediately. If
+// two copies of a data directory are in use, the run that joined first counts, unless the other one
+// has taken its place or has log entries that are needed. Nodes with different data directories are
+// both listed. [Gossip.Conflicts] reports the last two cases.
 //
 // # Replacing the key
 //

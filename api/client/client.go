@@ -1,5 +1,13 @@
 // Package client is the Go client of a balsa cluster. It uses the HTTP API, and fails
-// over between the nodes that it was given.
+// over between the nodes that it was given. A program needs only a few calls:
+//
+//   - [New] creates a client, which all goroutines can share, and [Client.Close] closes it.
+//   - [Client.Put], [Client.Get] and [Client.Delete] work on one key.
+//   - [Client.Txn] compares and writes several keys atomically.
+//   - [Client.List] returns the keys with a prefix, and [Client.Watch] their changes.
+//   - A [Session] holds locks, and keys that are deleted when it ends.
+//
+// README.md lists the files in reading order.
 //
 // # Errors
 //
@@ -16,10 +24,28 @@
 // Membership changes and leadership transfers count as writes here. If a context has ended the operation,
 // the error can also match that context's cause, such as ErrLockLost.
 //
+// # Timeouts
+//
+// One time limit covers an operation and all its retries. It is the first of these that is set:
+//
+//  1. The context's deadline, even if it is later than Config.Timeout would allow.
+//  2. Config.Timeout, counted from the start of the operation.
+//  3. Config.StallTimeout, which is 10 s by default.
+//
+// The first two are fixed. StallTimeout does not count the time in which the operation makes
+// progress: while its data is being transferred, or while it waits in the client behind operations
+// that are being served. For example, with the default, a download that stalls after 30 s times
+// out at 40 s. Large uploads get up to 30 s more, one second for each 64 KiB, because the client
+// cannot see how much is still in the network's buffers. With n addresses, only the first n failed
+// attempts extend the limit, so the retries always end.
+//
+// Cancelling the context or calling [Client.Close] ends an operation early. Calls that can last
+// much longer, such as [Client.Watch], [Client.Backup] and [Session.Lock], describe their own limits.
+//
 // # Retries
 //
 // The client retries an operation, on another node if there is one, until it succeeds,
-// the cluster rejects it, or the time is up. The top of progress.go explains when that is.
+// the cluster rejects it, or the time is up.
 //
 // Retries of writes are safe even if an earlier attempt got no response and may have
 // happened. The client sends writes in sessions of the cluster: each request of a
@@ -70,15 +96,6 @@
 //
 // The operations of a burst share connections and sessions. The client adds more, 64 at a time, as long
 // as operations wait for one. Watches and the renewals of a [Session] do not wait behind a burst.
-//
-// # Reading order
-//
-// client.go, txn.go, list.go, exact.go, watch.go, expiring.go, lock.go, members.go and backup.go
-// (the operations), page.go, lock_queue.go, lock_waiters.go, lock_write.go, lock_release.go,
-// credentials.go, close.go, session.go,
-// do.go (attempts and retries), batch.go and overlap.go (requests with several operations), stream.go,
-// leader.go, silent.go and connection.go (the choice of the node), dial.go, timeouts.go, progress.go,
-// cluster.go, errors.go, proxy.go.
 package client
 
 import (

@@ -7,12 +7,8 @@ import (
 	"time"
 )
 
-// When an operation ends
-//
-// The client retries an operation until it has a final result, the caller cancels it or calls Close, or its deadline is
-// reached. A deadline from the context or Config.Timeout is fixed. Otherwise, the deadline starts Config.StallTimeout
-// away, and each wait or transfer postpones it by a credit: the time from its start to its last progress. For example,
-// with the default of 10 s, a download that stalls after 30 s times out at 40 s.
+// This file implements Config.StallTimeout: see "Timeouts" in the package comment. Each wait or transfer postpones an
+// operation's deadline by a credit: the time from the start of that wait or transfer to its last progress.
 //
 // Before an operation is sent, it may wait for a session (sessionPool.served), a batch (queue.served, queue.inFlight)
 // and a connection (node.served). It then earns credit from the requests that use the same pool, queue or node. With
@@ -20,8 +16,8 @@ import (
 // sending, only the request's own transfer counts (connection.progress), plus an estimate for uploads that may still
 // sit in buffers (creditWithUpload).
 //
-// connectTimeout, attemptDeadline and leaveIfSilent end only one attempt. With n nodes, only the first n failed
-// attempts pass their credit on to the operation, so the retries always end: see Client.send.
+// connectTimeout, attemptDeadline and leaveIfSilent end only one attempt. Client.send passes a failed attempt's
+// credit on to the operation.
 
 // progress records when something last advanced. It is safe for concurrent use.
 type progress struct{ last atomic.Pointer[time.Time] }

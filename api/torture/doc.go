@@ -1,12 +1,26 @@
 // Package torture runs a workload on a cluster and checks that the results are
-// linearizable. It needs only the addresses of the cluster's API, or a driver for another
-// store than balsa. The caller injects the faults, and can add them to the recording with
-// [Run.Recorder]. Alternatively, [Config.Nemesis] contains commands that inject them.
-// With [Config.Nodes], a run also starts the nodes, and kills, pauses and isolates them.
+// linearizable. A test needs only a few calls:
+//
+//   - [Start] starts the clients. It needs the addresses of a balsa cluster, or a
+//     [Config.Driver] for any other store.
+//   - [Run.Stop] stops them, finishes the checks, and returns a [Report].
+//   - [Report.Err] returns nil if everything was checked and no violation was found.
+//
+// For example:
 //
 //	run, err := torture.Start(ctx, torture.Config{Addresses: addresses, Workload: "registers"})
+//	if err != nil {
+//		return err
+//	}
 //	// ... kill nodes, cut links ...
-//	err = run.Stop(ctx).Err() // nil: everything was checked, and no violation was found
+//	return run.Stop(ctx).Err()
+//
+// Here the caller injects the faults, and can add them to the recording with [Run.Recorder].
+// Alternatively, [Config.Nemesis] contains commands that inject them. With [Config.Nodes], a
+// run also starts the nodes, and kills, pauses and isolates them. With either field, wait until
+// [Run.FaultsLeft] is 0 before you call Stop, as example_test.go does.
+//
+// README.md lists the files in reading order.
 //
 // # Long runs
 //
@@ -29,13 +43,4 @@
 //   - a requested fault was never injected, such as a partition that cut no connection;
 //   - a node exited on its own, the driver broke the protocol, or the run was interrupted;
 //   - the check of one key took more than 20 seconds.
-//
-// Reading order: run.go (start and end of a run), workloads.go (what the clients do),
-// transfers.go, locks.go, expiry.go, worker.go (one client), key.go, old_keys.go, tasks.go,
-// checks.go (checks of the final values), checker.go, report.go, tally.go, nodes.go, balsa.go.
-// Watches: streams.go, stream_findings.go. Other stores: driver.go, check_driver.go, await.go, setup.go.
-// Faults: nemesis.go. These run commands with process.go and stderr.go. What a fault did: writes.go,
-// effects.go, reservations.go. Nodes that a run starts: cluster.go, placeholders.go, node_faults.go,
-// recovery.go, partitions.go, leaks.go, proxy.go, sockets.go, power.go, driver_set.go, unsynced.go,
-// procfs.go, watchdog.go. Package load counts the requests.
 package torture

@@ -10,8 +10,11 @@ import (
 )
 
 func TestReadmeHasTheOnlyReadingOrder(t *testing.T) {
-	second := regexp.MustCompile(`(?m)^// (# )?Reading order`)
-	for _, dir := range []string{"raft", "raft/node", "kv", "api", "rpc", "gossip"} {
+	second := regexp.MustCompile(`(?m)^// (# )?(Reading order|How to read it)`)
+	for _, dir := range []string{
+		"raft", "raft/logstore", "raft/modelcheck", "raft/node", "raft/sim", "kv", "kv/history",
+		"api", "api/client", "api/torture", "rpc", "gossip", "gossip/autopilot", "gossip/bootstrap", "gossip/cluster",
+	} {
 		_, order, _ := strings.Cut(readText(t, filepath.Join("..", dir, "README.md")), "## Reading order")
 		files, _ := filepath.Glob(filepath.Join("..", dir, "[^.]*.go"))
 		for _, file := range files {

@@ -63,15 +63,5 @@
 //   - It keeps both voters if one of two leaves: the change would need the vote of the
 //     node that must be silent first. Remove such a node by hand before you stop it.
 //
-// # Reading order
-//
-//	config.go     the settings, and the interfaces to Raft and gossip
-//	survey.go     combines what Raft and gossip report about each node
-//	memory.go     how long each condition has lasted
-//	planner.go    the decision: rules make proposals, one of them is chosen
-//	votes.go      the rules about voters
-//	members.go    the rules about members
-//	remove.go     a removal that an operator asks for
-//	report.go     the notes for operators
-//	autopilot.go  the loop that runs it all
+// README.md lists the files in reading order.
 package autopilot

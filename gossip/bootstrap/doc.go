@@ -84,12 +84,5 @@
 //     and each majority consists of nodes of one cluster. An operator has to
 //     wipe the nodes of one cluster and let them join the other.
 //
-// # Reading order
-//
-//	plan.go         the plan and its ID
-//	answer.go       the answers that nodes send each other, and their encoding
-//	assess.go       what follows from gossip alone
-//	seeds.go        looking for an existing cluster
-//	decide.go       what follows from the answers
-//	coordinator.go  the binding agreement, and the loop that runs it all
+// README.md lists the files in reading order.
 package bootstrap

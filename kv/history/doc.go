@@ -1,53 +1,29 @@
 // Package history records the requests and responses of a key-value store's clients and
-// checks whether they are linearizable.
+// checks whether they are linearizable. A test needs only a few calls:
 //
-// It is independent of the store: a history is plain data from any source. The search
+//   - [NewRecorder] starts a recording, which all clients share.
+//   - [Recorder.Begin] records a request before it is sent, and [Pending.End] its response.
+//   - [Recorder.History] returns the history. Alternatively, [ReadAny] reads one from a file.
+//   - [Check] returns the verdict, and [Verdict.Contradiction] explains a violation.
+//   - [Coverage] checks that requests succeeded, because a store that rejects all of them
+//     is linearizable, too.
+//
+// For example:
+//
+//	recorder := history.NewRecorder()
+//	put := recorder.Begin(client, node, history.Input{Kind: history.Put, Key: "a", Value: "x"})
+//	// ... send the request, and wait for the response ...
+//	put.End(history.Output{Outcome: history.OK})
+//
+//	h := recorder.History()
+//	h.Model = history.Values // this store has no revisions
+//	passed := history.Check(ctx, h, time.Minute).Result == history.Linearizable
+//
+// The package is independent of the store: a history is plain data from any source. The search
 // for a linearization is done by Porcupine, with a model of the operations. Package timeline
 // writes the result as an HTML page.
 //
-// Reading order:
-//
-//	history.go       the recorded data
-//	recorder.go      recording it in a running test
-//	format.go        the file format, and writing it
-//	read.go          reading it
-//	read_line.go     the fields of a line
-//	times.go         times as files have them
-//	times_shown.go   showing them in the same way
-//	json_objects.go  finding the objects of a JSON file
-//	read_any.go      recognizing files, and their limits
-//	nothing.go       the ways in which files spell a missing key
-//	list.go          lists in this format
-//	validate.go      checking the input
-//	check.go         the result
-//	coverage.go      what a linearizable history proves
-//	evidence.go      the responses that depend on a write
-//	order.go         which operations precede each other
-//	split.go         checking a long history in segments
-//	known_state.go   the states between the segments
-//	check_key.go     the search on one key, and early contradictions, which speed it up
-//	search.go        running Porcupine
-//	memory.go        the memory limit of all searches
-//	models.go        what each operation does, as a table of the models
-//	registers.go     the models of registers, with and without revisions
-//	object.go        preparing the operations for Porcupine
-//	progress.go      the state during the search
-//	stale.go         checking stale reads
-//	revisions.go     checking a history by its revisions, with the changes of a watch
-//	shrink.go        finding the few operations that contradict each other
-//	sources.go       the writes that they observed, and what a read could have returned
-//	causes.go        the same for sums, sets, lists and transactions
-//	observations.go  what these operations have seen of a key
-//	recent.go        contradictions between sums, and between holders of a lock
-//	describe.go      operations as text
-//	explain.go       contradictions as text
-//	printable.go     text from a history on a terminal
-//	jepsen.go        histories of Jepsen and Maelstrom
-//	jepsen_models.go the operations of their tests
-//	jepsen_clients.go the order of their lines, and clients that crash
-//	jepsen_survey.go recognizing the test
-//	jepsen_file.go   the notations of Jepsen
-//	edn.go           reading EDN
+// README.md lists the files in reading order.
 //
 // # Operations
 //

@@ -2,20 +2,7 @@
 // currentTerm and votedFor (Figure 2), and the identity of the node. It implements
 // node.LogStore.
 //
-// Reading order:
-//
-//   - The store: layout.go (keys and values), store.go (Open and Close), save.go
-//     (writing), entries.go and state.go (reading).
-//   - Lost and damaged entries: marker.go (the tail marker, which reveals them), slot.go and
-//     marker_read.go (its file), sequence.go (losses in the middle of the log), loss.go (what
-//     the store does about them).
-//   - Deleting old entries: compact.go. Freeing their disk space: reclaim.go and wal_reuse.go.
-//   - Clusters: identity.go (cluster, node and instance IDs), recover.go (a new cluster
-//     from one surviving node).
-//   - Pebble: pebble.go (options), disk.go (watches the file system), failure.go (fatal
-//     errors), stats.go.
-//   - upgrade.go: the stores of earlier releases.
-//   - errors.go: the errors, and their remedies.
+// README.md lists the files in reading order.
 //
 // # Guarantees
 //

@@ -13,25 +13,7 @@
 // The cores are those of package raft, the same code that a server runs. There is no
 // separate model that could be correct while the real code is wrong.
 //
-// # How to read it
-//
-//	scope.go           the bounds of an exploration
-//	scopes.go          the scopes that the tests explore
-//	action.go          the actions, and how time passes
-//	server.go          the state of one server: core, disk, state machine
-//	host.go            processes the output of a core
-//	facts.go           events to check against the whole cluster
-//	world.go           the state of the cluster, and the possible actions in it
-//	step.go            the transition to the next state
-//	history.go         past events that could still be contradicted
-//	invariants.go      checks of Raft's guarantees (Figure 3)
-//	configurations.go  checks of the membership
-//	checker.go         runs each action on each server once, and caches the result
-//	rename.go          reduction: states that are equal up to renaming servers
-//	dead.go            reduction: messages that can no longer have an effect
-//	search.go          the breadth-first search
-//	replay.go          replays a counterexample
-//	scenario.go        converts a counterexample to a scenario of the simulator
+// README.md lists the files in reading order.
 //
 // # Why the search ends
 //

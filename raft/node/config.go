@@ -68,7 +68,8 @@ type Config struct {
 	MaxLogEntries int
 	MaxLogBytes   int
 	// SnapshotSize, if set, returns the number of bytes that the last flush has written. A small
-	// state is then flushed before these limits are reached: see compaction.go. It must not block.
+	// state is then flushed before these limits are reached: as soon as the entries applied since
+	// the last flush exceed both 8 MiB and eight times that size. It must not block.
 	// Default: [InMemory.SnapshotSize], if the state machine has that method and neither limit is set.
 	SnapshotSize func() int
 	// MaxSnapshots limits how many snapshots are sent at the same time; other followers

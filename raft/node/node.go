@@ -183,7 +183,7 @@ func (n *Node) ConnectionLost(id raft.NodeID) {
 // slow link does not look like a dead leader.
 func (n *Node) Receiving(id raft.NodeID) { n.inbox.receivingFrom(id) }
 
-// SetRoom tells the node how much more it can store: see raft/room.go. The caller measures
+// SetRoom tells the node how much more it can store: see [raft.Room]. The caller measures
 // this, because the loop must not wait for a disk.
 func (n *Node) SetRoom(room raft.Room) { n.inbox.setRoom(room) }
 

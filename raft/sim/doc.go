@@ -1,89 +1,26 @@
 // Package sim is a deterministic simulator. It runs clusters of real Raft cores,
 // injects every fault that Raft must tolerate, and checks Raft's guarantees after every
-// step.
+// step. A test needs only a few calls:
+//
+//   - [Run] simulates one seed, and returns a [*Violation] if a guarantee is violated.
+//   - [Record] also returns the run as a [Scenario], which [Shrink] shortens and [Replay] repeats.
 //
 // The cores are those of package raft, the same code that a server runs. The simulator
 // replaces everything around them: time, the network, disks, state machines, snapshots,
 // crashes, clients and operators. A run uses one goroutine, and its seed determines
 // every random choice. So a failed run can be repeated event by event.
 //
-// # How to read it
-//
-// The simulation, from beginning to end:
-//
-//	queue.go             virtual time, the event queue, random numbers
-//	options.go           the options of a run
-//	kinds.go             the kinds of faults, by name
-//	swarm.go             options that the seed chooses
-//	world.go             a run
-//	actions.go           actions on a cluster from outside
-//	choices.go           random choices inside it, and how a run is recorded
-//	recovery.go          the recovery check at the end of a run
-//	remaining_faults.go  faults that remain during the check, and when recovery is possible
-//	healthy.go           more checks of a recovered cluster
-//
-// A server and its parts:
-//
-//	node.go            a server: it passes inputs to a core
-//	host.go            and processes the core's output
-//	core.go            the core is that of package raft,
-//	student.go         or the server of a student (package course), whose host is in student_host.go
-//	student_store.go   and, with a state machine of its own, in student_snapshot.go
-//	clock.go           ticks
-//	disk.go            writes, and what a crash leaves of them
-//	machine.go         the replicated state machine
-//	compaction.go      log compaction
-//	snapshots.go       sending snapshots
-//	install.go         receiving and installing them
-//	lost_writes.go     disks that lose durable data
-//
-// Faults and requests:
-//
-//	network.go         message loss, delays, duplicates; links between servers
-//	bandwidth.go       links that carry few bytes per tick
-//	partitions.go      shapes of network partitions
-//	faults.go          when faults occur
-//	former_leader.go   a leader that loses entries, and leads again
-//	members.go         operators: membership changes, transfers, lost disks
-//	clients.go         clients and their retries
-//	history.go         the clients' operations, for a linearizability checker
-//
 // The state machine here is small, because the simulator tests package raft. Transactions
 // and expiring keys need that of package kv: linearizability_test/simulated runs it with
 // complete servers, whose clients use both.
 //
+// README.md lists the files in reading order.
+//
+// # What is checked
+//
 // The oracle checks the guarantees. It sees the whole cluster, shares no code with
 // package raft, and tells the cores nothing. Checks that the model checker needs, too,
 // are in package check.
-//
-//	oracle.go          the oracle's memory, and the checks of each step
-//	guarantees.go      the guarantees that the checks protect, in plain words
-//	committed.go       the committed log, or several after a violation
-//	view.go            its view of one core, and of a server's durable state
-//	logs.go            logs and commitment (Figure 3)
-//	durability.go      votes, terms and acknowledgements must be durable
-//	quorums.go         quorums, and who may start an election
-//	configurations.go  configurations must overlap
-//	states.go          applied entries, compaction, installed snapshots
-//	effects.go         repeated requests take effect once
-//	transfers.go       leadership transfers
-//	reads.go           linearizable reads
-//	trace.go           the trace of a run
-//	result.go          statistics, and the error that tells how to repeat a run
-//
-// Runs that need no seed:
-//
-//	hand.go            a cluster that is moved by hand, for scripts
-//	record.go          what has happened in such a run, for the lab
-//	explore.go         the same, continued after violations
-//	scenario.go        a run as data: recorded, checked, replayed
-//	scenario_text.go   its text format
-//	scenario_parse.go  the parser; see scenario_parse_action.go for actions
-//	shrink.go          shortening a scenario
-//	by_hand.go         showing the violation of a random run by hand
-//	link.go            links to runs in the lab
-//
-// # What is checked
 //
 // After every step:
 //
@@ -145,7 +82,8 @@
 // entries, so the oracle still counts them for elections and commitment. It checks that
 // the server does so, and that the tail marker next to the log reveals the loss.
 //
-// In half of the runs, the tail markers are lazy: see lazy_marker.go.
+// In half of the runs, the tail markers are lazy: a write that only appends entries of the
+// same term is complete before its marker is synced.
 //
 // If an old copy replaces the whole directory, the tail marker is old, too. The simulator
 // does this only if the cluster does not need the lost data, because no protocol survives

@@ -8,23 +8,6 @@ import (
 	"balsa/raft"
 )
 
-// The text format of scenarios: a line for each action, after lines that describe the
-// cluster, and before a line with the result. A "#" begins a comment.
-//
-//	balsa scenario 1
-//	world nodes=3 ticks=100 clients=1
-//	core election-ticks=10 heartbeat-ticks=2
-//	5.000 timeout n1
-//	5.000 next n1>n2 PreVote lost
-//	20.000 put n1 client=1 key=0
-//	21.000 cut n1>n2 n2>n1
-//	30.000 crash n1
-//	end 0123456789abcdef clean
-//
-// Times are in ticks. "next" overrides the default at the next visit of a point, here the
-// next PreVote message from n1 to n2. "next+2" skips two visits at the same time. "cut"
-// also accepts groups of nodes that remain connected: "cut n1,n2|n3".
-
 // MaxScenarioBytes limits the size of a scenario's text.
 const MaxScenarioBytes = 32 << 20
 
