@@ -12,7 +12,7 @@ import (
 )
 
 // runScript runs a shell command in a folder that has only .ci/run. The user is not root unless USER_ID is 0. Of the programs
-// that steps need, only git and gcc are installed. The programs go, sudo and apt-get just print their arguments.
+// that steps need, only git and those of the step race are there. The programs go, sudo and apt-get just print their arguments.
 func runScript(t *testing.T, command string) (output string, err error) {
 	t.Helper()
 	level.CI(t)
@@ -27,7 +27,8 @@ func runScript(t *testing.T, command string) (output string, err error) {
 		err = errors.Join(err, os.Symlink(program, filepath.Join(bin, name)))
 	}
 	const echo = `echo "ran ${0##*/} $*" >&2`
-	for name, text := range map[string]string{"go": echo, "gcc": echo, "sudo": echo, "apt-get": echo, "id": `echo "${USER_ID:-1000}"`} {
+	for name, text := range map[string]string{"go": echo, "gcc": echo, "fusermount3": echo, "lsof": echo,
+		"sudo": echo, "apt-get": echo, "id": `echo "${USER_ID:-1000}"`} {
 		err = errors.Join(err, os.WriteFile(filepath.Join(bin, name), []byte("#!/bin/sh\n"+text+"\n"), 0o755))
 	}
 	if err != nil {
