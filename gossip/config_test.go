@@ -112,6 +112,8 @@ func TestMemberlistLogKeepsItsLevels(t *testing.T) {
 		"[WARN] memberlist: Got ping for unexpected node n1":                                     `level=DEBUG msg="memberlist: Got ping for unexpected node n1"`,
 		"[ERR] memberlist: Failed to send gossip to n1: sendto: network is unreachable":          `level=DEBUG msg="memberlist: Failed to send gossip`,
 		"[ERR] memberlist: Error reading UDP packet: read udp: use of closed network connection": `level=DEBUG msg="memberlist: Error reading UDP packet`,
+		"[ERR] memberlist: failed to receive: read tcp a->b: i/o timeout from=b":                 `level=DEBUG msg="memberlist: failed to receive: read`,
+		"[ERR] memberlist: failed to receive: cannot decompress from=b":                          `level=ERROR msg="memberlist: failed to receive: cannot`,
 		"no tag at all": `level=INFO msg="memberlist: no tag at all"`,
 		"[ERR] memberlist: " + strings.Repeat("x", 5000): `msg="memberlist: ` + strings.Repeat("x", 512-len("[ERR] memberlist: ")) + `"`,
 	} {

@@ -159,6 +159,9 @@ func (w *logWriter) Write(line []byte) (int, error) {
 	if strings.HasSuffix(text, net.ErrClosed.Error()) {
 		level = slog.LevelDebug // this node is stopping: nothing else closes its sockets
 	}
+	if strings.Contains(text, "i/o timeout from=") {
+		level = slog.LevelDebug // a node has stalled during an exchange; if that lasts, it is reported as dead
+	}
 	ctx := context.Background()
 	if !w.log.Enabled(ctx, level) {
 		return len(line), nil
