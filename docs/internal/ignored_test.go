@@ -88,21 +88,11 @@ func TestSecretsAreIgnored(t *testing.T) {
 	checkAllIgnored(t, dir)
 }
 
-// trackedFiles returns the paths of the project's files, from its top folder.
-func trackedFiles(t *testing.T) []string {
-	t.Helper()
-	out, err := exec.Command("git", "-C", "..", "ls-files", "-z").Output()
-	if err != nil || len(out) == 0 {
-		t.Skip("cannot list the tracked files: run this test in a clone that you own")
-	}
-	return splitPaths(out)
-}
-
 // An ignored file would be missing from a repository that is made from a ZIP of this one.
 func TestNoTrackedFileIsIgnored(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
-	for _, path := range ignoredOf(t, trackedFiles(t)) {
+	for _, path := range ignoredOf(t, needTrackedFiles(t)) {
 		t.Errorf(".gitignore covers the tracked file %s: narrow the pattern", path)
 	}
 }
@@ -111,7 +101,7 @@ func TestNoTrackedFileIsIgnored(t *testing.T) {
 func TestDockerignoreAdmitsProject(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
-	files := trackedFiles(t)
+	files := needTrackedFiles(t)
 	patterns := strings.Split(readText(t, "../.dockerignore"), "\n")
 	for _, path := range files {
 		if top, _, _ := strings.Cut(path, "/"); !slices.Contains(patterns, "!"+top) {

@@ -34,7 +34,12 @@ func goFiles(t *testing.T, f func(path string, lines []string)) {
 // the root, stray files, and folders in which Git tracks nothing. A contributor's new file in an old folder counts.
 func projectFiles(t *testing.T, root string) (paths []string) {
 	t.Helper()
-	tracked := trackedPaths(root)
+	tracked := map[string]bool{}
+	for _, name := range trackedFiles(root) {
+		for ; name != "."; name = path.Dir(name) {
+			tracked[name] = true
+		}
+	}
 	err := fs.WalkDir(os.DirFS(root), ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || name == "." {
 			return err
@@ -42,7 +47,7 @@ func projectFiles(t *testing.T, root string) (paths []string) {
 		top, _, _ := strings.Cut(name, "/")
 		own := slices.Contains(topLevel, top) && !platform.IsStray(name) && d.Name() != "exercises" && d.Name() != "node_modules"
 		switch {
-		case d.IsDir() && (!own || tracked != nil && !tracked[name]):
+		case d.IsDir() && (!own || len(tracked) > 0 && !tracked[name]):
 			return fs.SkipDir
 		case !d.IsDir() && own:
 			paths = append(paths, filepath.Join(root, name))
@@ -55,20 +60,23 @@ func projectFiles(t *testing.T, root string) (paths []string) {
 	return paths
 }
 
-// trackedPaths returns the files that Git tracks, and their folders. It returns nil if Git cannot tell, as in an archive.
-func trackedPaths(root string) map[string]bool {
-	_, _ = os.Stat(filepath.Join(root, ".git", "index")) // so that "git add" ends the life of a cached result
+// trackedFiles returns the files that Git tracks, or nil if Git cannot tell, as in an archive.
+func trackedFiles(root string) []string {
+	_, _ = os.Stat(filepath.Join(root, ".git", "index")) // so that go test does not reuse its result after "git add"
 	out, err := exec.Command("git", "-C", root, "ls-files", "-z").Output()
-	tracked := map[string]bool{}
-	for name := range strings.SplitSeq(string(out), "\x00") {
-		for name = path.Clean(name); name != "."; name = path.Dir(name) {
-			tracked[name] = true
-		}
+	if files := splitPaths(out); err == nil && slices.Contains(files, "go.mod") {
+		return files
 	}
-	if err != nil || !tracked["go.mod"] {
-		return nil
+	return nil
+}
+
+func needTrackedFiles(t *testing.T) []string {
+	t.Helper()
+	files := trackedFiles("..")
+	if files == nil {
+		t.Skip("cannot list the tracked files: run this test in a clone that you own")
 	}
-	return tracked
+	return files
 }
 
 func TestFilesOfReadersAreNotJudged(t *testing.T) {
@@ -100,11 +108,7 @@ func TestFilesOfReadersAreNotJudged(t *testing.T) {
 // Readers may commit whatever they like, so this is left to the project's CI.
 func TestTopLevelHasOnlyItsEightParts(t *testing.T) {
 	level.CI(t)
-	tracked := trackedPaths("..")
-	if tracked == nil {
-		t.Skip("needs git, and a clone that it trusts")
-	}
-	for name := range tracked {
+	for _, name := range needTrackedFiles(t) {
 		if top, _, _ := strings.Cut(name, "/"); path.Ext(name) == ".go" && !slices.Contains(topLevel, top) {
 			t.Errorf("move %s into one of %v", name, topLevel[:8])
 		}
