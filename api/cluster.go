@@ -113,7 +113,7 @@ func (h *handler) status(ctx context.Context) (wire.ClusterStatus, error) {
 	if err != nil {
 		return status, h.readFailed(err)
 	}
-	status.LostIndex = status.RecoveryTargetIndex // its former name
+	addFormerNames(&status)
 	status.Voters = emptyIfNil(status.Voters)
 	status.Learners = emptyIfNil(status.Learners)
 	status.Members = emptyIfNil(status.Members)
