@@ -1,10 +1,12 @@
 package compat
 
 import (
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"balsa/linearizability_test/level"
 )
@@ -24,33 +26,55 @@ func TestExportedNamesRemain(t *testing.T) {
 func TestRemovalOfExportedNameIsNoticed(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
-	module := func(path, declarations string) moduleAPI {
+	module := func(path, declarations string) string {
 		dir := t.TempDir()
-		writeFile(t, filepath.Join(dir, "go.mod"), "module "+path+"\n")
-		writeFile(t, filepath.Join(dir, "balsa.go"), "package balsa\n"+declarations)
+		check(t, os.CopyFS(dir, fstest.MapFS{
+			"go.mod":   {Data: []byte("module " + path + "\n")},
+			"go.sum":   {},
+			"kv/kv.go": {Data: []byte("package kv; type Item int")},
+			"balsa.go": {Data: []byte(`package balsa; import "` + path + `/kv"; func Kept(kv.Item) {}; ` + declarations)},
+		}))
 		return exportData(t, dir)
 	}
-	got := incompatible(t, module("balsa", "func Kept() {}; func Gone() {}"), module("example.com/fork", "func Kept() {}; func Added() {}"))
+	got := incompatible(t, module(firstPath, "func Gone() {}"), module("example.com/fork", "func Added() {}"))
 	if want := []string{"Gone: removed"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
-// moduleAPI is a module's path, and apidiff's file with its exported names.
-type moduleAPI struct{ path, file string }
-
-func exportData(t *testing.T, dir string) moduleAPI {
+// exportData returns a file with the exported names of the module in a directory.
+func exportData(t *testing.T, dir string) string {
 	t.Helper()
-	m := moduleAPI{modulePath(t, dir), filepath.Join(t.TempDir(), "api")}
-	mustRun(t, dir, "go", "run", apidiff, "-m", "-w", m.file, m.path)
-	return m
+	file := filepath.Join(t.TempDir(), "api")
+	mustRun(t, withFirstPath(t, dir), "go", "run", apidiff, "-m", "-w", file, firstPath)
+	return file
 }
 
-// incompatible names all packages with the module path of the release, so that accepted-api.txt also fits a renamed copy.
-func incompatible(t *testing.T, release, today moduleAPI) (changes []string) {
+// firstPath is the module path of the first releases, and the one in accepted-api.txt. .ci/rename leaves it as it is.
+const firstPath = "balsa"
+
+// withFirstPath returns the directory of a module, or of a copy of it, whose path is firstPath. To apidiff, a type with
+// another module path is another type.
+func withFirstPath(t *testing.T, dir string) string {
 	t.Helper()
-	report := mustRun(t, "", "go", "run", apidiff, "-m", "-incompatible", release.file, today.file)
-	for _, line := range lines(strings.ReplaceAll(report, today.path+"/", release.path+"/")) {
+	module := modulePath(t, dir)
+	if module == firstPath {
+		return dir
+	}
+	const sources = `{{range .GoFiles}}{{$.ImportPath}}/{{println .}}{{end}}{{range .EmbedFiles}}{{$.ImportPath}}/{{println .}}{{end}}`
+	rename, files := strings.NewReplacer(`"`+module+"/", `"`+firstPath+"/", "module "+module, "module "+firstPath), fstest.MapFS{}
+	for _, name := range append(lines(mustRun(t, dir, "go", "list", "-buildvcs=false", "-f", sources, "./...")), "go.mod", "go.sum") {
+		name = strings.TrimPrefix(name, module+"/")
+		files[name] = &fstest.MapFile{Data: []byte(rename.Replace(readFile(t, filepath.Join(dir, name))))}
+	}
+	copied := t.TempDir()
+	check(t, os.CopyFS(copied, files))
+	return copied
+}
+
+func incompatible(t *testing.T, before, after string) (changes []string) {
+	t.Helper()
+	for _, line := range lines(mustRun(t, "", "go", "run", apidiff, "-m", "-incompatible", before, after)) {
 		changes = append(changes, strings.TrimPrefix(strings.TrimPrefix(line, "- "), "./"))
 	}
 	return changes
