@@ -61,7 +61,10 @@ func withFirstPath(t *testing.T, dir string) string {
 	if module == firstPath {
 		return dir
 	}
-	const sources = `{{range .GoFiles}}{{$.ImportPath}}/{{println .}}{{end}}{{range .EmbedFiles}}{{$.ImportPath}}/{{println .}}{{end}}`
+	var sources string
+	for _, kind := range []string{"Go", "Cgo", "Embed", "TestGo", "XTestGo"} { // some packages have only tests
+		sources += "{{range ." + kind + "Files}}{{$.ImportPath}}/{{println .}}{{end}}"
+	}
 	rename, files := strings.NewReplacer(`"`+module+"/", `"`+firstPath+"/", "module "+module, "module "+firstPath), fstest.MapFS{}
 	for _, name := range append(lines(mustRun(t, dir, "go", "list", "-buildvcs=false", "-f", sources, "./...")), "go.mod", "go.sum") {
 		name = strings.TrimPrefix(name, module+"/")
