@@ -244,34 +244,39 @@ func (l *lockCommand) acquire(ctx context.Context, c *longLivedClient, key, valu
 		defer cancel()
 	}
 	for opened := false; ; {
+		var held string
 		session, err := c.openSession(ctx, l.ttl)
 		if err == nil {
 			opened = true
 			c.served()
 			var lock *client.Lock
-			if lock, err = l.acquireIn(ctx, waiting, c, session, key, value); err == nil {
+			if lock, held, err = l.acquireIn(ctx, waiting, c, session, key, value); err == nil {
 				return session, lock, nil
 			}
 			_ = c.endSession(session) // if this fails, the session expires
 		}
+		ended := waiting.Err() // read it once, so that the two decisions below agree
+		if held != "" && errors.Is(ended, context.DeadlineExceeded) {
+			return nil, nil, &lockError{fmt.Sprintf("%s; gave up after %v", held, *l.wait), client.ErrConflict}
+		}
 		// With --wait, the user has said how long the cluster may take to start.
-		if !opened && (l.wait == nil || !isStarting(err)) || waiting.Err() != nil || !c.waitsAfter(waiting, err) {
+		if !opened && (l.wait == nil || !isStarting(err)) || ended != nil || !c.waitsAfter(waiting, err) {
 			return nil, nil, err
 		}
 	}
 }
 
 // acquireIn waits for the lock in a session, and tells the user who has it. It tries once even if
-// the time for waiting is over.
-func (l *lockCommand) acquireIn(ctx, waiting context.Context, c *longLivedClient, session *client.Session, key, value []byte) (*client.Lock, error) {
-	lock, err := session.TryLock(ctx, key, value)
+// the time for waiting is over. If another process had the lock, held says which.
+func (l *lockCommand) acquireIn(ctx, waiting context.Context, c *longLivedClient, session *client.Session, key, value []byte) (lock *client.Lock, held string, err error) {
+	lock, err = session.TryLock(ctx, key, value)
 	if !errors.Is(err, client.ErrConflict) {
-		return lock, err
+		return lock, "", err
 	}
-	held := "another process has the lock " + word(key)
+	held = "another process has the lock " + word(key)
 	if holder, err := c.Get(ctx, key); err == nil {
 		if holder.Session == 0 { // no process would ever release it
-			return nil, &lockError{fmt.Sprintf("%s is an ordinary key, not a lock: choose another key, or delete this one with: %s",
+			return nil, "", &lockError{fmt.Sprintf("%s is an ordinary key, not a lock: choose another key, or delete this one with: %s",
 				word(key), l.command("del", string(key))), client.ErrConflict}
 		}
 		held += ": " + string(holder.Value)
@@ -280,10 +285,7 @@ func (l *lockCommand) acquireIn(ctx, waiting context.Context, c *longLivedClient
 		notice(c.notices, "%s; waiting", held)
 		lock, err = session.Lock(waiting, key, value)
 	}
-	if err != nil && errors.Is(waiting.Err(), context.DeadlineExceeded) {
-		return nil, &lockError{fmt.Sprintf("%s; gave up after %v", held, *l.wait), client.ErrConflict}
-	}
-	return lock, err
+	return lock, held, err
 }
 
 // lockError is an error whose text does not name the node that was asked.

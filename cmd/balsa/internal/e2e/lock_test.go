@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"balsa/linearizability_test/level"
 )
@@ -62,6 +63,16 @@ func TestLockCommand(t *testing.T) {
 		if out != "" || code != exitConflict || !strings.Contains(errs, "leaders/web") {
 			t.Errorf("--wait %s: exit code %d, stdout %q, stderr %q; want a conflict", wait, code, out, errs)
 		}
+	}
+	// The request for the lock's queue fails just before --wait expires.
+	late := inFrontOf(t, n, func(_ http.ResponseWriter, r *http.Request) bool {
+		if r.Method == http.MethodDelete { // of the session
+			time.Sleep(300 * time.Millisecond)
+		}
+		return r.URL.Query().Has("limit")
+	})
+	if _, errs, code := late.balsa(t, "", "lock", "leaders/web", "--wait", "300ms", "--endpoints", late.api, "--", "true"); code != exitConflict {
+		t.Errorf("--wait expires after a failed request: exit code %d, stderr %q; want a conflict", code, errs)
 	}
 	waiting := start(t, "lock", "leaders/web", "--", "echo", "started")
 	waiting.printed(t, "10.0.0.5:8080; waiting")
