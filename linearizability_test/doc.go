@@ -3,7 +3,7 @@
 // responses are linearizable. Others run whole nodes in virtual time, where the power can fail on
 // any machine: see package [balsa/linearizability_test/internal/simulation].
 //
-//	go test ./linearizability_test                                about a minute: kills, pauses, partitions, power, snapshots
+//	go test ./linearizability_test                                1 to 3 minutes: kills, pauses, partitions, power, snapshots
 //	go test ./linearizability_test -duration=4s                   also a sample of the other faults, and overload
 //	go test ./linearizability_test -full -v                       under ten minutes: all faults
 //	go test ./linearizability_test -full -v -timeout=0            all tests, also of memory and of planted bugs
