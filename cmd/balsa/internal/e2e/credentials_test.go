@@ -53,7 +53,7 @@ func TestCommandsSurviveNewCredentials(t *testing.T) {
 		return append([]string{"--endpoints", n.api, "--timeout", "1m", "--certs-dir", path("web"), "--client-token-file", path("web/token")}, args...)
 	}
 	c.balsa(alice("put", "k", "first")...)
-	leader := start(t, alice("elect", "leader", "a", "--", "sh", "-c", "echo leading; sleep 1000")...)
+	leader := start(t, alice("elect", "leader", "a", "--", "sh", "-c", "echo leading; exec sleep 1000")...)
 	leader.printed(t, "leading")
 	next := start(t, web("elect", "leader", "b")...)
 	next.printed(t, "waiting")

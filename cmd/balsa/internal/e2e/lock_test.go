@@ -153,7 +153,7 @@ func TestJobThatIsCutShortDoesNotSucceed(t *testing.T) {
 	if out, code := runBalsa(t, "lock", "a", "--endpoints", n.api, "--", "balsa", "del", "a"); code == exitOK {
 		t.Errorf("exit code 0 for a job that has lost its lock at its end: %s", out)
 	}
-	holder := start(t, "lock", "a", "--ttl", "3s", "--endpoints", n.api, "--", "sh", "-c", "trap 'exit 0' TERM; echo ready; sleep 1000 & wait")
+	holder := start(t, "lock", "a", "--ttl", "3s", "--endpoints", n.api, "--", "sh", "-c", "trap 'exit 0' TERM; (echo ready; exec sleep 1000) & wait")
 	holder.printed(t, "ready")
 	n.kill()
 	if code := holder.exitCode(); code != exitConflict || !strings.Contains(holder.out.String(), "cut short") || !strings.Contains(holder.out.String(), n.api) {

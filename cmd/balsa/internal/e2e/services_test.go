@@ -65,7 +65,8 @@ func TestServiceIsUnlistedBeforeItStops(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	n := aloneNode(t)
-	service := start(t, "register", "web", "--address", "a:1", "--endpoints", n.api, "--", "sh", "-c", "trap 'exec balsa get services/web/a:1' TERM; echo ready; sleep 1000 & wait")
+	// The child prints "ready", because one that starts after the signal would miss it.
+	service := start(t, "register", "web", "--address", "a:1", "--endpoints", n.api, "--", "sh", "-c", "trap 'exec balsa get services/web/a:1' TERM; (echo ready; exec sleep 1000) & wait")
 	service.printed(t, "ready")
 	service.signal(syscall.SIGTERM)
 	if code := service.exitCode(); code != exitNotFound {
