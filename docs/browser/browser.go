@@ -124,7 +124,7 @@ func (p *Page) Requested(address string) bool {
 func (p *Page) Do(steps ...chromedp.Action[chromedp.Void]) {
 	p.t.Helper()
 	if err := chromedp.Do(p.limited(), steps...); err != nil {
-		p.Screenshot("failed")
+		p.describeFailure()
 		p.t.Fatalf("using the page: %v", err)
 	}
 }
@@ -134,10 +134,26 @@ func Evaluate[T any](p *Page, expression string) T {
 	p.t.Helper()
 	value, err := chromedp.Run(p.limited(), chromedp.Evaluate[T](expression, chromedp.EvalAwaitPromise))
 	if err != nil {
-		p.Screenshot("failed")
+		p.describeFailure()
 		p.t.Fatalf("evaluating %s: %v", expression, err)
 	}
 	return value
+}
+
+// describeFailure helps to tell a fault of the page from one of the browser. A browser that draws
+// no frames still runs scripts, but it sends no resize events.
+func (p *Page) describeFailure() {
+	p.t.Helper()
+	state, err := chromedp.Run(p.limited(), chromedp.Evaluate[string](`new Promise(resolve => {
+		requestAnimationFrame(() => resolve('draws frames'))
+		setTimeout(resolve, 5000, 'has drawn no frame in 5 s')
+	}).then(frames => location.href + ' is ' + document.visibilityState + ' and ' + frames)`, chromedp.EvalAwaitPromise))
+	if err != nil {
+		p.t.Logf("the page runs no scripts: %v", err)
+		return
+	}
+	p.t.Log(state)
+	p.Screenshot("failed")
 }
 
 // WaitFor waits until a JavaScript expression is true.
