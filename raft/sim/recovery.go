@@ -292,8 +292,13 @@ func (w *world) converged(group []*node) bool {
 
 // checkQuiet checks that no node of a recovered group starts another election.
 func (w *world) checkQuiet(group []*node) {
+	end := w.now + quietBound*w.timeout()
+	// A leader whose disk has just filled up may have begun a transfer, which ends in an election.
+	if leader := agreedLeader(group); leader != nil && leader.core.Status().TransferTo != raft.None {
+		w.until(w.now+w.timeout(), nil)
+	}
 	before := campaigns(group)
-	w.until(w.now+quietBound*w.timeout(), nil)
+	w.until(end, nil)
 	if campaigns(group) > before {
 		w.violated(liveness, "a server started an election in a healthy cluster")
 	}
