@@ -67,11 +67,14 @@ func (r request) repeatable() bool { return !r.writes || r.idempotent || r.idemp
 
 // withJSON returns r with v as its body.
 func (r request) withJSON(v any) request {
-	body, err := jsonv1.Marshal(v)
-	if err != nil {
+	var body bytes.Buffer
+	encoder := jsonv1.NewEncoder(&body)
+	encoder.SetEscapeHTML(false) // it would write each < as six bytes
+	if err := encoder.Encode(v); err != nil {
 		panic(err) // bodies contain only strings, numbers and booleans
 	}
-	r.body, r.contentType = body, "application/json"
+	r.body = bytes.TrimSpace(body.Bytes())
+	r.contentType = "application/json"
 	return r
 }
 

@@ -24,7 +24,7 @@ type lockWrite struct {
 
 func (s *Session) newLockWrite(txn Txn) *lockWrite {
 	r := request{method: http.MethodPost, path: "/api/txn", writes: true, forLeader: true, cluster: s.client.first}
-	return &lockWrite{owner: s, request: r.withJSON(txn.wire())}
+	return &lockWrite{owner: s, request: r.withTxn(txn.wire())}
 }
 
 // send sends the write. After ErrOutcomeUnknown, the next call uses the same idempotency key, and so

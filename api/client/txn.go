@@ -61,7 +61,7 @@ func (c *Client) Txn(ctx context.Context, txn Txn) (TxnResult, error) {
 // SendTxn is like [Client.Txn], for a transaction in the form of the HTTP API. The cluster checks
 // that it is valid; otherwise, the error is ErrRejected.
 func (c *Client) SendTxn(ctx context.Context, txn wire.Txn) (TxnResult, error) {
-	r := request{method: http.MethodPost, path: "/api/txn", writes: true, forLeader: true}.withJSON(txn)
+	r := request{method: http.MethodPost, path: "/api/txn", writes: true, forLeader: true}.withTxn(txn)
 	hasRevision := func(c wire.Condition) bool { return c.Revision != nil && *c.Revision != 0 }
 	hasSession := func(op wire.TxnOperation) bool { return op.Session != 0 }
 	if slices.ContainsFunc(txn.If, hasRevision) || slices.ContainsFunc(txn.Then, hasSession) || slices.ContainsFunc(txn.Else, hasSession) {
@@ -69,6 +69,43 @@ func (c *Client) SendTxn(ctx context.Context, txn wire.Txn) (TxnResult, error) {
 	}
 	result, err := requestJSON(ctx, c, r, func(result wire.TxnResult) bool { return result.Revision != 0 })
 	return TxnResult{Succeeded: result.Succeeded, Revision: result.Revision}, err
+}
+
+// withTxn returns r with a transaction as its body. JSON needs up to six bytes for a control character, so a legal
+// transaction may fit only in Base64.
+func (r request) withTxn(txn wire.Txn) request {
+	if r = r.withJSON(txn); len(r.body) <= wire.MaxTxnBody {
+		return r
+	}
+	txn.If = slices.Clone(txn.If)
+	for i := range txn.If {
+		c := &txn.If[i]
+		moveToBase64(&c.Key, &c.KeyBase64)
+	}
+	txn.Then = inBase64(txn.Then)
+	txn.Else = inBase64(txn.Else)
+	return r.withJSON(txn)
+}
+
+func inBase64(ops []wire.TxnOperation) []wire.TxnOperation {
+	ops = slices.Clone(ops)
+	for i := range ops {
+		op := &ops[i]
+		moveToBase64(&op.Key, &op.KeyBase64)
+		if op.Value != nil && *op.Value != "" && op.ValueBase64 == nil {
+			op.ValueBase64 = []byte(*op.Value)
+			op.Value = nil
+		}
+	}
+	return ops
+}
+
+// moveToBase64 keeps a key that is given in both ways, so that the node still rejects it.
+func moveToBase64(key *string, keyBase64 *[]byte) {
+	if *keyBase64 == nil {
+		*keyBase64 = []byte(*key)
+		*key = ""
+	}
 }
 
 func (txn Txn) wire() wire.Txn {

@@ -1,7 +1,9 @@
 package client_test
 
 import (
+	"bytes"
 	"errors"
+	"fmt"
 	"testing"
 
 	"balsa/api/client"
@@ -35,6 +37,26 @@ func TestTxn(t *testing.T) {
 	}
 	if _, err := c.Get(t.Context(), text); !errors.Is(err, client.ErrNotFound) {
 		t.Errorf("the deleted key: %v", err)
+	}
+}
+
+func TestLargestTxnFitsWhateverItsValuesContain(t *testing.T) {
+	store := apitest.NewStore(t)
+	store.RaiseVersion(t)
+	c := newClient(t, startNode(t, store, &apitest.Cluster{}).URL)
+	for _, character := range []string{"<", "\x00"} {
+		value := bytes.Repeat([]byte(character), 1<<20-100)
+		txn := client.Txn{If: []client.Condition{{Key: []byte("missing")}}}
+		for i := range 4 {
+			txn.Then = append(txn.Then, client.PutOp(fmt.Append(nil, i), value))
+		}
+		txn.Then = append(txn.Then, client.PutOp([]byte("empty"), nil), client.DeleteOp([]byte("missing")))
+		if _, err := c.Txn(t.Context(), txn); err != nil {
+			t.Fatalf("%q: %v", character, err)
+		}
+		if item, err := c.Get(t.Context(), []byte("3")); err != nil || !bytes.Equal(item.Value, value) {
+			t.Errorf("%q: another value of %d bytes was stored; error %v", character, len(item.Value), err)
+		}
 	}
 }
 
