@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"balsa/api/client"
@@ -47,6 +48,42 @@ func TestCauseOfContextDoesNotContradictOutcome(t *testing.T) {
 			store.Close()
 			server.Close()
 		}
+	}
+}
+
+// endsWhenCancelled is a transport whose responses end regularly when the request is cancelled. Over TLS, the node can
+// send that end between the client's close_notify and the closing of the socket.
+type endsWhenCancelled struct{}
+
+func (endsWhenCancelled) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Path == "/api/cluster" { // a backup first asks who leads
+		return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, nil
+	}
+	body, node := io.Pipe()
+	context.AfterFunc(r.Context(), func() { node.Close() })
+	return &http.Response{StatusCode: http.StatusOK, Body: body}, nil
+}
+
+func TestStreamThatEndsAtDeadlineMatchesIt(t *testing.T) {
+	for name, stream := range map[string]func(context.Context, *client.Client) error{
+		"watch": func(ctx context.Context, c *client.Client) (err error) {
+			for _, err = range c.Watch(ctx, nil, 0) {
+			}
+			return err
+		},
+		"backup": func(ctx context.Context, c *client.Client) error {
+			return c.Backup(ctx, func(r io.Reader) error { return errorOf(io.Copy(io.Discard, r)) })
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := openClient(t, client.Config{Addresses: []string{"127.0.0.1:1"}})
+			c.SetTransport(endsWhenCancelled{})
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			if err := stream(ctx, c); !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("%s: %v", name, err)
+			}
+		})
 	}
 }
 

@@ -270,7 +270,7 @@ func (c *Client) exchange(ctx context.Context, at int, r request, conn *connecti
 	case len(got.body) > maxAnswer:
 		return nil, got.malformed(fmt.Errorf("it is longer than %d bytes", maxAnswer))
 	case err != nil:
-		return nil, transportError(r, base, conn.established.Load(), incomplete{err})
+		return nil, transportError(r, base, conn.established.Load(), incomplete{cause(ctx, err)})
 	}
 	if response.StatusCode != http.StatusOK && response.StatusCode != http.StatusAccepted {
 		return nil, responseError(r, base, got.problem())

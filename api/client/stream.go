@@ -64,7 +64,8 @@ func (s *stream) Read(p []byte) (int, error) {
 	s.silent.Reset(s.limit)
 	defer s.silent.Stop()
 	n, err := s.reader.Read(p[:min(len(p), maxRead)])
-	if err != nil && err != io.EOF {
+	// Over TLS, the node learns of a cancellation before the connection is closed, and may still end its response.
+	if err != nil && (err != io.EOF || s.ctx.Err() != nil) {
 		err = cause(s.ctx, err)
 		s.failed = incomplete{err}
 	}

@@ -141,8 +141,11 @@ func (w *watch) run(ctx context.Context) error {
 			return nil
 		case c.isClosed():
 			return closedError(failed)
-		case ctx.Err() != nil, !failed.retryable && failed.Kind != ErrCompacted:
-			return failed.endedBy(ctx)
+		case ctx.Err() != nil:
+			failed.ended = ctx.Err() // even after a deadline, which is the ordinary end of a watch
+			return failed
+		case !failed.retryable && failed.Kind != ErrCompacted:
+			return failed
 		case served:
 			// Every node gets another chance, also this one: the connection may have ended
 			// only because this process was busy or suspended.
