@@ -64,6 +64,17 @@ func isServed(err *Error) bool {
 	return err == nil || err.Kind != ErrUnavailable && err.Kind != ErrOutcomeUnknown
 }
 
+// isFromProxy reports whether err is a response that does not come from a node. A gateway without a backend may
+// answer 404, for example.
+func isFromProxy(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	if !ok || e.Problem == nil {
+		return false
+	}
+	_, known := wire.LookupProblem(e.Problem.Type)
+	return !known
+}
+
 // incomplete is the cause of an [Error] if a node has sent only a part of its response.
 type incomplete struct{ err error }
 

@@ -78,7 +78,7 @@ func (s *Session) mayOwn(key []byte) bool {
 		if err == nil || errors.Is(err, ErrNotFound) {
 			may = item.Session == s.id
 		}
-		return !errors.Is(err, ErrUnavailable)
+		return !errors.Is(err, ErrUnavailable) && !isFromProxy(err)
 	})
 	return may
 }

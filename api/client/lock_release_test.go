@@ -30,6 +30,7 @@ const (
 	responseLost txnFault = "response lost"
 	requestLate  txnFault = "request late" // it arrives after 30 s
 	forgotten    txnFault = "forgotten"
+	noBackend    txnFault = "no backend" // a gateway answers all requests with 404
 )
 
 // faultyLocks is a node in virtual time, with a client and a session.
@@ -39,6 +40,8 @@ type faultyLocks struct {
 	s     *client.Session
 	fault atomic.Value
 	txns  atomic.Int64
+	// readsFail makes a gateway answer reads with 404.
+	readsFail atomic.Bool
 }
 
 func withFaultyLocks(t *testing.T, name string, config client.Config, test func(*faultyLocks)) {
@@ -49,6 +52,10 @@ func withFaultyLocks(t *testing.T, name string, config client.Config, test func(
 			f, serve := &faultyLocks{T: t}, serveStore(store)
 			f.fault.Store(noFault)
 			f.c = pipedClient(t, config, func(w http.ResponseWriter, r *http.Request) {
+				if f.fault.Load() == noBackend || f.readsFail.Load() && r.Method == http.MethodGet {
+					http.NotFound(w, r)
+					return
+				}
 				if r.URL.Path != "/api/txn" {
 					serve(w, r)
 					return
@@ -97,7 +104,7 @@ func (f *faultyLocks) healAndExpect(keys int) {
 
 // rejectForAWhile rejects retries in ways that reveal nothing about the first attempt.
 func (f *faultyLocks) rejectForAWhile() {
-	for _, fault := range []txnFault{noLeader, disksFull} {
+	for _, fault := range []txnFault{noLeader, disksFull, noBackend} {
 		f.fault.Store(fault)
 		time.Sleep(21 * time.Second)
 	}
@@ -215,8 +222,10 @@ func TestForgottenOutcomeEndsSessionOnlyIfItHasKey(t *testing.T) {
 		if _, err := f.c.Delete(f.Context(), lockKey); err != nil {
 			f.Fatal(err)
 		}
+		f.readsFail.Store(true)
 		f.fault.Store(forgotten)
 		time.Sleep(time.Minute)
+		f.readsFail.Store(false)
 		f.healAndExpect(0)
 	})
 	withFaultyLocks(t, "has the key", client.Config{}, func(f *faultyLocks) {

@@ -55,7 +55,8 @@ func (w *lockWrite) sendInSession(ctx context.Context) (*answer, *session, error
 	c := w.owner.client
 	if w.unanswered != nil {
 		answer, err := c.send(ctx, w.request.asLatestOf(w.unanswered))
-		if e, ok := errors.AsType[*Error](err); ok && (e.Kind == ErrUnavailable || e.Kind == ErrNoRoom || e.Kind == ErrUnauthenticated) {
+		e, ok := errors.AsType[*Error](err)
+		if ok && (e.Kind == ErrUnavailable || e.Kind == ErrNoRoom || e.Kind == ErrUnauthenticated || isFromProxy(e)) {
 			err = e.afterLostAttempt() // a later copy may still get the response
 		}
 		return answer, w.unanswered, err
