@@ -68,6 +68,8 @@ type operationResult struct {
 	// own. If next is set, the operation also takes the place of a batch: call
 	// [Client.begin] for it.
 	alone, next bool
+	// batchRejected means that the whole batch was rejected.
+	batchRejected bool
 }
 
 // batch is a request with several operations.
@@ -115,6 +117,10 @@ func (c *Client) attemptTogether(ctx context.Context, at int, r request) (*answe
 		}
 		if result.answer, result.err = c.attemptOn(ctx, at, r, conn); isServed(result.err) {
 			q.served.mark()
+		}
+		// A gateway without a backend rejects single operations, too. That must not end batching for good.
+		if result.batchRejected && (result.err == nil || isServed(result.err) && !isFromProxy(result.err)) {
+			n.withoutBatches.Store(true)
 		}
 		q.leaveWith(result.err)
 	}
@@ -337,31 +343,37 @@ func (c *Client) sendBatch(at int, q *queue, b *batch) (served bool) {
 	defer b.cancel()
 	ctx, cancel := c.untilClosed(b.ctx)
 	defer cancel(nil)
-	answer, err := c.exchange(ctx, at, b.request, b.conn)
-	q.leaveWith(err)
-	var results []wire.BatchResult
-	if err == nil {
-		results, err = decodeResults(answer, b.operations)
-	}
-	if err != nil && err.Kind != ErrOutcomeUnknown && err.Kind != ErrUnavailable && err.Kind != ErrOtherCluster {
-		// An older version, or a proxy that does not let batches through. Nothing was
-		// executed.
-		c.nodes[at].withoutBatches.Store(true)
-	}
+	results := c.withSecondCopy(ctx, b.request, b.conn, func(ctx context.Context, conn *connection) []operationResult {
+		return c.exchangeBatch(ctx, at, q, b, conn)
+	})
 	for i, o := range b.operations {
-		if err != nil {
-			o.result <- o.failed(err)
-			continue
-		}
-		result := o.resultOf(answer, &results[i])
-		c.reconnectAfter(result.err, b.conn, b.conn.began)
-		if !served && isServed(result.err) {
+		if !served && !results[i].batchRejected && isServed(results[i].err) {
 			served = true
 			q.served.mark() // before delivering the result, because its receiver reads the credit at once
 		}
-		o.result <- result
+		o.result <- results[i]
 	}
 	return served
+}
+
+// exchangeBatch sends a batch once, and returns the results of its operations.
+func (c *Client) exchangeBatch(ctx context.Context, at int, q *queue, b *batch, conn *connection) []operationResult {
+	answer, err := c.exchange(ctx, at, b.request, conn)
+	q.leaveWith(err)
+	var decoded []wire.BatchResult
+	if err == nil {
+		decoded, err = decodeResults(answer, b.operations)
+	}
+	results := make([]operationResult, len(b.operations))
+	for i, o := range b.operations {
+		if err != nil {
+			results[i] = o.failed(err)
+			continue
+		}
+		results[i] = o.resultOf(answer, &decoded[i])
+		c.reconnectAfter(results[i].err, conn, conn.began)
+	}
+	return results
 }
 
 // decodeResults returns one valid result for each operation.
@@ -390,7 +402,8 @@ func (o *operation) failed(err *Error) operationResult {
 		own.retryable = err.retryable || err.Kind == ErrOutcomeUnknown && o.request.repeatable()
 		return operationResult{err: &own}
 	}
-	return operationResult{alone: true}
+	// An older version, or a proxy that does not let batches through. Nothing was executed.
+	return operationResult{alone: true, batchRejected: true}
 }
 
 // resultOf converts the result of an operation.

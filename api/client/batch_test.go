@@ -28,6 +28,7 @@ type batchNode struct {
 	client           *Client
 	entered, release chan struct{}
 	requests         sync.Map // path without the key: *atomic.Int64
+	noBackend        atomic.Bool
 }
 
 // startBatchNode starts a node with the given store. Each batch goes through handleBatch, if it
@@ -41,6 +42,9 @@ func startBatchNode(t *testing.T, store *apitest.Store, handleBatch func(w http.
 		count, _ := n.requests.LoadOrStore(path, new(atomic.Int64))
 		count.(*atomic.Int64).Add(1)
 		switch {
+		case n.noBackend.Load():
+			http.NotFound(w, r)
+			return
 		case r.URL.Path == "/api/kv/first":
 			n.entered <- struct{}{}
 			<-n.release
@@ -196,6 +200,22 @@ func TestNodeWithoutBatchesGetsSingleRequests(t *testing.T) {
 		if !n.client.nodes[0].withoutBatches.Load() {
 			t.Errorf("status %d: the client would send another batch", status)
 		}
+	}
+}
+
+func TestGatewayWithoutBackendDoesNotEndBatches(t *testing.T) {
+	var n *batchNode
+	n = startBatchNode(t, apitest.NewStore(t), func(w http.ResponseWriter, r *http.Request, _ http.Handler) {
+		n.noBackend.Store(true)
+		http.NotFound(w, r)
+	})
+	get := func() {
+		if _, err := n.client.Get(t.Context(), []byte("k")); !errors.Is(err, ErrRejected) {
+			t.Errorf("%v, want ErrRejected", err)
+		}
+	}
+	if n.together(t, false, get, get); n.client.nodes[0].withoutBatches.Load() {
+		t.Error("the client would send no more batches")
 	}
 }
 

@@ -61,8 +61,11 @@
 // If a node is silent for 400 ms and another one leads, the client repeats the operation there.
 // It does not repeat an operation only because the leader is slow, until half of the time is up.
 //
-// An address may be that of a load balancer. If a node behind it cannot serve or does not respond, the
-// client continues on new connections.
+// An address may be that of a load balancer. If a node behind it cannot serve, the client continues on
+// new connections. But with only one address, the client cannot ask who leads, so a frozen node costs
+// each operation half of its time limit, which is 5 s by default. The client then sends one more copy on
+// a new connection, while the first continues. There is no such copy of a request of 64 KiB or more, or
+// of a write without a session, so those time out. If you can, give the client the addresses of all nodes.
 //
 // # Proxies
 //

@@ -109,8 +109,10 @@ func TestOperationsLeaveNodeBehindBalancer(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b, c := startBalancer(t)
 				b.fail(neverAnswer)
-				_ = operation(t.Context(), c) // with one address, an attempt may take all the time
-				b.dials.Store(0)
+				if name == "watch" {
+					_ = operation(t.Context(), c) // it gets no second copy
+					b.dials.Store(0)
+				}
 				if err := operation(t.Context(), c); err != nil {
 					t.Errorf("with a frozen node: %v", err)
 				}

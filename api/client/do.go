@@ -213,7 +213,11 @@ func (c *Client) attemptOn(ctx context.Context, at int, r request, conn *connect
 	ctx, cancel := c.untilClosed(ctx)
 	defer cancel(nil)
 	r.deadline = c.attemptDeadline(r)
-	return c.exchange(ctx, at, r, conn)
+	result := c.withSecondCopy(ctx, r, conn, func(ctx context.Context, conn *connection) []operationResult {
+		answer, err := c.exchange(ctx, at, r, conn)
+		return []operationResult{{answer: answer, err: err}}
+	})[0]
+	return result.answer, result.err
 }
 
 // exchange sends r once, and reads the response until r's deadline. It fills in conn before it sends

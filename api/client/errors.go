@@ -151,12 +151,16 @@ func (e *Error) causeContradictsKind() bool {
 	return slices.ContainsFunc(others, func(kind error) bool { return errors.Is(e.Cause, kind) })
 }
 
+// isResult reports whether e is the result of the operation itself. In a session, every copy of a write gets
+// the same one. Any other rejection applies only to one copy.
+func (e *Error) isResult() bool {
+	return e.Kind == ErrNotFound || e.Kind == ErrConflict || e.Kind == ErrSessionEnded
+}
+
 // afterLostAttempt returns the error of the operation if an earlier copy of the request
-// got no response and this one failed with e. ErrNotFound, ErrConflict and ErrSessionEnded are
-// results of the write itself, and in a session every copy gets the same one. Any other
-// rejection applies only to this copy: the earlier one may have taken effect.
+// got no response, so that it may have taken effect, and this one failed with e.
 func (e *Error) afterLostAttempt() *Error {
-	if e.Kind == ErrNotFound || e.Kind == ErrConflict || e.Kind == ErrSessionEnded {
+	if e.isResult() {
 		return e
 	}
 	unknown := *e

@@ -76,8 +76,8 @@ func (n *network) start(t *testing.T) *client.Client {
 		n.config.Addresses = append(n.config.Addresses, fmt.Sprintf("127.0.0.1:%d", i+1))
 	}
 	c := openClient(t, n.config)
-	c.SetDial(t, func(ctx context.Context, _, address string) (net.Conn, error) {
-		n.dials.Add(1)
+	c.SetDial(t, func(_ context.Context, _, address string) (net.Conn, error) {
+		number := n.dials.Add(1)
 		time.Sleep(n.roundTrip)
 		if address == n.silent {
 			time.Sleep(30 * time.Second)
@@ -85,11 +85,19 @@ func (n *network) start(t *testing.T) *client.Client {
 		if address == n.refused || address == n.silent {
 			return nil, syscall.ECONNREFUSED
 		}
-		conn, err := listener.Dial(ctx, "", "")
-		return slowConn{conn, n.perByte}, err
+		conn, server := net.Pipe()
+		return slowConn{conn, n.perByte}, listener.Offer(numberedConn{server, int(number)})
 	})
 	return c
 }
+
+// numberedConn has the number of its dial as the client's port, so that handlers can tell connections apart.
+type numberedConn struct {
+	net.Conn
+	number int
+}
+
+func (c numberedConn) RemoteAddr() net.Addr { return &net.TCPAddr{Port: c.number} }
 
 type slowConn struct {
 	net.Conn
