@@ -34,15 +34,18 @@ func (c *connection) openForMany(cmd *cobra.Command) (*client.Client, error) {
 	return c.open(cmd)
 }
 
-// writeMany carries out one operation for each item, and prints how many keys were written or
-// deleted. If there are several items with the same key, the last one is written last.
-func (k *keyCommand) writeMany(cmd *cobra.Command, c *client.Client, items iter.Seq2[client.Item, error], what string, op func(client.Item) client.Op) error {
-	w := bulkWriter{client: c}
+// writeMany carries out the operations that fill adds to the writer, and prints how many keys were
+// written or deleted.
+func (k *keyCommand) writeMany(cmd *cobra.Command, c *client.Client, what string, fill func(*bulkWriter) error) error {
+	w := &bulkWriter{
+		client: c,
+		batch:  map[string]client.Op{},
+	}
 	stop := startProgress(cmd, func() string { return fmt.Sprintf("keys %s: %d", what, w.written.Load()) })
-	err := inBatches(items, op, func(batch map[string]client.Op) error { return w.write(cmd.Context(), batch) })
+	err := fill(w)
 	stop()
 	if err != nil {
-		return k.connection.withAdvice(fmt.Errorf("stopped after %s: %w", english.Count(int(w.written.Load()), "key"), err))
+		return k.connection.withAdvice(fmt.Errorf("stopped after %s: %w", w.count(), err))
 	}
 	if k.output == outputJSON {
 		return printJSON(cmd.OutOrStdout(), map[string]int64{what: w.written.Load()})
@@ -61,38 +64,116 @@ func (k *keyCommand) deletePrefix(cmd *cobra.Command, prefix string) error {
 		return err
 	}
 	defer c.Close()
-	keys := c.All(cmd.Context(), []byte(prefix), client.ListOptions{KeysOnly: true, Limit: pageKeys})
-	return k.writeMany(cmd, c, keys, "deleted", func(item client.Item) client.Op { return client.DeleteOp(item.Key) })
-}
-
-// inBatches groups the operations for all items into batches by their keys. A later item with the
-// same key replaces an earlier one of the same batch. A very large item has a batch of its own.
-func inBatches(items iter.Seq2[client.Item, error], op func(client.Item) client.Op, write func(map[string]client.Op) error) error {
-	batch, size := map[string]client.Op{}, 0
-	for item, err := range items {
-		if err != nil {
-			return errors.Join(write(batch), err)
-		}
-		length := len(item.Key) + len(item.Value)
-		if len(batch) == batchKeys || size+length > batchBytes {
-			if err := write(batch); err != nil {
-				return err
-			}
-			clear(batch)
-			size = 0
-		}
-		batch[string(item.Key)] = op(item)
-		size += length
-	}
-	return write(batch)
+	return k.writeMany(cmd, c, "deleted", func(w *bulkWriter) error {
+		return w.deleteAll(cmd.Context(), []byte(prefix))
+	})
 }
 
 // bulkWriter writes batches of keys.
 type bulkWriter struct {
-	client  *client.Client
+	client *client.Client
+	// batch contains the operations that have not been sent yet, by their keys.
+	batch map[string]client.Op
+	// size is the number of bytes that have been added to batch.
+	size    int
 	written atomic.Int64
+	// unknown counts the keys that may or may not have been written.
+	unknown atomic.Int64
 	// single is set after the cluster has rejected a transaction.
 	single bool
+}
+
+// putAll writes all items. If several have the same key, the last one is written last.
+func (w *bulkWriter) putAll(ctx context.Context, items iter.Seq2[client.Item, error]) error {
+	for item, err := range items {
+		if err != nil {
+			return errors.Join(w.flush(ctx), err)
+		}
+		if err := w.add(ctx, client.PutOp(item.Key, item.Value)); err != nil {
+			return err
+		}
+	}
+	return w.flush(ctx)
+}
+
+// deleteAll deletes the keys with a prefix, all at once if they fit into a batch. Otherwise, each
+// page of the list ends a batch. Nodes read every value that they delete while other writes wait,
+// and a page covers at most 4 MiB of values, even though it omits them.
+func (w *bulkWriter) deleteAll(ctx context.Context, prefix []byte) error {
+	options := client.ListOptions{
+		KeysOnly: true,
+		Limit:    pageKeys,
+	}
+	var pending [][]client.Item
+	for listed := 0; ; {
+		page, err := w.client.List(ctx, prefix, options)
+		if err != nil {
+			return err
+		}
+		pending = append(pending, page.Items)
+		if listed += len(page.Items); listed > batchKeys {
+			for _, items := range pending {
+				if err := w.deleteItems(ctx, items); err != nil {
+					return err
+				}
+			}
+			pending = nil
+		}
+		if !page.More {
+			return w.deleteItems(ctx, slices.Concat(pending...))
+		}
+		options.After = page.Items[len(page.Items)-1].Key
+	}
+}
+
+func (w *bulkWriter) deleteItems(ctx context.Context, items []client.Item) error {
+	for _, item := range items {
+		if err := w.add(ctx, client.DeleteOp(item.Key)); err != nil {
+			return err
+		}
+	}
+	return w.flush(ctx)
+}
+
+// add puts op into the batch, in place of an earlier operation with the same key. If op does not
+// fit, add writes the batch first, so a very large operation has a batch of its own.
+func (w *bulkWriter) add(ctx context.Context, op client.Op) error {
+	length := len(op.Key) + len(op.Value)
+	if len(w.batch) == batchKeys || w.size+length > batchBytes {
+		if err := w.flush(ctx); err != nil {
+			return err
+		}
+	}
+	w.batch[string(op.Key)] = op
+	w.size += length
+	return nil
+}
+
+// flush writes the batch, and begins a new one.
+func (w *bulkWriter) flush(ctx context.Context) error {
+	err := w.write(ctx, w.batch)
+	clear(w.batch)
+	w.size = 0
+	return err
+}
+
+// record counts the keys of a write that has returned err.
+func (w *bulkWriter) record(keys int, err error) {
+	switch {
+	case err == nil:
+		w.written.Add(int64(keys))
+	case errors.Is(err, client.ErrOutcomeUnknown):
+		w.unknown.Add(int64(keys))
+	}
+}
+
+// count returns the number of written keys as text, or a range if some outcomes are unknown.
+func (w *bulkWriter) count() string {
+	written := w.written.Load()
+	if unknown := w.unknown.Load(); unknown > 0 {
+		return fmt.Sprintf("%d to %d keys", written, written+unknown)
+	}
+	return english.Count(int(written), "key")
 }
 
 // write carries out all operations, in one transaction if possible. If the cluster rejects that,
@@ -106,9 +187,7 @@ func (w *bulkWriter) write(ctx context.Context, batch map[string]client.Op) erro
 	if w.single = isRejected(err); w.single {
 		return w.writeSingly(ctx, batch)
 	}
-	if err == nil {
-		w.written.Add(int64(len(batch)))
-	}
+	w.record(len(batch), err)
 	return err
 }
 
@@ -150,8 +229,6 @@ func (w *bulkWriter) writeOne(ctx context.Context, op client.Op) (err error) {
 	if errors.Is(err, client.ErrNotFound) {
 		err = nil // another client has deleted it
 	}
-	if err == nil {
-		w.written.Add(1)
-	}
+	w.record(1, err)
 	return err
 }

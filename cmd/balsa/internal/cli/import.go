@@ -80,7 +80,9 @@ If the cluster fails meanwhile, some keys have been written. Run the command aga
 			if _, err := in.Seek(0, io.SeekStart); err != nil {
 				return err
 			}
-			return k.writeMany(cmd, c, itemsIn(in, options), "written", func(item client.Item) client.Op { return client.PutOp(item.Key, item.Value) })
+			return k.writeMany(cmd, c, "written", func(w *bulkWriter) error {
+				return w.putAll(cmd.Context(), itemsIn(in, options))
+			})
 		},
 	}
 	k.addFlags(cmd)
