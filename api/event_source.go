@@ -24,8 +24,10 @@ func reconnects(r *http.Request) bool {
 	return r.Header.Get("Last-Event-ID") != "" && strings.Contains(r.Header.Get("Accept"), eventStream)
 }
 
-// An ID without data is no event, so the page still sees only revisions as the IDs of its events.
-const idFormat = "id: %s\n\n"
+// idEvent is the format of an event that only sets the ID for the next connection. It is a separate event
+// with its own name, so that a page's changes and marks keep their revision as lastEventId. It needs data,
+// because Firefox otherwise ignores the ID, and WebKit applies it only when another event follows.
+const idEvent = "event: id\nid: %s\ndata: %s\n\n"
 
 // finalID is an ID that all nodes refuse. It closes an EventSource that would otherwise ask again
 // forever, and whose page may wait for it to close.
@@ -34,14 +36,14 @@ const finalID = "ended"
 // writeFinalID closes an EventSource after a problem that lasts.
 func (response *watchResponse) writeFinalID(events *bytes.Buffer, status int) {
 	if response.eventSource && (status == http.StatusGone || status == http.StatusMisdirectedRequest) {
-		fmt.Fprintf(events, idFormat, finalID)
+		fmt.Fprintf(events, idEvent, finalID, "{}")
 	}
 }
 
 // writeClusterID makes an EventSource name its cluster when it reconnects.
 func (response *watchResponse) writeClusterID(events *bytes.Buffer, revision uint64) {
 	if cluster := response.clusterID(); response.eventSource && cluster != "" && response.allNodesKnowClusterIDs() {
-		fmt.Fprintf(events, idFormat, fmt.Sprintf("%d@%s", revision, cluster))
+		fmt.Fprintf(events, idEvent, fmt.Sprintf("%d@%s", revision, cluster), fmt.Sprintf(`{"revision":%d}`, revision))
 	}
 }
 

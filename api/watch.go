@@ -72,8 +72,9 @@ func (h *handler) registerWatch(api huma.API) {
 			"If the node no longer has these changes, it responds with 410. Try the other nodes, then read the keys again.\n\n" +
 			"An `EventSource` gives up after any status but 200. So it gets the problem of a valid request as the event `end`, " +
 			"and so does every request with `Last-Event-ID` and `Accept: text/event-stream`. " +
-			"Only an `EventSource`, which also sends `Cache-Control: no-cache` and `Pragma: no-cache`, gets IDs between the events: " +
-			"`REVISION@CLUSTER`, which it sends back when it reconnects, and after 410 and 421 one that closes it.",
+			"Only an `EventSource`, which also sends `Cache-Control: no-cache` and `Pragma: no-cache`, " +
+			"gets events with the name `id`, which a page can ignore. They set the ID that the browser " +
+			"sends back when it reconnects: `REVISION@CLUSTER`, or after 410 and 421 an ID that closes it.",
 		Parameters: []*huma.Param{{Name: "Last-Event-ID", In: "header", Schema: optional[uint64]{}.Schema(api.OpenAPI().Components.Schemas),
 			Description: "The same as after, which it overrides. Browsers send it when they reconnect."}},
 		Responses: problemResponses(api, wire.InvalidRequest, wire.Compacted, wire.OtherCluster, wire.Busy, wire.NoQuorum, wire.NotAMember, wire.NotReady, wire.RevisionNotReached, wire.Stopping),

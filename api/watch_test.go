@@ -281,8 +281,8 @@ func (n *watched) wantFinalEnd(problem, query string, headers ...string) {
 	if got := stream.next(); !strings.HasPrefix(got, "event: end\n") || !strings.Contains(got, problem) {
 		n.t.Fatalf("got the event\n%s\nwant the end, with %s", got, problem)
 	}
-	id := strings.TrimPrefix(stream.next(), "id: ")
-	wantProblem(n.t, n.reply(query, eventSource("Last-Event-ID", id)...), wire.InvalidRequest)
+	stream.want("event: id\nid: ended\ndata: {}")
+	wantProblem(n.t, n.reply(query, eventSource("Last-Event-ID", "ended")...), wire.InvalidRequest)
 }
 
 // After any status but 200, an EventSource gives up, and its page does not learn why.
@@ -326,12 +326,15 @@ func TestWatchStaysInItsCluster(t *testing.T) {
 		stream.want(mark(1))
 		n.store.RaiseVersion(t)
 		stream.want(mark(3))
-		stream.want("id: 3@new")
+		stream.want("event: id\nid: 3@new\n" + `data: {"revision":3}`) // Firefox ignores an ID without data
+		n.put("b", "1")
+		stream.want("id: 4\n" + `data: {"revision":4,"changes":[{"key":"b","value":"1"}]}`)
+		stream.want("event: id\nid: 4@new\n" + `data: {"revision":4}`)
 		n.wantFinalEnd(wire.OtherCluster, "", "Last-Event-ID", "1@old")
 		wantProblem(t, n.reply("?after=1&cluster=old"), wire.OtherCluster)
 		wantProblem(t, n.reply("?after=1&cluster="), wire.InvalidRequest)
 		wantProblem(t, n.reply("?after=1&wait=1s", wire.HeaderCluster, "old"), wire.OtherCluster)
-		wantBody(t, n.reply("?after=1&wait=0s&cluster=new"), 200, `{"revision":3,"changes":[]}`)
+		wantBody(t, n.reply("?after=4&wait=0s&cluster=new"), 200, `{"revision":4,"changes":[]}`)
 	})
 }
 
