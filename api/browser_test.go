@@ -3,20 +3,17 @@ package api_test
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"balsa/api"
 	"balsa/api/internal/apitest"
 	"balsa/api/wire"
 	"balsa/docs/browser"
-	"balsa/kv"
 	"balsa/linearizability_test/level"
 
 	"github.com/chromedp/chromedp"
@@ -201,20 +198,13 @@ func TestTokenInBrowser(t *testing.T) {
 // A new cluster replaces the old one at the same address, and stores a different value at the same revision.
 func TestBrowserKeepsNoValueOfEarlierCluster(t *testing.T) {
 	level.CI(t)
-	var current atomic.Pointer[http.Handler]
-	newCluster := func(value string) {
-		store := apitest.NewStore(t)
-		if _, err := store.InSession(kv.RequestID{}).Put(t.Context(), []byte("k"), []byte(value)); err != nil {
-			t.Fatal(err)
-		}
-		current.Store(new(api.New(api.Config{Store: apitest.Always(store), Cluster: &apitest.Cluster{}})))
-	}
-	newCluster("")
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { (*current.Load()).ServeHTTP(w, r) }))
-	t.Cleanup(server.Close)
-	page := browser.Open(t, server.URL+"/healthz")
+	node, _ := newNodeOf(t, "empty")
+	g := startGateway(t, node)
+	page := browser.Open(t, g.URL+"/healthz")
 	for _, value := range []string{"first", "second"} {
-		newCluster(value)
+		node, put := newNodeOf(t, value)
+		put("k", value)
+		g.use(node)
 		for _, path := range []string{"/api/kv/k", "/api/read/k", "/api/consistent_read/k", "/api/kv?prefix=k"} {
 			for _, mode := range []string{"force-cache", "default"} { // the back button acts like force-cache
 				got := browser.Evaluate[string](page, fmt.Sprintf("fetch(%q, {cache: %q}).then(r => r.text())", path, mode))

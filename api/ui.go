@@ -36,6 +36,14 @@ const beforeRequest = `request => {
 	return request
 }`
 
+// afterResponse is a JavaScript function that labels a proxy's error. The page would otherwise show
+// it above the meaning that its status has for a node, such as a missing key.
+const afterResponse = `response => {
+	if (!response.headers["balsa-node"])
+		response.statusText = "this response comes from a proxy, not from a node; a write may still have happened";
+	return response
+}`
+
 // textFirst is a Swagger UI plugin that makes text the first, and so the preselected, media type of
 // a value, because bytes can only be uploaded and downloaded as files. It changes only the page's
 // copy of the document: code generators also choose the first type, and need the bytes.
@@ -66,6 +74,7 @@ func mountUI(routes fileRoutes) {
 			"operationsSorter":         byLifeCycle,
 			"plugins":                  "[SwaggerUIBundle.plugins.DownloadUrl, " + textFirst + "]",
 			"requestInterceptor":       beforeRequest,
+			"responseInterceptor":      afterResponse,
 			"showMutatedRequest":       "false", // there is none after an error of beforeRequest
 		},
 	})

@@ -3,6 +3,7 @@
 
 import {pauseData} from './data.js'
 import {describe, diagram} from './diagram.js'
+import {ProxyError, requireNode} from './reader.js'
 import {escape} from './svg.js'
 
 const interval = 1000, timeout = 5000
@@ -20,6 +21,7 @@ async function load() {
   try {
     const headers = token ? {Authorization: 'Bearer ' + token} : {}
     const response = await fetch('api/view', {headers, signal: AbortSignal.timeout(timeout), cache: 'no-store'})
+    requireNode(response)
     const body = await response.json()
     if (response.status === 401 || response.status === 403) return askForToken(token || response.status === 403 ? body.detail : '')
     if (!response.ok) throw new Error(body.detail ?? response.statusText)
@@ -27,7 +29,8 @@ async function load() {
     arrived = Date.now()
     error = ''
   } catch (e) {
-    error = e instanceof TypeError || e.name === 'TimeoutError' ? 'does not answer' : e.message
+    if (e instanceof ProxyError) error = 'does not answer: ' + e.message
+    else error = e instanceof TypeError || e.name === 'TimeoutError' ? 'does not answer' : e.message
   }
 }
 

@@ -3,7 +3,7 @@
 
 import {beginning, percentDecode, percentEncode, quote, runs, unquote} from './bytes.js'
 import {Follower, previewBytes} from './follower.js'
-import {maxValue, Problem} from './reader.js'
+import {maxValue, Problem, ProxyError} from './reader.js'
 import {internal, sizeText, tables} from './tables.js'
 
 /** @import {Bytes} from './bytes.js' */
@@ -85,7 +85,7 @@ function status({error, live, page, confirmed}) {
   if (live) return 'Live.'
   const age = page ? ` What you see is from ${confirmed.toLocaleTimeString('en-GB')}.` : ''
   if (!error) return paused ? 'Paused.' + age : 'Reading …'
-  const reason = error instanceof Problem ? error.message : 'this node does not answer'
+  const reason = error instanceof Problem || error instanceof ProxyError ? error.message : 'this node does not answer'
   return `${page ? 'Not live' : `Cannot read the ${view}`}: ${reason}.${age}`
 }
 

@@ -32,6 +32,14 @@ export class Problem extends Error {
   }
 }
 
+/** ProxyError is a response that does not come from a node. Its status means nothing about keys or rights. */
+export class ProxyError extends Error {}
+
+/** @param {Response} response */
+export function requireNode({headers, status}) {
+  if (!headers.has('Balsa-Node')) throw new ProxyError(`a proxy responds with status ${status}`)
+}
+
 /** @type {(pair: KeyValue) => Bytes} */
 const keyOf = pair => pair.key ? fromText(pair.key) : atob(pair.key_base64 ?? '')
 
@@ -63,7 +71,9 @@ export class Reader {
     if (token) headers.set('Authorization', 'Bearer ' + token)
     if (this.#cluster) headers.set('Balsa-Cluster', this.#cluster)
     const response = await fetch(path, {headers, cache: 'no-store', signal: AbortSignal.any([this.signal, AbortSignal.timeout(timeout)])})
-    if (!response.ok) throw new Problem(response.status, await response.json().catch(() => ({}))) // a proxy sends no JSON
+    requireNode(response)
+    // A proxy can replace the body of a node's error with its own page.
+    if (!response.ok) throw new Problem(response.status, await response.json().catch(() => ({})))
     this.#cluster ||= response.headers.get('Balsa-Cluster') ?? ''
     return response
   }
