@@ -31,12 +31,18 @@ def send(request: Request) -> Any:
         request.data = BytesIO(data)  # the timeout then applies to each block, not to the whole upload
         request.add_header("Content-Length", str(len(data)))
     try:
-        with opener.open(request, timeout=10) as response:
-            if cluster := response.headers["Balsa-Cluster"]:
-                headers.setdefault("Balsa-Cluster", cluster)
-            return json.load(response)
-    except HTTPError as response:
-        raise Problem(response) from None
+        response = opener.open(request, timeout=10)
+    except HTTPError as error:
+        response = error
+    with response:
+        # A proxy's status says nothing about the key, or about whether a write has happened.
+        if "Balsa-Node" not in response.headers:
+            raise ConnectionError(f"a proxy responds with status {response.status}")
+        if isinstance(response, HTTPError):
+            raise Problem(response)
+        if cluster := response.headers["Balsa-Cluster"]:
+            headers.setdefault("Balsa-Cluster", cluster)
+        return json.load(response)
 
 
 def call(method: str, path: str, body: object = None, idempotency_key: str = "", skip: int = 0) -> Any:
@@ -56,7 +62,7 @@ def call(method: str, path: str, body: object = None, idempotency_key: str = "",
             if isinstance(error, Problem):
                 if error.type == "/problems/compacted" and compacted < len(NODES):
                     compacted += 1  # another node may still have the changes
-                elif error.status not in (408, 429, 500, 502, 503, 504):
+                elif error.status not in (408, 429, 500, 503, 504):
                     raise
             warn_at = warn_at or time.monotonic() + 5  # a failover takes less
             if time.monotonic() > warn_at:

@@ -85,10 +85,11 @@ func (c *cluster) put(key, value string) (revision uint64) {
 }
 
 // lossyURLs returns proxies that lose every fifth response of the nodes. A kill seldom falls between
-// a write and its response, which is the case that retries must get right.
+// a write and its response, which is the case that retries must get right. The first proxy then responds
+// with 404, as a gateway without a backend does, and the others close the connection.
 func (c *cluster) lossyURLs() (urls []string) {
 	var responses atomic.Int64
-	for _, n := range c.nodes {
+	for i, n := range c.nodes {
 		proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.API})
 		proxy.ModifyResponse = func(*http.Response) error {
 			if responses.Add(1)%5 == 0 {
@@ -96,7 +97,12 @@ func (c *cluster) lossyURLs() (urls []string) {
 			}
 			return nil
 		}
-		proxy.ErrorHandler = func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) }
+		proxy.ErrorHandler = func(w http.ResponseWriter, r *http.Request, _ error) {
+			if i > 0 {
+				panic(http.ErrAbortHandler)
+			}
+			http.NotFound(w, r)
+		}
 		server := httptest.NewServer(proxy)
 		c.t.Cleanup(server.Close)
 		urls = append(urls, server.URL)
@@ -104,19 +110,19 @@ func (c *cluster) lossyURLs() (urls []string) {
 	return urls
 }
 
-// silenceableURL returns a proxy for a node, and a function after which it no longer responds.
-func (c *cluster) silenceableURL() (address string, silence func()) {
-	var silent atomic.Bool
+// failingURL returns a proxy for a node, and a function after which failed handles all its requests.
+func (c *cluster) failingURL(failed http.HandlerFunc) (address string, fail func()) {
+	var failing atomic.Bool
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: c.nodes[0].API})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if silent.Load() {
-			<-c.t.Context().Done()
+		if failing.Load() {
+			failed(w, r)
 			return
 		}
 		proxy.ServeHTTP(w, r)
 	}))
 	c.t.Cleanup(server.Close)
-	return server.URL, func() { silent.Store(true) }
+	return server.URL, func() { failing.Store(true) }
 }
 
 // closeSessionOf closes the session that owns a key.

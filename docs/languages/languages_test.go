@@ -21,6 +21,7 @@ import (
 
 	"balsa/api"
 	"balsa/api/client"
+	"balsa/api/wire"
 	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
@@ -163,7 +164,7 @@ func checkPrograms(t *testing.T, c *cluster, run language) {
 	wantLossesReported()
 }
 
-// loseLocks takes the locks of three programs away. It returns a function that waits until each has
+// loseLocks takes the locks of four programs away. It returns a function that waits until each has
 // reported its loss, which takes up to the ttl. For the faults that a lock must outlive, see
 // linearizability_test/one_node_test.go.
 func loseLocks(t *testing.T, c *cluster, run language) (wantReports func()) {
@@ -173,9 +174,14 @@ func loseLocks(t *testing.T, c *cluster, run language) (wantReports func()) {
 		waitFor(t, "the program has the lock", func() bool { return p.Output().String() != "" }) // it prints only then
 		holders = append(holders, p)
 	}
-	address, silence := c.silenceableURL()
+	address, fail := c.failingURL(func(http.ResponseWriter, *http.Request) { <-t.Context().Done() })
 	hold("no response", address)
-	silence()
+	fail()
+
+	// openapi-fetch reports no error for a response without a body.
+	address, fail = c.failingURL(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNotFound) })
+	hold("only a proxy responds", address)
+	fail()
 
 	hold("key replaced", c.urls...)
 	c.put("key replaced", "another holder")
@@ -274,6 +280,7 @@ func checkWithoutNodes(t *testing.T, run language) {
 	}))
 	t.Cleanup(proxy.Close)
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set(wire.HeaderNode, "1")
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}))
 	t.Cleanup(node.Close)

@@ -15,6 +15,7 @@ export async function* watch(nodes, token, prefix, after) {
     try {
       const query = new URLSearchParams({ prefix, after: String(after) });
       const response = await fetch(`${nodes[attempt % nodes.length]}/api/watch?${query}`, { headers, signal: connection.signal });
+      if (!response.headers.has("Balsa-Node")) throw new Error(`a proxy responds with status ${response.status}`);
       const cluster = response.headers.get("Balsa-Cluster");
       if (cluster && !headers.has("Balsa-Cluster")) headers.set("Balsa-Cluster", cluster);
       if (!response.ok) problem = await response.json();

@@ -23,6 +23,9 @@ func TestPageOfAnotherOrigin(t *testing.T) {
 	site.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "<!doctype html><title>An application</title>")
 	})
+	site.HandleFunc("/gateway/", func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"status":404,"detail":"no backend"}`, http.StatusNotFound)
+	})
 	allowed, other := httptest.NewServer(site), httptest.NewServer(site)
 	t.Cleanup(allowed.Close)
 	t.Cleanup(other.Close)
@@ -48,6 +51,9 @@ func TestPageOfAnotherOrigin(t *testing.T) {
 		const put = () => fetch(url, {method: "PUT", headers: {...headers, "If-Match": tag}, body: "2"});
 		return (await put()).status + " " + (await (await put()).json()).type`, "200 /problems/precondition-failed")
 	want(`return watch(nodes, "wrong", "", 1).next().catch(error => error.cause.type)`, "/problems/unauthenticated")
+	want(fmt.Sprintf(`const events = watch(["/gateway", ...nodes], token, "retried", %d), {value} = await events.next();
+		await events.return();
+		return value.changes[0].value`, c.put("retried", "yes")-1), "yes")
 
 	evaluate(fmt.Sprintf(`window.seen = [];
 		(async () => { for await (const event of watch(nodes, token, "counter", %d)) seen.push(Number(event.changes[0].value)) })();

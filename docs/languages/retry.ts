@@ -31,11 +31,13 @@ export async function send(request: Request, skip = 0): Promise<Response> {
         signal: AbortSignal.any([request.signal, attempt.signal]),
       });
       await response.clone().arrayBuffer(); // the connection can also break in the body
+      // A proxy's status says nothing about the key, or about whether a write has happened.
+      if (!response.headers.has("Balsa-Node")) throw new Error(`a proxy responds with status ${response.status}`);
       const cluster = response.headers.get("Balsa-Cluster");
       if (cluster) headers["Balsa-Cluster"] ??= cluster;
       // After 410, another node may still have the changes.
       const elsewhere = pathname === "/api/watch" && response.status === 410 && compacted++ < nodes.length;
-      if (!elsewhere && ![408, 429, 500, 502, 503, 504].includes(response.status)) {
+      if (!elsewhere && ![408, 429, 500, 503, 504].includes(response.status)) {
         current = node;
         return response;
       }

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"balsa/api/client"
+	"balsa/api/wire"
 	"balsa/linearizability_test/testcluster"
 )
 
@@ -42,12 +43,13 @@ func checkService(t *testing.T, c *cluster, run language) {
 	}
 }
 
-// refusingURL returns a proxy that responds to some requests with 403. Such a call fails at once,
+// refusingURL returns a proxy that responds to some requests with a node's 403. Such a call fails at once,
 // whereas in an outage it would fail only after a minute of retries.
 func (c *cluster) refusingURL(refuses func(*http.Request) bool) string {
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: c.nodes[0].API})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if refuses(r) {
+			w.Header().Set(wire.HeaderNode, "1") // the programs would retry after a proxy's refusal
 			http.Error(w, "refused", http.StatusForbidden)
 			return
 		}

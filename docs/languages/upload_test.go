@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"testing"
 
+	"balsa/api/wire"
 	"balsa/linearizability_test/level"
 )
 
@@ -18,6 +19,7 @@ func TestPythonUploadsInBlocks(t *testing.T) {
 	python(t)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		size, _ := io.Copy(io.Discard, r.Body)
+		w.Header().Set(wire.HeaderNode, "1")
 		fmt.Fprint(w, size)
 	}))
 	defer server.Close()
