@@ -22,6 +22,7 @@ var releases = []release{
 	{commit: "8c4312788ac7500f935a273c9eef89dce1022963"},
 	{commit: "16fe39fd18e5a84502d1a9db2d34831d2d8b30ba"},
 	{commit: "98f9eeecc9b7ae27f6ab05f9a7a47b2148b755ec"},
+	{commit: "d5ad7eba7018f20c429ec10ffea260bf881a09fc"},
 }
 
 // withVersion2 is the release that knows state version 2, and whose locks have no queue.
