@@ -7,26 +7,13 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"balsa/rpc/certs"
-)
-
-// Any process can open a connection, and with a long message in the handshake or a long header make it
-// need 130 KiB of memory. So the server reads from only maxAnonymous connections whose clients have not
-// been authenticated yet. One more waits until a client has been, or has had anonymousTime for it.
-//
-// If a host opens connections faster than that, only its own ones have to wait: other hosts get the
-// same number of places. To close connections at once, without a wait, would be simpler, but many
-// clients behind one address may connect at the same time.
-//
-// maxWaiting limits the connections that wait, which need 12 KiB each.
-const (
-	maxAnonymous  = 128
-	maxWaiting    = 1024
-	anonymousTime = time.Second
 )
 
 // secureListener accepts connections with TLS.
@@ -34,37 +21,30 @@ type secureListener struct {
 	net.Listener
 	// config is called for each connection, so that changed certificates take effect.
 	config func() *tls.Config
-	// maxAnonymous and maxWaiting leave places for authenticated clients.
-	maxAnonymous, maxWaiting int
-
-	mu sync.Mutex
-	// anonymous has the connections that are read although their clients have not been authenticated
-	// yet, and waiting has those that are not read yet. Both begin with the oldest.
-	anonymous, waiting []*secureConn
-	// places is the number of anonymous connections of each host.
-	places map[string]int
+	places *places
+	// computing has an element for each handshake that is using the CPU: see [secureConn.Read].
+	computing chan struct{}
 }
 
 // newSecureListener returns a listener for a server with at most maxConnections.
 func newSecureListener(listener net.Listener, config func() *tls.Config, maxConnections int) *secureListener {
 	return &secureListener{
-		Listener: listener, config: config, places: make(map[string]int),
-		maxAnonymous: min(maxAnonymous, max(1, maxConnections/2)), maxWaiting: min(maxWaiting, maxConnections/4),
+		Listener:  listener,
+		config:    config,
+		places:    newPlaces(maxConnections),
+		computing: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
 	}
 }
 
 // secureConn is a TCP connection below TLS.
 type secureConn struct {
-	net.Conn
+	*anonymousConn
 	listener *secureListener
 	// config is the last one that has accepted the certificate of the client.
 	config *tls.Config
-	host   string // of the client
-	// readable is closed when the connection has a place, or is closed without one.
-	readable chan struct{}
-	// since is when it got its place. released is set when it needs none anymore.
-	since    time.Time
-	released bool
+	// inHandshake is set during the handshake, and computes while that has an element in listener.computing.
+	inHandshake bool
+	computes    atomic.Bool
 }
 
 // Accept implements [net.Listener]. It returns a [*tls.Conn] before its handshake.
@@ -74,9 +54,8 @@ func (l *secureListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
-		c := &secureConn{Conn: conn, listener: l, config: l.config(), host: host, readable: make(chan struct{})}
-		if l.add(c) {
+		if admitted := l.places.add(conn); admitted != nil {
+			c := &secureConn{anonymousConn: admitted, listener: l, config: l.config()}
 			return tls.Server(c, withoutHTTP2(c.config)), nil
 		}
 		conn.Close()
@@ -100,106 +79,43 @@ func withoutHTTP2(config *tls.Config) *tls.Config {
 	return config
 }
 
-// add gives a connection a place, or lets it wait for one. It returns false if too many wait.
-func (l *secureListener) add(c *secureConn) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	switch {
-	case len(l.anonymous) < l.maxAnonymous || l.makePlace(c.host):
-		l.addAnonymous(c)
-	case len(l.waiting) < l.maxWaiting:
-		l.waiting = append(l.waiting, c)
-	default:
-		return false
-	}
-	return true
-}
-
-// makePlace closes an anonymous connection in favor of a host: the oldest, if its time is over, or one
-// of the host with the most places. It returns false if this host has as many.
-func (l *secureListener) makePlace(host string) bool {
-	victim := l.anonymous[0]
-	if time.Since(victim.since) < anonymousTime {
-		for _, c := range l.anonymous {
-			if l.places[c.host] > l.places[victim.host] {
-				victim = c
-			}
-		}
-		if l.places[victim.host] <= l.places[host]+1 {
-			return false
-		}
-	}
-	l.removeAnonymous(victim)
-	victim.Conn.Close()
-	return true
-}
-
-func (l *secureListener) addAnonymous(c *secureConn) {
-	l.anonymous = append(l.anonymous, c)
-	l.places[c.host]++
-	c.since = time.Now()
-	close(c.readable)
-	time.AfterFunc(anonymousTime, func() {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		if !c.released && len(l.waiting) > 0 {
-			l.removeAnonymous(c)
-			c.Conn.Close()
-			l.readNext()
-		}
-	})
-}
-
-func (l *secureListener) removeAnonymous(c *secureConn) {
-	c.released = true
-	l.anonymous = without(l.anonymous, c)
-	if l.places[c.host]--; l.places[c.host] == 0 {
-		delete(l.places, c.host)
-	}
-}
-
-// readNext gives a free place to the connection that waits for longest, of those whose hosts have the
-// fewest places.
-func (l *secureListener) readNext() {
-	if len(l.waiting) > 0 {
-		next := slices.MinFunc(l.waiting, func(a, b *secureConn) int { return l.places[a.host] - l.places[b.host] })
-		l.waiting = without(l.waiting, next)
-		l.addAnonymous(next)
-	}
-}
-
-func without(list []*secureConn, c *secureConn) []*secureConn {
-	i := slices.Index(list, c)
-	return slices.Delete(list, i, i+1)
-}
-
-// release ends the limit for a connection, because its client has been authenticated or it is closed.
-func (c *secureConn) release() {
-	l := c.listener
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	switch {
-	case c.released:
-	case c.since.IsZero():
-		c.released = true
-		l.waiting = without(l.waiting, c)
-		close(c.readable)
-	default:
-		l.removeAnonymous(c)
-		l.readNext()
-	}
-}
+// longestTurn keeps a callback in the configuration from holding up other handshakes, if it waits for something.
+const longestTurn = 100 * time.Millisecond
 
 // Read implements [net.Conn].
+//
+// A handshake needs about a millisecond of CPU time between its reads and writes. If a hundred could run, Raft's
+// goroutines would wait behind them at each step of a heartbeat. So handshakes take turns on half of the cores.
 func (c *secureConn) Read(b []byte) (int, error) {
-	<-c.readable
-	return c.Conn.Read(b)
+	c.stopComputing()
+	n, err := c.anonymousConn.Read(b)
+	if c.inHandshake && err == nil {
+		c.listener.computing <- struct{}{}
+		c.computes.Store(true)
+		time.AfterFunc(longestTurn, c.stopComputing)
+	}
+	return n, err
 }
 
-// Close implements [net.Conn].
-func (c *secureConn) Close() error {
-	c.release()
-	return c.Conn.Close()
+// Write implements [net.Conn].
+func (c *secureConn) Write(b []byte) (int, error) {
+	c.stopComputing()
+	return c.anonymousConn.Write(b)
+}
+
+// stopComputing is called before anything that waits for the client.
+func (c *secureConn) stopComputing() {
+	if c.computes.Swap(false) {
+		<-c.listener.computing
+	}
+}
+
+// handshake makes the handshake of the connection above c.
+func (c *secureConn) handshake(above *tls.Conn) error {
+	c.inHandshake = true
+	defer c.stopComputing()
+	defer func() { c.inHandshake = false }()
+	return above.Handshake()
 }
 
 // tlsHeaderConn is a [headerConn] with TLS. net/http makes the handshake only if it gets the
@@ -219,11 +135,13 @@ func withTLSState(c *headerConn) net.Conn {
 
 // ConnectionState makes the handshake. If that fails, so do all reads and writes.
 func (c tlsHeaderConn) ConnectionState() tls.ConnectionState {
+	below := secureConnOf(c.secure)
+	below.awaitPlace() // the time for this is not the client's
 	if timeout := c.listener.limits.ReadHeaderTimeout; timeout > 0 {
 		_ = c.SetDeadline(time.Now().Add(timeout))
 		defer func() { _ = c.SetDeadline(time.Time{}) }()
 	}
-	err := c.secure.Handshake()
+	err := below.handshake(c.secure)
 	if record, ok := errors.AsType[tls.RecordHeaderError](err); ok && record.Conn != nil && looksLikeHTTP(record.RecordHeader) {
 		_, _ = io.WriteString(record.Conn, "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n")
 	}
@@ -249,7 +167,7 @@ func markAuthenticated(r *http.Request) {
 		return
 	}
 	if conn := connectionOf(r).secure; conn != nil {
-		conn.release()
+		conn.places.authenticate(conn.anonymousConn)
 	}
 }
 

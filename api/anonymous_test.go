@@ -1,0 +1,163 @@
+package api_test
+
+import (
+	"crypto/tls"
+	"io"
+	"net"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"balsa/api"
+)
+
+// burstNode is a node with TLS in virtual time.
+type burstNode struct {
+	*virtualNode
+	client *tls.Config
+	token  string
+	// handshakes counts those that have reached the certificate, and during is called in each of them.
+	handshakes atomic.Int64
+	during     func()
+	clients    sync.WaitGroup
+}
+
+func withBurstNode(t *testing.T, limits api.Limits, test func(*testing.T, *burstNode)) {
+	node, dir := newCertificates(t)
+	k := newTokens(t)
+	config, now := clientConfig(t, dir), time.Now()
+	config.Time = func() time.Time { return now } // the certificates are not valid in virtual time
+	synctest.Test(t, func(t *testing.T) {
+		n := &burstNode{client: config, token: k.read, during: func() {}}
+		server := node.Server().Clone()
+		server.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
+			n.handshakes.Add(1)
+			n.during()
+			return nil, nil
+		}
+		n.virtualNode = startVirtualSecure(t, api.Config{Access: k.file}, limits, func() *tls.Config { return server })
+		defer n.clients.Wait()
+		test(t, n)
+	})
+}
+
+// addClient connects, and sends its request the given time after the handshake.
+func (n *burstNode) addClient(delay time.Duration) {
+	conn := tls.Client(n.connect(), n.client)
+	n.clients.Go(func() {
+		if err := conn.Handshake(); err != nil {
+			n.t.Error(err)
+			return
+		}
+		time.Sleep(delay)
+		getWithToken(n.t, conn, n.token)
+	})
+}
+
+// addSilent takes places with connections that send nothing.
+func (n *burstNode) addSilent(connections int) (first net.Conn) {
+	first = n.connect()
+	for range connections - 1 {
+		n.connect()
+	}
+	return first
+}
+
+const allPlaces = 128
+
+func TestSlowClientKeepsPlaceWhileOthersAreAuthenticated(t *testing.T) {
+	withBurstNode(t, api.Limits{ReadHeaderTimeout: time.Hour}, func(t *testing.T, n *burstNode) {
+		n.addClient(3 * time.Second)
+		silent := n.addSilent(allPlaces - 2)
+		for range 20 { // they pass through the last place
+			n.addClient(400 * time.Millisecond)
+		}
+		began := time.Now()
+		if _, _ = io.Copy(io.Discard, silent); time.Since(began) != 5*time.Second {
+			t.Errorf("a silent connection has kept its place for %v", time.Since(began))
+		}
+	})
+}
+
+func TestWaitForPlaceIsNotPartOfHeaderTimeout(t *testing.T) {
+	withBurstNode(t, api.Limits{ReadHeaderTimeout: 2 * time.Second}, func(_ *testing.T, n *burstNode) {
+		n.addSilent(3 * allPlaces)
+		n.addClient(0)
+	})
+}
+
+func TestNewConnectionDoesNotWaitForWholeBurst(t *testing.T) {
+	withBurstNode(t, api.Limits{}, func(t *testing.T, n *burstNode) {
+		n.addSilent(allPlaces - 1)
+		for range 20 {
+			n.addClient(10 * time.Millisecond)
+		}
+		getWithToken(t, tls.Client(n.connect(), n.client), n.token)
+		if before := n.handshakes.Load(); before > 10 {
+			t.Errorf("it has waited for %d handshakes", before)
+		}
+	})
+}
+
+func TestClientThatHasGivenUpGetsNoHandshake(t *testing.T) {
+	withBurstNode(t, api.Limits{}, func(t *testing.T, n *burstNode) {
+		n.addSilent(allPlaces)
+		hello := recordHello(n.client)
+		for range 10 {
+			conn := n.connect()
+			_ = conn.SetWriteDeadline(time.Now().Add(time.Millisecond))
+			if _, err := conn.Write(hello); err != nil {
+				t.Fatal("the node cannot see whether a waiting client gives up: ", err)
+			}
+			conn.Close()
+		}
+		n.addClient(0)
+		if n.clients.Wait(); n.handshakes.Load() != 1 {
+			t.Errorf("%d handshakes for one client", n.handshakes.Load())
+		}
+	})
+}
+
+// recordHello returns the first message of a client.
+func recordHello(config *tls.Config) []byte {
+	client, server := net.Pipe()
+	var handshake sync.WaitGroup
+	defer handshake.Wait()
+	defer server.Close()
+	handshake.Go(func() { _ = tls.Client(client, config).Handshake() })
+	hello := make([]byte, 16<<10)
+	n, _ := server.Read(hello)
+	return hello[:n]
+}
+
+func TestPlaceOfClientThatGivesUpGoesToNewest(t *testing.T) {
+	withBurstNode(t, api.Limits{}, func(t *testing.T, n *burstNode) {
+		first := n.addSilent(2 * allPlaces)
+		n.addClient(0)
+		first.Close()
+		if synctest.Wait(); n.handshakes.Load() != 1 {
+			t.Error("the newest connection still waits")
+		}
+	})
+}
+
+func TestHandshakesLeaveHalfOfTheCoresFree(t *testing.T) {
+	// A handshake that waits for something does not hold up the others for long.
+	for duration, want := range map[time.Duration]int64{time.Millisecond: 1, time.Second: 5} {
+		func() {
+			defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+			withBurstNode(t, api.Limits{}, func(t *testing.T, n *burstNode) {
+				n.during = func() { time.Sleep(duration) }
+				for range 5 {
+					n.addClient(0)
+				}
+				if time.Sleep(duration / 2); n.handshakes.Load() != want {
+					t.Errorf("%d handshakes of %v run at the same time, want %d", n.handshakes.Load(), duration, want)
+				}
+			})
+		}()
+	}
+}
