@@ -59,7 +59,9 @@
 // that no earlier attempt took effect.
 //
 // If a node is silent for 400 ms and another one leads, the client repeats the operation there.
-// It does not repeat an operation only because the leader is slow, until half of the time is up.
+// It does not repeat an operation only because the leader is slow, until half of the time is up. While
+// the silence lasts, it asks the other nodes less often, down to about once in 0.6 s. A watch asks later
+// if this process is short of CPU time.
 //
 // An address may be that of a load balancer. If a node behind it cannot serve, the client continues on
 // new connections. But with only one address, the client cannot ask who leads, so a frozen node costs
@@ -224,7 +226,7 @@ func New(config Config) (*Client, error) {
 			Proxy:               http.ProxyFromEnvironment,
 			DialContext:         paced((&net.Dialer{Timeout: connectTimeout}).DialContext),
 			TLSClientConfig:     config.TLS.Clone(), // net/http changes it
-			TLSHandshakeTimeout: connectTimeout,
+			TLSHandshakeTimeout: handshakeTimeout,
 			MaxIdleConnsPerHost: idle,
 			// Less than the server's idle timeout, so that the server does not close a
 			// connection just when the client reuses it.

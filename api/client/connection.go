@@ -31,6 +31,10 @@ type connection struct {
 	ended <-chan struct{}
 	// slot is the dialer slot that this request's dial has taken, if any.
 	slot atomic.Pointer[slot]
+	// inHandshake is set during that dial's TLS handshake.
+	inHandshake atomic.Bool
+	// leaveHandshake, if it is set, ends the request when that takes too long.
+	leaveHandshake context.CancelCauseFunc
 }
 
 // connectionKey is the key of the context value with the [connection].
@@ -46,8 +50,9 @@ func (conn *connection) trace(ctx context.Context, r request, beforeSending func
 	size := len(r.body)
 	uploading := func() { conn.buffered.Store(uploadTime(size) > 0) }
 	return httptrace.WithClientTrace(context.WithValue(ctx, connectionKey{}, conn), &httptrace.ClientTrace{
-		GetConn:          func(string) { conn.wanted.Store(new(make(chan struct{}))) },
-		TLSHandshakeDone: func(tls.ConnectionState, error) { conn.dialed() },
+		GetConn:           func(string) { conn.wanted.Store(new(make(chan struct{}))) },
+		TLSHandshakeStart: conn.beginHandshake,
+		TLSHandshakeDone:  func(tls.ConnectionState, error) { conn.dialed() },
 		GotConn: func(info httptrace.GotConnInfo) {
 			if wanted := conn.wanted.Swap(nil); wanted != nil {
 				close(*wanted)

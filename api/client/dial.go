@@ -82,6 +82,7 @@ func (c *Client) sendAdmitted(at int, r request, httpRequest *http.Request, conn
 	if failure := d.failure.Load(); failure != earlier {
 		return nil, *failure
 	}
+	c.limitHandshake(r, conn, leave)
 	defer c.leaveIfSilent(ctx, at, r, conn, leave)()
 	response, err := c.http.Do(httpRequest)
 	if err == nil {
@@ -94,6 +95,7 @@ func (c *Client) sendAdmitted(at int, r request, httpRequest *http.Request, conn
 	if _, left := err.(*otherLeader); left {
 		d.failure.Store(new(err))
 	}
+	c.abortHandshake(conn, err)
 	return nil, err
 }
 
@@ -128,7 +130,7 @@ func paced(dial dialFunc) dialFunc {
 		}
 		// Free the slot after connectTimeout at the latest: if a proxy refuses the tunnel, net/http never calls
 		// TLSHandshakeDone.
-		conn.slot.Store(&slot{began, time.AfterFunc(connectTimeout, free)})
+		conn.slot.Store(&slot{began, time.AfterFunc(connectTimeout, free), opened})
 		if !strings.HasPrefix(conn.node.base, "https:") {
 			conn.dialed()
 		}
@@ -155,12 +157,14 @@ func (d *dialer) takeSlot(conn *connection) (free func(), err error) {
 
 // slot is a dial's permission to proceed.
 type slot struct {
-	taken time.Time
-	free  *time.Timer
+	taken  time.Time
+	free   *time.Timer
+	opened net.Conn
 }
 
 // dialed frees the slot of a request's dial after the handshake, or after a further pause.
 func (conn *connection) dialed() {
+	conn.inHandshake.Store(false)
 	s := conn.slot.Load()
 	if conn.lane == streamLane || conn.lane == urgentLane { // no pause: these lanes should not wait for an idle connection
 		s.free.Reset(0)

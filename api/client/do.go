@@ -55,6 +55,8 @@ type request struct {
 	once bool
 	// skip is the number of nodes after the preferred one that the first attempt skips.
 	skip int
+	// copies is the number of nodes that the caller tries at the same time, if it does so.
+	copies int
 	// answerSize is the likely length of a long response. To grow the buffer would take as long as to
 	// receive it.
 	answerSize int

@@ -125,8 +125,10 @@ func (s *Session) deadline(sent time.Time) time.Time { return sent.Add(s.ttl.end
 func (s *Session) renew(deadline time.Time) (time.Time, error) {
 	var sending sync.WaitGroup
 	defer sending.Wait()
-	ctx, cancel := context.WithDeadline(s.ctx, deadline)
-	defer cancel()
+	limited, stop := context.WithDeadline(s.ctx, deadline)
+	defer stop()
+	ctx, cancel := context.WithCancelCause(limited)
+	defer cancel(errDialNotNeeded) // for the renewals that are still in progress
 	type result struct {
 		sent time.Time
 		err  error
@@ -139,6 +141,7 @@ func (s *Session) renew(deadline time.Time) (time.Time, error) {
 		}
 		r := s.request(http.MethodPut)
 		r.skip, r.staysAtNode, r.lane = n, true, urgentLane
+		r.copies = overlappingRenewals
 		sending.Go(func() {
 			sent := time.Now()
 			_, err := s.client.do(ctx, r)

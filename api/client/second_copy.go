@@ -8,8 +8,8 @@ import (
 )
 
 // A client with one address cannot tell a slow node from a frozen one behind a load balancer. If it gave up an attempt
-// early, a slow node would never succeed. If it only waited, a frozen one would use up all the time. So at half time, it
-// sends a second copy on a new connection, while the first continues.
+// early, a slow node would never succeed. If it only waited, a frozen one would use up all the time. So at half time,
+// it sends a second copy on a new connection, while the first continues.
 
 // sendFunc sends a request once, and returns a result for each of its operations.
 type sendFunc func(context.Context, *connection) []operationResult

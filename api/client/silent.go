@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -27,17 +28,18 @@ func (l *otherLeader) Error() string {
 }
 
 // leaveIfSilent calls leave if the node at index at has not responded in time, and another node
-// leads in a later term than r.followed. The caller must call responded when the wait is over.
+// gives a reason to leave it. The caller must call responded when the wait is over.
 func (c *Client) leaveIfSilent(ctx context.Context, at int, r request, conn *connection, leave context.CancelCauseFunc) (responded func()) {
 	if len(c.nodes) == 1 || r.staysAtNode {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	ask := func(other int) {
-		for ctx.Err() == nil {
-			if term := c.awaitLead(ctx, other, r.cluster); term > r.followed && ctx.Err() == nil {
-				leave(&otherLeader{other, term})
-			}
+		if conn.lane == streamLane {
+			awaitSpareCPU(ctx)
+		}
+		if reason := c.awaitReasonToLeave(ctx, other, r, conn); ctx.Err() == nil {
+			leave(reason)
 		}
 	}
 	stop := movableDeadline(responseTimeout+conn.node.dialer.roundTrip()).afterFunc(conn.credit, func() {
@@ -51,6 +53,18 @@ func (c *Client) leaveIfSilent(ctx context.Context, at int, r request, conn *con
 		stop()
 		cancel()
 	}
+}
+
+// awaitSpareCPU returns almost at once, unless the goroutines of this process wait for a CPU, as they do when thousands
+// of watches reconnect. The silence is then the client's own doing, and further handshakes would prolong it. A
+// reconnection waits for the scheduler at each of its many steps, so the pause is a multiple of one such wait.
+func awaitSpareCPU(ctx context.Context) {
+	began := time.Now()
+	runtime.Gosched()
+	lag := time.Since(began)
+	ctx, cancel := context.WithTimeout(ctx, min(20*lag, silence))
+	defer cancel()
+	<-ctx.Done()
 }
 
 // role is what a node has last said about itself. All waiting requests share it, so a node is
@@ -77,33 +91,63 @@ func newRole() *role {
 	return r
 }
 
-// awaitLead waits until a node reports that it leads, and returns the term, or 0 if ctx ends first.
-func (c *Client) awaitLead(ctx context.Context, at int, in *cluster) uint64 {
-	role := c.nodes[at].role
+// awaitReasonToLeave asks the node at index other until it leads in a later term than r.followed, or responds
+// while the handshake of conn is overdue. It returns nil if ctx ends first.
+//
+// It asks less and less often. An election is soon over, so a longer silence usually means that the cluster is slow,
+// and thousands of clients may be asking.
+func (c *Client) awaitReasonToLeave(ctx context.Context, other int, r request, conn *connection) error {
+	role, began := c.nodes[other].role, time.Now()
+	asking := role.asking // nil from a query until the end of the pause after it
+	answered := make(chan bool, 1)
+	var pauseOver <-chan time.Time
 	for next := role.next.Load(); ctx.Err() == nil; {
 		select {
 		case <-next.reported:
-			return next.term
+			if next.term > r.followed {
+				return &otherLeader{other, next.term}
+			}
+			next = role.next.Load()
 		case <-ctx.Done():
-		case role.asking <- struct{}{}:
+		case asking <- struct{}{}:
+			asking = nil
 			c.spawn(func() {
-				c.askRole(ctx, at, in)
+				answered <- c.askRole(ctx, other, r.cluster, conn.lane)
 				sleep(c.open, askInterval)
 				<-role.asking
 			})
+		case ok := <-answered:
+			switch {
+			case !ok:
+				pauseOver = time.After(connectTimeout) // a node that is down will not lead soon
+			case conn.isHandshakeOverdue():
+				return errSlowHandshake
+			default:
+				pauseOver = time.After(min(time.Since(began), lastPause))
+			}
+		case <-pauseOver:
+			asking = role.asking
 		}
 	}
-	return 0
+	return nil
 }
 
-// askRole asks a node whether it leads. The query may continue for connectTimeout after waiting has ended. Cancelling
-// it at once would close its connection, so each slow request would cost a new handshake.
-func (c *Client) askRole(waiting context.Context, at int, in *cluster) {
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	defer context.AfterFunc(waiting, func() { time.AfterFunc(connectTimeout, cancel) })()
+// askRole asks a node whether it leads, for a request in lane l. It reports whether the node has answered.
+//
+// The query may continue for connectTimeout after waiting has ended. Cancelling it at once would close its connection,
+// so each slow request would cost a new handshake. But after a stream, usually no other request follows.
+func (c *Client) askRole(waiting context.Context, at int, in *cluster, l lane) bool {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	defer cancel(nil)
+	defer context.AfterFunc(waiting, func() {
+		if l == streamLane {
+			cancel(errDialNotNeeded)
+		} else {
+			time.AfterFunc(connectTimeout, func() { cancel(errDialNotNeeded) })
+		}
+	})()
 	r := request{method: http.MethodGet, path: "/api/cluster", deadline: movableDeadline(c.timeout), cluster: in,
-		lane: urgentLane, staysAtNode: true}
+		lane: urgentLane, staysAtNode: true, copies: len(c.nodes)}
 	answer, err := c.attempt(ctx, at, r)
 	var status wire.ClusterStatus
 	if err == nil && json.Unmarshal(answer.body, &status) == nil && status.LeaderID == status.NodeID {
@@ -111,6 +155,7 @@ func (c *Client) askRole(waiting context.Context, at int, in *cluster) {
 		next.term = status.Term
 		close(next.reported)
 	}
+	return err == nil
 }
 
 // instead returns the node to use after the one at index at has failed: the leader, if the client

@@ -30,7 +30,13 @@ func (c *Client) openStream(ctx context.Context, at int, r request, limit time.D
 	giveUp := func() { s.cancel(fmt.Errorf("the node has sent nothing for %v", limit)) }
 	s.silent = time.AfterFunc(limit, giveUp)
 	s.silent.Stop() // until Read
-	defer movableDeadline(limit).afterFunc(s.conn.credit, giveUp)()
+	credit := func() time.Duration {
+		if s.conn.waitsForHandshake() { // which has its own limits
+			return time.Since(s.conn.began)
+		}
+		return s.conn.credit()
+	}
+	defer movableDeadline(limit).afterFunc(credit, giveUp)()
 	if err := s.open(c, at, r); err != nil {
 		s.close()
 		c.reconnectAfter(err, s.conn, s.conn.began)

@@ -38,10 +38,13 @@ const (
 	// one of them leads. With the default election timeout, they need 300 to 600 ms to replace a
 	// silent leader. The round trip to the node is added.
 	responseTimeout = 400 * time.Millisecond
-	// askInterval is the time until it asks them again.
+	// askInterval is the least time until it asks them again.
 	askInterval = 150 * time.Millisecond
-	// connectTimeout limits the time to connect, and again that of the TLS handshake.
+	// connectTimeout limits the time to connect. It is also how long a request waits for the TLS handshake before it
+	// may leave the node: see handshake.go.
 	connectTimeout = 2 * time.Second
+	// handshakeTimeout limits the handshake itself.
+	handshakeTimeout = 10 * time.Second
 	// silence is how long a node may send nothing during a watch. A node that runs sends a mark, or
 	// ends the watch, in less time.
 	silence = 3 * wire.MarkInterval
@@ -76,9 +79,9 @@ func uploadTime(size int) time.Duration { return time.Duration(size/slowUpload) 
 // attemptDeadline returns the deadline of one attempt. If there are several nodes, an
 // attempt may use half of the time that is left, so that a node that never responds
 // leaves time for the others. A write without a session may use all of it, because it
-// could not be retried anyway.
+// could not be retried anyway. So may a request whose copies try the other nodes.
 func (c *Client) attemptDeadline(r request) deadline {
-	if !r.repeatable() || len(c.nodes) == 1 {
+	if !r.repeatable() || len(c.nodes) <= max(1, r.copies) {
 		return r.deadline
 	}
 	const least = 250 * time.Millisecond

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 	"iter"
+	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -164,12 +165,14 @@ func (w *watch) run(ctx context.Context) error {
 		if followed := c.moveOn(at, failed, o.followed); followed != o.followed {
 			o.followed, o.failures = followed, 0 // a round that begins at the leader skips no node
 		}
-		at = c.instead(at, failed)
 		if served {
+			at = c.anyBut(at)
 			continue
 		}
+		at = c.instead(at, failed)
 		o.waited += time.Since(began)
-		if o.failures == 0 || o.failures%len(c.nodes) != 0 {
+		// If no node responds to handshakes, each attempt takes handshakeTimeout, and also asks all the others.
+		if o.failures == 0 || o.failures%len(c.nodes) != 0 && o.waited < c.timeout+handshakeTimeout {
 			continue
 		}
 		// All nodes have failed.
@@ -183,6 +186,12 @@ func (w *watch) run(ctx context.Context) error {
 		o.waited += o.pause
 		sleep(ctx, o.pause)
 	}
+}
+
+// anyBut returns a random other node, if there is one. All watches of a node fail together, and should not all move to
+// the same next one.
+func (c *Client) anyBut(at int) int {
+	return (at + 1 + rand.N(max(1, len(c.nodes)-1))) % len(c.nodes)
 }
 
 // stream passes on the events of one node, until it fails or, without an error, the caller leaves

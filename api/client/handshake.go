@@ -1,0 +1,60 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// A TLS handshake without a response may have reached a frozen node. But after a failover, it may also wait in line
+// with those of thousands of other clients, and a new one would be last in that line. So a request gives up its
+// handshake early only if another node has responded, or if it cannot ask one.
+
+var errSlowHandshake = errors.New("no response to the TLS handshake")
+
+// isHandshakeOverdue reports whether a request should give up its handshake, given that another node has responded.
+// Any node can serve a stream, but other requests do better to wait for a moment until a node leads.
+func (conn *connection) isHandshakeOverdue() bool {
+	patience := connectTimeout
+	if conn.lane == streamLane {
+		patience = responseTimeout + askInterval/2
+	}
+	return conn.waitsForHandshake() && time.Since(conn.began) >= patience
+}
+
+func (conn *connection) waitsForHandshake() bool {
+	return conn.wanted.Load() != nil && conn.inHandshake.Load()
+}
+
+// limitHandshake makes a request that cannot ask other nodes leave its own after connectTimeout. Renewals need no
+// limit, because they overlap.
+func (c *Client) limitHandshake(r request, conn *connection, leave context.CancelCauseFunc) {
+	if len(c.nodes) == 1 || r.staysAtNode && r.writes {
+		conn.leaveHandshake = leave
+	}
+}
+
+func (conn *connection) beginHandshake() {
+	conn.inHandshake.Store(true)
+	if conn.leaveHandshake != nil {
+		time.AfterFunc(connectTimeout, func() {
+			if conn.waitsForHandshake() {
+				conn.leaveHandshake(errSlowHandshake)
+			}
+		})
+	}
+}
+
+// abortHandshake ends the handshake of a request that has turned to another node, or is no longer needed. net/http
+// would complete it for later requests, and so would the node.
+//
+// With one address, a slow handshake continues: the next attempt takes whichever connection is ready first.
+func (c *Client) abortHandshake(conn *connection, cause error) {
+	_, left := cause.(*otherLeader)
+	if !left && cause != errDialNotNeeded && (cause != errSlowHandshake || len(c.nodes) == 1) {
+		return
+	}
+	if s := conn.slot.Load(); s != nil && conn.inHandshake.Swap(false) {
+		s.opened.Close()
+	}
+}
