@@ -36,7 +36,8 @@ def send(request: Request) -> Any:
         response = error
     with response:
         # A proxy's status says nothing about the key, or about whether a write has happened.
-        if "Balsa-Node" not in response.headers:
+        # But a request that is too large for it will stay so.
+        if "Balsa-Node" not in response.headers and response.status not in (413, 414, 431):
             raise ConnectionError(f"a proxy responds with status {response.status}")
         if isinstance(response, HTTPError):
             raise Problem(response)

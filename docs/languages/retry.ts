@@ -32,7 +32,10 @@ export async function send(request: Request, skip = 0): Promise<Response> {
       });
       await response.clone().arrayBuffer(); // the connection can also break in the body
       // A proxy's status says nothing about the key, or about whether a write has happened.
-      if (!response.headers.has("Balsa-Node")) throw new Error(`a proxy responds with status ${response.status}`);
+      // But a request that is too large for it will stay so.
+      if (!response.headers.has("Balsa-Node") && ![413, 414, 431].includes(response.status)) {
+        throw new Error(`a proxy responds with status ${response.status}`);
+      }
       const cluster = response.headers.get("Balsa-Cluster");
       if (cluster) headers["Balsa-Cluster"] ??= cluster;
       // After 410, another node may still have the changes.
