@@ -1,3 +1,3 @@
-// Package scale contains only a benchmark, which runs clusters of up to 200 processes on one Linux machine.
-// docs/reference/measurements.md has its command and its results.
+// Package scale contains only benchmarks, which run up to 200 nodes, or thousands of clients, on one Linux machine.
+// docs/reference/measurements.md has their commands and results.
 package scale

@@ -30,18 +30,23 @@ func measureIdle(b *testing.B, nodes []*node) {
 
 // averageUsage returns the CPU time so far, and the resident memory.
 func averageUsage(b *testing.B, nodes []*node) (seconds, mib float64) {
-	const userTicks, systemTicks, residentPages = 14, 15, 24 // see proc_pid_stat(5)
 	for _, n := range nodes {
-		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.Pid()))
-		if err != nil {
-			b.Fatal(err)
-		}
-		field := func(number int) float64 {
-			value, _ := strconv.ParseFloat(strings.Fields(string(stat))[number-1], 64)
-			return value
-		}
-		seconds += (field(userTicks) + field(systemTicks)) / 100
-		mib += field(residentPages) * float64(os.Getpagesize()) / (1 << 20)
+		seconds += cpuTime(b, n.Pid())
+		mib += statField(b, n.Pid(), residentPages) * float64(os.Getpagesize()) / (1 << 20)
 	}
 	return seconds / float64(len(nodes)), mib / float64(len(nodes))
+}
+
+// cpuTime returns the seconds of CPU time that a process has used so far.
+func cpuTime(b *testing.B, pid int) float64 {
+	return (statField(b, pid, userTicks) + statField(b, pid, systemTicks)) / 100
+}
+
+const userTicks, systemTicks, residentPages = 14, 15, 24 // see proc_pid_stat(5)
+
+func statField(b *testing.B, pid, number int) float64 {
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	check(b, err)
+	value, _ := strconv.ParseFloat(strings.Fields(string(stat))[number-1], 64)
+	return value
 }

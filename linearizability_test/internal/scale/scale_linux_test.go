@@ -17,7 +17,16 @@ import (
 	"balsa/linearizability_test/testcluster"
 )
 
-func TestMain(m *testing.M) { os.Exit(testcluster.Main(m)) }
+func TestMain(m *testing.M) {
+	config, isCrowd := os.LookupEnv(crowdVariable)
+	if !isCrowd {
+		os.Exit(testcluster.Main(m))
+	}
+	if err := runCrowd(config); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
 
 // BenchmarkCluster grows a cluster from one seed, measures it at rest, and kills its leader. It fails unless
 // all nodes serve, and the overview of balsa status is right, both before and after the failover.
