@@ -3,7 +3,6 @@ package api
 import (
 	"errors"
 	"io"
-	"iter"
 	"net"
 	"os"
 	"slices"
@@ -44,9 +43,10 @@ type places struct {
 	// anonymous has the connections with a place, and waiting has the others. Both begin with the oldest.
 	anonymous, waiting []*anonymousConn
 	hosts              map[string]*host
-	// authentications counts the clients that have been authenticated, and authenticated is the time of the last.
-	authentications int
-	authenticated   time.Time
+	// authenticated is when a client was last authenticated.
+	authenticated time.Time
+	// authentications and closings count the places that were freed in these ways.
+	authentications, closings int
 	// expiryPlanned is set while a timer is going to call expire.
 	expiryPlanned bool
 }
@@ -140,7 +140,7 @@ func (p *places) expire() {
 		oldest := p.anonymous[0]
 		p.remove(oldest)
 		oldest.Conn.Close()
-		p.giveToWaiting(slices.All)
+		p.giveToWaiting(false)
 	}
 	p.expiryPlanned = false
 	p.planExpiry()
@@ -153,11 +153,11 @@ func (p *places) give(c *anonymousConn) {
 	close(c.readable)
 }
 
-// giveToWaiting gives a free place to a connection of a host with the fewest places: to the first in the given order.
-func (p *places) giveToWaiting(order func([]*anonymousConn) iter.Seq2[int, *anonymousConn]) {
+// giveToWaiting gives a free place to the oldest or the newest connection of the hosts with the fewest places.
+func (p *places) giveToWaiting(newest bool) {
 	var next *anonymousConn
-	for _, c := range order(p.waiting) {
-		if next == nil || byPlaces(c, next) < 0 {
+	for _, c := range p.waiting {
+		if next == nil || byPlaces(c, next) < 0 || newest && byPlaces(c, next) == 0 {
 			next = c
 		}
 	}
@@ -197,11 +197,8 @@ func (p *places) authenticate(c *anonymousConn) {
 	}
 	p.remove(c)
 	p.authenticated = time.Now()
-	if p.authentications++; p.authentications%newestShare == 0 {
-		p.giveToWaiting(slices.Backward)
-	} else {
-		p.giveToWaiting(slices.All)
-	}
+	p.authentications++
+	p.giveToWaiting(p.authentications%newestShare == 0)
 }
 
 // awaitPlace returns when the connection has a place, or is closed. It must be called before Read.
@@ -241,8 +238,10 @@ func (c *anonymousConn) Close() error {
 	p.mu.Lock()
 	if !c.released {
 		if p.remove(c); !c.since.IsZero() {
-			// If this client has given up, the next oldest would probably do so during its handshake.
-			p.giveToWaiting(slices.Backward)
+			// If this client has given up, the next oldest may do so during its handshake. But if the newest
+			// always followed, an attacker could pass its places on to itself.
+			p.closings++
+			p.giveToWaiting(p.closings%2 == 0)
 		}
 	}
 	p.mu.Unlock()

@@ -133,13 +133,16 @@ func recordHello(config *tls.Config) []byte {
 	return hello[:n]
 }
 
-func TestPlaceOfClientThatGivesUpGoesToNewest(t *testing.T) {
+func TestPlacesOfClosedConnectionsGoToOldestAndNewest(t *testing.T) {
 	withBurstNode(t, api.Limits{}, func(t *testing.T, n *burstNode) {
-		first := n.addSilent(2 * allPlaces)
-		n.addClient(0)
+		first, second := n.addSilent(1), n.addSilent(allPlaces-1)
+		n.addClient(500 * time.Millisecond)
+		n.addSilent(allPlaces)
+		n.addClient(500 * time.Millisecond)
 		first.Close()
-		if synctest.Wait(); n.handshakes.Load() != 1 {
-			t.Error("the newest connection still waits")
+		second.Close()
+		if synctest.Wait(); n.handshakes.Load() != 2 {
+			t.Errorf("%d of the two clients have got a place", n.handshakes.Load())
 		}
 	})
 }

@@ -141,7 +141,9 @@ func (s *Session) renew(deadline time.Time) (time.Time, error) {
 		}
 		r := s.request(http.MethodPut)
 		r.skip, r.staysAtNode, r.lane = n, true, urgentLane
-		r.copies = overlappingRenewals
+		if n > 0 { // the first must leave a frozen node in time, because the retries of the others go there, too
+			r.copies = overlappingRenewals
+		}
 		sending.Go(func() {
 			sent := time.Now()
 			_, err := s.client.do(ctx, r)

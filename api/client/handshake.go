@@ -15,19 +15,15 @@ var errSlowHandshake = errors.New("no response to the TLS handshake")
 // isHandshakeOverdue reports whether a request should give up its handshake, given that another node has responded.
 // Any node can serve a stream, but other requests do better to wait for a moment until a node leads.
 func (conn *connection) isHandshakeOverdue() bool {
-	patience := connectTimeout
-	if conn.lane == streamLane {
-		patience = responseTimeout + askInterval/2
-	}
-	return conn.waitsForHandshake() && time.Since(conn.began) >= patience
+	return conn.waitsForHandshake() && (conn.lane == streamLane || time.Since(conn.began) >= connectTimeout)
 }
 
 func (conn *connection) waitsForHandshake() bool {
 	return conn.wanted.Load() != nil && conn.inHandshake.Load()
 }
 
-// limitHandshake makes a request that cannot ask other nodes leave its own after connectTimeout. Renewals need no
-// limit, because they overlap.
+// limitHandshake makes a request leave its handshake after connectTimeout if it has no other way past a frozen node:
+// if there is only one address, or if it is a write that cannot be repeated, and therefore asks no other node.
 func (c *Client) limitHandshake(r request, conn *connection, leave context.CancelCauseFunc) {
 	if len(c.nodes) == 1 || r.staysAtNode && r.writes {
 		conn.leaveHandshake = leave

@@ -19,6 +19,7 @@ import (
 
 	"balsa/api/client"
 	"balsa/api/internal/apitest"
+	"balsa/api/wire"
 	"balsa/rpc/certs"
 )
 
@@ -29,7 +30,7 @@ type tlsNodes struct {
 	nodes  []*tlsNode
 	// leader is an ID, from 1, or 0.
 	leader atomic.Int64
-	// dials includes those that are refused, and handshakes only those that are completed.
+	// dials omits those that are refused, and handshakes those that are not completed.
 	dials, handshakes, questions atomic.Int64
 }
 
@@ -117,11 +118,11 @@ func (n *tlsNodes) add(secure *tls.Config, serve http.HandlerFunc) {
 func (n *tlsNodes) newClient() *client.Client {
 	c := openClient(n.t, n.config)
 	c.SetDial(n.t, func(ctx context.Context, _, address string) (net.Conn, error) {
-		n.dials.Add(1)
 		node := n.nodes[address[len(address)-1]-'1']
 		if node.down.Load() {
 			return nil, syscall.ECONNREFUSED
 		}
+		n.dials.Add(1)
 		return node.listener.Dial(ctx, "", "")
 	})
 	return c
@@ -177,7 +178,7 @@ func TestSlowFailoverCostsWatchOneHandshake(t *testing.T) {
 		n.nodes[2].queue.Store(int64(7 * time.Second))
 		n.kill(1)
 		time.Sleep(8 * time.Second)
-		n.expectAtMost(6*watches, watches, 0) // four of the dials are refused
+		n.expectAtMost(2*watches, watches, 0)
 		second, third := n.nodes[1].watches.Load(), n.nodes[2].watches.Load()
 		if second+third != watches || second == 0 || third == 0 {
 			t.Errorf("the watches continue as %d and %d", second, third)
@@ -226,16 +227,44 @@ func TestWatchEndsIfAllNodesAreFrozen(t *testing.T) {
 }
 
 func TestSlowFailoverCostsRenewalThreeDialsAndOneHandshake(t *testing.T) {
-	withTLSNodes(t, "queues of 3 s", 3, func(t *testing.T, n *tlsNodes) {
+	withTLSNodes(t, "queues of 2.5 s", 3, func(t *testing.T, n *tlsNodes) {
 		s := openSession(t, n.newClient(), 10*time.Second)
-		n.nodes[1].queue.Store(int64(3 * time.Second))
-		n.nodes[2].queue.Store(int64(3 * time.Second))
+		n.nodes[1].queue.Store(int64(2500 * time.Millisecond))
+		n.nodes[2].queue.Store(int64(2500 * time.Millisecond))
 		n.kill(1)
 		opened := s.Renewed()
 		if time.Sleep(6500 * time.Millisecond); !s.Renewed().After(opened) {
 			t.Error("the session has not been renewed")
 		}
-		n.expectAtMost(3+2, 1, 0) // two dials are refused
+		n.expectAtMost(3, 1, 0)
+	})
+}
+
+func TestRenewalLeavesFrozenNodeAfterOtherHasFailedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := apitest.NewStore(t)
+		store.RaiseVersion(t)
+		serve := serveStore(store)
+		var isFrozen, hasFailed atomic.Bool
+		first := func(w http.ResponseWriter, r *http.Request) {
+			if isFrozen.Load() {
+				freeze(w, r)
+			} else {
+				serve(w, r)
+			}
+		}
+		second := func(w http.ResponseWriter, r *http.Request) {
+			if hasFailed.Swap(true) {
+				serve(w, r)
+			} else {
+				answerProblem(wire.NoLeader)(w, r)
+			}
+		}
+		s := openSession(t, pipedClient(t, client.Config{}, first, second), 10*time.Second)
+		isFrozen.Store(true)
+		if time.Sleep(time.Minute); s.Context().Err() != nil {
+			t.Error("the session has ended")
+		}
 	})
 }
 

@@ -14,7 +14,8 @@ import (
 // sendFunc sends a request once, and returns a result for each of its operations.
 type sendFunc func(context.Context, *connection) []operationResult
 
-// withSecondCopy calls send with conn. It calls it again at half time, if r is small and may be repeated.
+// withSecondCopy calls send with conn. It calls it again at half time, if r is small. The caller must set
+// r.staysAtNode if r is not safe to repeat, as [Client.send] does.
 func (c *Client) withSecondCopy(ctx context.Context, r request, conn *connection, send sendFunc) []operationResult {
 	if len(c.nodes) > 1 || r.staysAtNode || uploadTime(len(r.body)) > 0 {
 		return send(ctx, conn)
@@ -33,7 +34,8 @@ func (c *Client) withSecondCopy(ctx context.Context, r request, conn *connection
 	halfTime := r.deadline
 	halfTime.at = time.Now().Add(max(r.deadline.left()/2, responseTimeout))
 	stop := halfTime.afterFunc(conn.credit, func() {
-		if conn.established.Load() { // otherwise, a batch could report that nothing was sent
+		// When an operation of a batch times out, [Client.await] learns only from conn whether it was sent.
+		if conn.established.Load() {
 			c.reconnect(conn.began)
 			sending.Go(func() { second = sendOn(conn.node.newConnection(conn.lane)) })
 		}

@@ -55,16 +55,20 @@ func (c *Client) leaveIfSilent(ctx context.Context, at int, r request, conn *con
 	}
 }
 
-// awaitSpareCPU returns almost at once, unless the goroutines of this process wait for a CPU, as they do when thousands
+// severeLag is a wait for a CPU that ordinary load does not cause: it takes ten busy goroutines for each core.
+const severeLag = 100 * time.Millisecond
+
+// awaitSpareCPU returns at once, unless the goroutines of this process wait long for a CPU, as they do when thousands
 // of watches reconnect. The silence is then the client's own doing, and further handshakes would prolong it. A
 // reconnection waits for the scheduler at each of its many steps, so the pause is a multiple of one such wait.
 func awaitSpareCPU(ctx context.Context) {
 	began := time.Now()
 	runtime.Gosched()
-	lag := time.Since(began)
-	ctx, cancel := context.WithTimeout(ctx, min(20*lag, silence))
-	defer cancel()
-	<-ctx.Done()
+	if lag := time.Since(began); lag >= severeLag {
+		ctx, cancel := context.WithTimeout(ctx, min(20*lag, silence))
+		defer cancel()
+		<-ctx.Done()
+	}
 }
 
 // role is what a node has last said about itself. All waiting requests share it, so a node is
@@ -99,8 +103,9 @@ func newRole() *role {
 func (c *Client) awaitReasonToLeave(ctx context.Context, other int, r request, conn *connection) error {
 	role, began := c.nodes[other].role, time.Now()
 	asking := role.asking // nil from a query until the end of the pause after it
-	answered := make(chan bool, 1)
+	asked := make(chan struct{}, 1)
 	var pauseOver <-chan time.Time
+	checkHandshake := time.After(askInterval) // a node that leads has answered by then, and is the better choice
 	for next := role.next.Load(); ctx.Err() == nil; {
 		select {
 		case <-next.reported:
@@ -112,31 +117,32 @@ func (c *Client) awaitReasonToLeave(ctx context.Context, other int, r request, c
 		case asking <- struct{}{}:
 			asking = nil
 			c.spawn(func() {
-				answered <- c.askRole(ctx, other, r.cluster, conn.lane)
+				c.askRole(ctx, other, r.cluster, conn.lane)
+				asked <- struct{}{}
 				sleep(c.open, askInterval)
 				<-role.asking
 			})
-		case ok := <-answered:
-			switch {
-			case !ok:
-				pauseOver = time.After(connectTimeout) // a node that is down will not lead soon
-			case conn.isHandshakeOverdue():
-				return errSlowHandshake
-			default:
-				pauseOver = time.After(min(time.Since(began), lastPause))
-			}
+		case <-asked:
+			pauseOver = time.After(min(time.Since(began), lastPause))
 		case <-pauseOver:
 			asking = role.asking
+		case <-checkHandshake:
+			if conn.isHandshakeOverdue() && c.nodes[other].served.credit(conn.began) > 0 {
+				return errSlowHandshake
+			}
+			if !conn.established.Load() {
+				checkHandshake = time.After(askInterval)
+			}
 		}
 	}
 	return nil
 }
 
-// askRole asks a node whether it leads, for a request in lane l. It reports whether the node has answered.
+// askRole asks a node whether it leads, for a request in lane l.
 //
 // The query may continue for connectTimeout after waiting has ended. Cancelling it at once would close its connection,
 // so each slow request would cost a new handshake. But after a stream, usually no other request follows.
-func (c *Client) askRole(waiting context.Context, at int, in *cluster, l lane) bool {
+func (c *Client) askRole(waiting context.Context, at int, in *cluster, l lane) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
 	defer context.AfterFunc(waiting, func() {
@@ -155,7 +161,6 @@ func (c *Client) askRole(waiting context.Context, at int, in *cluster, l lane) b
 		next.term = status.Term
 		close(next.reported)
 	}
-	return err == nil
 }
 
 // instead returns the node to use after the one at index at has failed: the leader, if the client
