@@ -32,9 +32,9 @@ var (
 	// ErrSessionEnded means that the session to which a key should belong has expired, was
 	// closed, or never had a lifetime. Nothing was written.
 	ErrSessionEnded = errors.New("the session to which the key should belong has ended, or has no ttl: open a new one. Nothing was written")
-	// ErrTooManySessions means that 200,000 sessions with a lifetime are open. It wraps
-	// [raft.ErrBusy].
-	ErrTooManySessions = fmt.Errorf("there are too many sessions with a ttl: use one session for all keys of a process, and close those that are no longer needed (%w)", raft.ErrBusy)
+	// ErrTooManySessions means that too many sessions with a lifetime are open: 180,000 for a new key
+	// with a lifetime, which needs its own session, or 200,000 for a new session. It wraps [raft.ErrBusy].
+	ErrTooManySessions error = tooManySessionsError{}
 	// ErrLifetime means that the lifetime of a session or key is too short or too long.
 	ErrLifetime = fmt.Errorf("a ttl must be from %v to 720h (30 days)", MinLifetime)
 	// ErrStaleRequest means that the session has already executed a request with a
@@ -67,6 +67,17 @@ var (
 	// Pebble, has failed. The store rejects all further calls.
 	ErrFailed = errors.New("state store has failed")
 )
+
+// tooManySessionsError wraps [raft.ErrBusy] without its text, which advises a pause. This limit may last for days.
+type tooManySessionsError struct{}
+
+func (tooManySessionsError) Unwrap() error { return raft.ErrBusy }
+
+func (tooManySessionsError) Error() string {
+	return "too many keys and sessions have a ttl: the cluster rejects new keys with a ttl at 180,000, " +
+		"and new sessions with a ttl at 200,000. Nothing was written. " +
+		"Delete such keys, close unused sessions, use a shorter ttl, or let many keys share one session"
+}
 
 // ConflictError means that a comparison failed, because the key is not at the expected
 // revision. Nothing was written.

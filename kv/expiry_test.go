@@ -2,7 +2,9 @@ package kv
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -397,5 +399,29 @@ func wantOwners(t *testing.T, s *State) {
 		if _, err := read(s.db, ownedKey(current.owner, []byte(stored[1:]))); err != nil {
 			t.Errorf("key %q is not listed as one of session %d: %v", stored[1:], current.owner, err)
 		}
+	}
+}
+
+func TestTooManySessionsErrorNamesLimitsAndRemedy(t *testing.T) {
+	// A follower gets only the code from the leader, so the leader's release does not affect the text.
+	forwarded, err := decodeOutcome(outcome{code: outcomeTooManySessions}.encode())
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = forwarded.result(expiringAfter(9000, put("a", "")))
+	if !errors.Is(err, ErrTooManySessions) || !errors.Is(err, raft.ErrBusy) || strings.Contains(err.Error(), "pause") {
+		t.Errorf("the error is %q, want an ErrBusy that does not advise a pause", err)
+	}
+	for _, want := range []string{
+		fmt.Sprintf("keys with a ttl at %d,000", (maxExpiringSessions-reservedSessions)/1000),
+		fmt.Sprintf("sessions with a ttl at %d,000", maxExpiringSessions/1000),
+		"shorter ttl",
+	} {
+		if !strings.Contains(err.Error(), want) {
+			t.Errorf("the error %q lacks %q", err, want)
+		}
+	}
+	if _, err := (outcome{code: outcomeBusy}).result(put("a", "")); strings.Contains(err.Error(), "ttl") {
+		t.Errorf("an overloaded node reports %q", err)
 	}
 }

@@ -203,7 +203,8 @@ var ProblemTypes = []ProblemType{
 		Remedy:      "Use the next number for each new request of a session."},
 	{URI: Busy, Title: "Busy", Status: http.StatusTooManyRequests, Temporary: true,
 		Explanation: "More requests are waiting than the node accepts, or too many watches, backups or sessions are open. Nothing was written.",
-		Remedy:      "Try again after the time in Retry-After."},
+		Remedy: "Try again after the time in Retry-After. If too many keys and sessions have a ttl, " +
+			"a retry succeeds only after some have expired or were deleted: follow the advice in the field detail."},
 	{URI: Internal, Title: "Internal error", Status: http.StatusInternalServerError, Effect: UnknownEffect,
 		Explanation: "The program has a defect, or a disk has failed. A write may or may not have happened.",
 		Remedy:      "See the log of the node for the cause. Read the key before you write again."},
