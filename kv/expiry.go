@@ -57,6 +57,14 @@ func (all *sessions) isDue() bool {
 // expiring returns the number of sessions with a lifetime, including those whose keys are being deleted.
 func (all *sessions) expiring() int { return len(all.byDeadline) + all.byTurn.Len() }
 
+// ExpiringSessions returns the number of sessions with a lifetime, including one for each key with its own
+// lifetime. Once open has reached limit, new keys with a lifetime fail with [ErrTooManySessions].
+//
+// It does not read the disk, so open is -1 after a start or a snapshot, until the next entry is applied.
+func (s *State) ExpiringSessions() (open, limit int) {
+	return int(s.expiring.Load()), maxExpiringSessions - reservedSessions
+}
+
 // deadlines is a heap of the sessions with a lifetime. The first one ends next. Sessions with the
 // same deadline end in the order of their numbers, so that all replicas delete the same keys in
 // the same entry.

@@ -425,3 +425,18 @@ func TestTooManySessionsErrorNamesLimitsAndRemedy(t *testing.T) {
 		t.Errorf("an overloaded node reports %q", err)
 	}
 }
+
+func TestExpiringSessionsCountsOnlyThoseWithLifetime(t *testing.T) {
+	s := openMem(t)
+	if open, _ := s.ExpiringSessions(); open != -1 {
+		t.Errorf("the count is %d before the first entry, want -1", open)
+	}
+	l := logBuilder{term: 1}
+	for _, c := range []command{opening, opensFor(9000), expiringAfter(9000, put("a", "")), put("b", "")} {
+		l.command(c)
+	}
+	mustApply(t, s, l.entries)
+	if open, limit := s.ExpiringSessions(); open != 2 || limit != 180_000 {
+		t.Errorf("%d of %d sessions, want 2 of 180000", open, limit)
+	}
+}

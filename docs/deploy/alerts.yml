@@ -75,6 +75,17 @@ groups:
           action: "Delete keys, free some space on the disk, or raise --storage-quota: balsa status shows which limit the node has reached."
           runbook: docs/run/operations.md#disk-space
 
+      - alert: BalsaManyKeysWithTTL
+        # This is 80% of the limit. A node that is not ready may still count keys that have expired.
+        expr: max by (job) (balsa_kv_expiring_sessions and balsa_ready == 1) >= 144000
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} keys and sessions have a ttl. At 180,000, new keys with a ttl fail."
+          action: "Delete such keys, close unused sessions, use a shorter ttl, or let many keys share one session."
+          runbook: docs/run/operations.md#keys-with-a-ttl
+
       - alert: BalsaCertificateExpires
         expr: balsa_certificate_expiry_timestamp_seconds - time() < 30 * 86400
         for: 10m

@@ -127,6 +127,35 @@ tests:
               action: "Delete keys, free some space on the disk, or raise --storage-quota: balsa status shows which limit the node has reached."
               runbook: docs/run/operations.md#disk-space
 
+  - name: the keys with a ttl approach their limit
+    interval: 30s
+    input_series:
+      - {series: 'balsa_kv_expiring_sessions{job="balsa", instance="n1"}', values: '143999x9 144000x10'}
+      - {series: 'balsa_kv_expiring_sessions{job="balsa", instance="n2"}', values: '143999x9 144000x10'}
+      - {series: 'balsa_ready{job="balsa", instance="n1"}', values: '1x20'}
+      - {series: 'balsa_ready{job="balsa", instance="n2"}', values: '1x20'}
+    alert_rule_test:
+      - {alertname: BalsaManyKeysWithTTL, eval_time: 4m}
+      - alertname: BalsaManyKeysWithTTL
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {job: balsa, severity: warning}
+            exp_annotations:
+              summary: "144000 keys and sessions have a ttl. At 180,000, new keys with a ttl fail."
+              action: "Delete such keys, close unused sessions, use a shorter ttl, or let many keys share one session."
+              runbook: docs/run/operations.md#keys-with-a-ttl
+
+  - name: many sessions have no ttl, and a node that is cut off still counts expired keys
+    interval: 30s
+    input_series:
+      - {series: 'balsa_kv_sessions{job="balsa", instance="n1"}', values: '190000x20'}
+      - {series: 'balsa_kv_expiring_sessions{job="balsa", instance="n1"}', values: '90000x20'}
+      - {series: 'balsa_kv_expiring_sessions{job="balsa", instance="n2"}', values: '180000x20'}
+      - {series: 'balsa_ready{job="balsa", instance="n1"}', values: '1x20'}
+      - {series: 'balsa_ready{job="balsa", instance="n2"}', values: '0x20'}
+    alert_rule_test:
+      - {alertname: BalsaManyKeysWithTTL, eval_time: 8m}
+
   - name: the certificate of one node expires in ten days
     interval: 30s
     input_series:

@@ -170,6 +170,8 @@ func situations() []situation {
 			r.Conflicts = []string{"two nodes claim ID 3: one at 10.0.3.13:20001 with data directory A, one at 10.0.3.14:20001 with data directory B; stop the wrong one, and start it with an ID that no node has used"}
 		}), 1},
 		{"the timeouts are too short", threeVoters().reporting(1, farFrom(3, 160)).reporting(2, farFrom(3, 240)), 1},
+		{"many keys have a ttl", threeVoters().reporting(2, withTTL(150_000)).reporting(3, withTTL(150_002)), 1},
+		{"too many keys have a ttl", threeVoters().reporting(3, withTTL(180_040)), 1},
 		{"a single node sees another cluster", voters(1).reporting(1, otherCluster), 1},
 		{"three voters see another cluster", threeVoters().reporting(2, otherCluster).reporting(3, otherCluster), 1},
 

@@ -55,6 +55,8 @@ type Report struct {
 	Conflicts []string `json:"conflicts,omitempty"`
 	// Timeouts is set if a voter is too far away for the timeouts of the node.
 	Timeouts TimeoutAdvice `json:"timeouts,omitzero"`
+	// TTLUsage is missing in the reports of older releases.
+	TTLUsage TTLUsage `json:"ttl_usage,omitzero"`
 	// OtherCluster lists the gossip addresses of nodes that belong to another cluster with the same
 	// name.
 	OtherCluster []string `json:"other_cluster,omitempty"`

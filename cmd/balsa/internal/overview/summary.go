@@ -13,7 +13,7 @@ import (
 // Build returns the overview of the cluster that results from the input.
 func Build(in Input) wire.Overview {
 	c := newCluster(in)
-	conclusion := c.withTimeoutAdvice(c.conclude())
+	conclusion := c.withTTLAdvice(c.withTimeoutAdvice(c.conclude()))
 	o := wire.Overview{
 		NodeID: in.Self.NodeID, ClusterID: in.Self.ClusterID, ClusterName: in.Self.ClusterName,
 		Severity: conclusion.severity, Heading: conclusion.heading, Text: sentences(conclusion.reasons),

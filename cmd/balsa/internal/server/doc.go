@@ -45,6 +45,7 @@
 //	read_only.go   the store of such a node
 //	wrong_cluster.go stopping a node that has created its cluster by mistake
 //	room.go        the quota, and freeing space while the node has no room
+//	ttl_limit.go   warnings about the limit on keys with a ttl
 //	state_version.go raising the state version, and keeping old programs from joining
 //	security.go    certificates and tokens; reload.go reads them again
 //	recover.go     balsa recover; restore.go is balsa restore, and revisions.go checks the clock for both

@@ -196,6 +196,8 @@ var (
 	kvKeys     = desc("kv_keys", "Number of keys. With ten million keys, it can be 20 minutes old.")
 	kvSessions = desc("kv_sessions", "Open sessions, which make retries of writes safe and own the keys that expire. Each key with a ttl has one.")
 
+	kvExpiringSessions = desc("kv_expiring_sessions", "Keys and sessions with a ttl. At 180,000, new such keys fail.")
+
 	certificateExpiry = desc("certificate_expiry_timestamp_seconds", "Time at which the certificate of this node expires, in seconds since 1970; +Inf if it has none.")
 
 	loggingDropped = desc("logging_dropped_lines_total", "Lines missing in the log of this process, because its reader was absent or too slow.")
@@ -245,6 +247,9 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	if m := c.member.Load(); m != nil {
 		if sessions, err := m.state.Sessions(); err == nil {
 			e.gauge(kvSessions, float64(sessions))
+		}
+		if open, _ := m.state.ExpiringSessions(); open >= 0 {
+			e.gauge(kvExpiringSessions, float64(open))
 		}
 	}
 }

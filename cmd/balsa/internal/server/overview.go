@@ -108,6 +108,7 @@ func (s *server) report(ctx context.Context) (overview.Report, error) {
 	if version, err := m.state.Version(); err == nil {
 		r.StateVersion = uint32(version)
 	}
+	r.TTLUsage = ttlUsage(m.state)
 	tick := m.node.TickInterval()
 	r.DiskWriteMS = (time.Duration(raftStatus.TicksWriting) * tick).Milliseconds()
 	r.LeaderContactMS = (time.Duration(raftStatus.TicksSinceLeader) * tick).Milliseconds()

@@ -101,8 +101,9 @@ const statusInterval = time.Second
 // eventBuffer is the number of events that the Raft core can report before watch receives them.
 const eventBuffer = 100
 
-// watch updates lastStatus and the history, and handles a failure of the Raft node.
+// watch updates lastStatus and the history, warns of too many keys with a ttl, and handles a failure of the Raft node.
 func (s *server) watch(ctx context.Context, n *node.Node, state *kv.State) {
+	var ttl ttlWarner
 	for {
 		changed := n.Changed() // before the status is read, so that no change is missed
 		s.heardFromLeader()
@@ -112,6 +113,7 @@ func (s *server) watch(ctx context.Context, n *node.Node, state *kv.State) {
 			s.history.measureWrites(time.Now(), status, state.Writes())
 			s.metrics.observeLeader(status)
 		}
+		ttl.observe(s.log, time.Now(), ttlUsage(state))
 		select {
 		case <-afterAbout(statusInterval):
 		case e := <-s.events:
