@@ -81,6 +81,10 @@ type Config struct {
 	// directory, and whether this node knows the members yet. Members have precedence if there
 	// are too many connections. By default, all peers are members. It must be quick and safe for
 	// concurrent use.
+	//
+	// A zero Instance, which no peer can have, asks about the node ID alone. If IsMember reports
+	// this node as a member in that way, the transport frees the state and the [PeerStats] of
+	// peers that are neither members nor connected. Otherwise it keeps all peers.
 	IsMember func(peer Identity) (member, known bool)
 	// IsVoter, if set, reports whether a member is a voter. Voters have precedence over learners if there
 	// are too many connections. By default, all members are voters. It must be quick and safe for concurrent use.

@@ -23,6 +23,9 @@ import (
 // receives the refusal, and has [Limits.Stall] to read it; Recheck itself does not
 // wait. Both sides report these connections to [Config.OnRefused], not to
 // [Config.OnConnectionLost].
+//
+// Recheck also frees the state of peers that are no longer members, once their connections
+// have ended: see [Config.IsMember].
 func (t *Transport) Recheck() {
 	var unwanted []*conn
 	// Mark all connections before sending anything: when a peer receives the first
@@ -35,6 +38,7 @@ func (t *Transport) Recheck() {
 	for _, c := range unwanted {
 		t.disconnect(c)
 	}
+	t.recheckPeers()
 }
 
 // track registers a connection for Recheck. The caller must call release when the
@@ -48,8 +52,11 @@ func (t *Transport) track(c *conn) (release func()) {
 	return func() {
 		t.outbound.remove(c)
 		_, refused := errors.AsType[*Refusal](c.cause())
-		if p := t.knownPeer(c.peer.Node); p != nil && refused {
-			p.report(c.cause())
+		if p := t.knownPeer(c.peer.Node); p != nil {
+			if refused {
+				p.report(c.cause())
+			}
+			signal(p.sender.recheck) // this may have been the last connection of a former member
 		}
 	}
 }

@@ -34,6 +34,7 @@ func newPeer(t *Transport, id raft.NodeID) *peer {
 		wake:    make(chan struct{}, 1),
 		connect: make(chan struct{}, 1),
 		redial:  make(chan struct{}, 1),
+		recheck: make(chan struct{}, 1),
 		pause:   backoff{min: t.limits.BackoffMin, max: t.limits.BackoffMax},
 	}
 	p.forwarder = forwarder{

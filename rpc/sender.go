@@ -64,7 +64,9 @@ type sender struct {
 	// redial is signalled when the peer has connected to this node. A signal that
 	// arrives while the sender is not waiting causes one early attempt to connect.
 	redial chan struct{}
-	pause  backoff
+	// recheck is signalled when the peer may have become a former member: see former.go.
+	recheck chan struct{}
+	pause   backoff
 	// instance is the data directory ID of the peer in the last connection.
 	instance raft.InstanceID
 	// tooLarge makes sure that this problem is logged only once.
@@ -188,13 +190,17 @@ func (s *sender) serve(c *conn) {
 }
 
 // waitUntilNeeded returns true when a message is queued or the host asks for a connection, and
-// false when ctx ends.
+// false when ctx ends or the transport has forgotten the peer.
 func (s *sender) waitUntilNeeded(ctx context.Context) bool {
 	for s.isEmpty() {
 		select {
 		case <-s.wake:
 		case <-s.connect:
 			return ctx.Err() == nil
+		case <-s.recheck:
+			if s.peer.forgetIfFormer() {
+				return false
+			}
 		case <-ctx.Done():
 			return false
 		}

@@ -21,7 +21,8 @@ type Stats struct {
 	RefusedConnections uint64
 	// Connections is the number of open connections that peers have made to this node.
 	Connections int
-	// Peers has an entry for each peer that this node has tried to send to.
+	// Peers has an entry for each peer that this node has tried to send to, except for former
+	// members: see [Config.IsMember].
 	Peers map[raft.NodeID]PeerStats
 }
 

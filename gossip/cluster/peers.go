@@ -161,12 +161,13 @@ func (s *Server) admit(peer rpc.Identity) error {
 	return nil
 }
 
-// isMember reports whether Raft's configuration lists a peer with its data directory. A node that
-// has just joined knows no configuration until the leader connects to it.
+// isMember reports whether Raft's configuration lists a peer with its data directory, or with any if
+// Instance is zero. A node that has just joined knows no configuration until the leader connects to it.
 func (s *Server) isMember(peer rpc.Identity) (member, known bool) {
 	configuration, _ := s.configuration()
 	m, ok := configuration.Member(peer.Node)
-	return ok && m.Instance == peer.Instance, len(configuration.Members) > 0
+	anyInstance := peer.Instance == raft.InstanceID{}
+	return ok && (anyInstance || m.Instance == peer.Instance), len(configuration.Members) > 0
 }
 
 func (s *Server) isVoter(id raft.NodeID) bool {
