@@ -340,6 +340,9 @@ func (all *sessions) use(s *session, i raft.Index) {
 func (all *sessions) end(batch *pebble.Batch, s *session) error {
 	if s.lifetime == 0 {
 		all.queue(s).Remove(s.element)
+		if q := all.byClient[s.client]; q.unused.Len()+q.used.Len() == 0 {
+			delete(all.byClient, s.client) // the client may never return, and each clock entry would visit it
+		}
 	} else {
 		heap.Remove(all.heapOf(s), s.position)
 	}

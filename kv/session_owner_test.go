@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -86,5 +87,28 @@ func TestInvalidArgumentsAreNoUnknownCommand(t *testing.T) {
 	}
 	if n.proposals > 0 {
 		t.Error("a command was proposed")
+	}
+}
+
+func TestClientIsForgottenWithItsLastSession(t *testing.T) {
+	entries := logOf(
+		openFor("closes", 0), openFor("idles", 0), openFor("idles", 0), in(3, 1, put("a", "1")),
+		advancingClock(sessionLifetime-1),
+		openFor("used", 0), openFor("used", 0), in(6, 1, put("b", "1")), closing(7),
+		openFor("unused", 0), openFor("unused", 0), in(10, 1, put("c", "1")), closing(10),
+		openFor("returns", 0), closing(14), openFor("returns", 0), in(16, 1, put("d", "1")),
+		closing(1), advancingClock(1),
+	)
+	running, restarting := openMem(t), openMem(t)
+	for i := range entries {
+		restarting.forgetSessions()
+		wantOutcomes(t, mustApply(t, running, entries[i:i+1]), mustApply(t, restarting, entries[i:i+1])...)
+	}
+	if contentHash(t, running) != contentHash(t, restarting) {
+		t.Error("the two states differ")
+	}
+	want := []string{"returns", "unused", "used"}
+	if got := slices.Sorted(maps.Keys(running.sessions.byClient)); !slices.Equal(got, want) {
+		t.Errorf("the clients are %q, want %q", got, want)
 	}
 }
