@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"maps"
 
 	"balsa/raft"
 )
@@ -75,6 +76,15 @@ func (l *loop) successor(eligible func(follower) bool) raft.NodeID {
 		}
 	}
 	return best
+}
+
+// forgetRemoved deletes the replies of servers that are no longer members. No newer reply would replace
+// them, so a full disk that one has reported would count for the rest of the term.
+func (f *followers) forgetRemoved(c raft.Configuration) {
+	maps.DeleteFunc(f.last, func(id raft.NodeID, _ follower) bool {
+		_, isMember := c.Member(id)
+		return !isMember
+	})
 }
 
 // anyIsFull reports whether a follower has last reported a full disk.

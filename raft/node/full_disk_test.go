@@ -105,6 +105,30 @@ func TestFullNodesDropTailOnceNodeThatIsDownIsRemoved(t *testing.T) {
 	})
 }
 
+func TestLeaderForgetsFullDiskOnlyOfRemovedFollower(t *testing.T) {
+	for _, removeFull := range []bool{true, false} {
+		inBubble(t, func(t *testing.T) {
+			c := newCluster(t, 4).start(longTail)
+			leader := c.leader()
+			others := c.others(leader)
+			full, removed := others[0], others[1]
+			if removeFull {
+				removed = full
+			}
+			fillDisks(full)
+			c.isolate(full.cfg.ID, true) // so that it cannot report its disk again
+			check(t, leader.ChangeMembers(t.Context(), raft.Change{Remove: []raft.NodeID{removed.cfg.ID}}))
+			check(t, leader.Stop()) // the test may now read the loop's state
+			if _, ok := leader.loop.followers.last[removed.cfg.ID]; ok {
+				t.Error("the leader keeps the reply of the removed follower")
+			}
+			if got := leader.loop.followers.anyIsFull(); got == removeFull {
+				t.Errorf("anyIsFull is %v; the full follower was removed: %v", got, removeFull)
+			}
+		})
+	}
+}
+
 // The follower responds, but it has no room for entries, or it needs a snapshot and does not take it.
 func TestFullNodesKeepTailOnlyIfFullFollowerCanUseIt(t *testing.T) {
 	for room, missed := range map[raft.Room]int{raft.NoRoom: longTailEntries / 2, raft.OnlyReserve: 2 * longTailEntries} {

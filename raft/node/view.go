@@ -48,6 +48,7 @@ func (l *loop) publish() {
 		c := configuration.Configuration
 		n.cfg.Logger.Info("raft: members", "voters", c.Voters(), "old_voters", c.OldVoters(),
 			"learners", c.Learners(), "configuration_index", configuration.Index)
+		l.followers.forgetRemoved(c)
 	}
 	n.view.Store(newView(l.core))
 	close(old.changed)
