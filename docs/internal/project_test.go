@@ -115,6 +115,22 @@ func TestTopLevelHasOnlyItsEightParts(t *testing.T) {
 	}
 }
 
+// A reader whose Go is too new for Pebble must be sent to a version that CI tests.
+func TestReadmeAdvisesTheGoOfCI(t *testing.T) {
+	find := func(file, pattern string) string {
+		t.Helper()
+		found := regexp.MustCompile(pattern).FindStringSubmatch(readText(t, "../"+file))
+		if found == nil {
+			t.Fatalf("%s has no match for %s", file, pattern)
+		}
+		return found[1]
+	}
+	advised := find("README.md", `export GOTOOLCHAIN=go(\d+\.\d+)\.\d+`) // Go needs the patch number, too
+	if tested := find(".github/workflows/ci.yml", `go-version: "(\d+\.\d+)`); advised != tested {
+		t.Errorf("README.md advises Go %s, but CI tests Go %s: set GOTOOLCHAIN to its newest patch", advised, tested)
+	}
+}
+
 // Go asks Git for the stamp, and Git refuses if another user owns the checkout, as in many CI containers.
 func TestInnerBuildsHaveNoVersionStamp(t *testing.T) {
 	stamps, builds := regexp.MustCompile(`"build"[,}]|"list", "-(deps|f)"`), 0
