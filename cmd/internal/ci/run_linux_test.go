@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -19,7 +20,7 @@ func runScript(t *testing.T, command string) (output string, err error) {
 	dir, bin := t.TempDir(), t.TempDir()
 	script, err := os.ReadFile("../../../.ci/run")
 	err = errors.Join(err, os.Mkdir(filepath.Join(dir, ".ci"), 0o755), os.WriteFile(filepath.Join(dir, ".ci/run"), script, 0o644))
-	for name := range strings.FieldsSeq("awk basename bash cat chmod dirname env git grep mktemp rm sed touch") {
+	for name := range strings.FieldsSeq("awk basename bash cat chmod dirname env git grep mktemp rm sed tee touch") {
 		program, missing := exec.LookPath(name)
 		if missing != nil {
 			t.Skip("needs", name)
@@ -76,6 +77,47 @@ func TestReleasesAreDemandedOnlyIfTheyCanBeHad(t *testing.T) {
 		out, err := runScript(t, test.prepare+"bash .ci/run race")
 		if err != nil || strings.Contains(out, " releases") != test.demanded {
 			t.Errorf("%s: %v, want the releases demanded: %t\n%s", test.name, err, test.demanded, out)
+		}
+	}
+}
+
+// stubGo makes the program go list $VERSIONS, of which 1.27.5 is the newest release. With go1.28rc1, it builds swiss
+// only with the tag. It prints the settings of each test run, and fails the run if its toolchain is $BROKEN.
+const stubGo = `cat >"$PATH/go" <<'END'
+#!/bin/sh
+case "$*" in
+"list -m -versions go") [ -n "$VERSIONS" ] && echo "go $VERSIONS" ;;
+list*go@latest) echo 1.27.5 ;;
+"build github.com/cockroachdb/swiss") [ "$GOTOOLCHAIN" != go1.28rc1 ] ;;
+*"go test ./..."*) echo "tested $GOTOOLCHAIN${GOFLAGS#*auto}"; [ "$GOTOOLCHAIN" != "$BROKEN" ] ;;
+esac
+END
+cat "$PATH/gcc" >"$PATH/curl"; chmod +x "$PATH/curl"
+`
+
+func TestNewestGoIncludesTheReleaseCandidate(t *testing.T) {
+	const candidate, both = `VERSIONS="1.27.5 1.28rc1" `, "go1.28rc1 -tags=untested_go_version, go1.27.5"
+	for _, test := range []struct {
+		variables, want string
+		fails           bool
+	}{
+		{`VERSIONS="1.27rc1 1.27.5"`, "go1.27.5", false},
+		{candidate, both, false},
+		{candidate + "BROKEN=go1.28rc1", both, true},
+		{candidate + "BROKEN=go1.27.5", both, true},
+		{candidate + "CI_NEWEST_GO=go1.27.3", "go1.27.3", false},
+		{"VERSIONS=", "", true}, // the list cannot be fetched
+	} {
+		out, err := runScript(t, stubGo+test.variables+" bash .ci/run newest-go")
+		var tested []string
+		for _, m := range regexp.MustCompile(`(?m)^tested (.*)`).FindAllStringSubmatch(out, -1) {
+			tested = append(tested, m[1])
+		}
+		if got := strings.Join(tested, ", "); got != test.want || (err != nil) != test.fails {
+			t.Errorf("%s: tested %q, %v; want %q, failure: %t\n%s", test.variables, got, err, test.want, test.fails, out)
+		}
+		if strings.Contains(out, "swiss does not allow") != (test.want == both) {
+			t.Errorf("%s: want a notice about swiss only with the tag:\n%s", test.variables, out)
 		}
 	}
 }
