@@ -98,7 +98,14 @@ func handshakeErrors(t *testing.T, client, server *tls.Config) (atClient, atServ
 		if err != nil {
 			return err
 		}
-		defer c.Close()
+		// In TLS 1.3, the client writes before it learns that its certificate was rejected. If the server had
+		// closed the connection by then, that write would fail with a reset instead of the alert.
+		socket := c
+		if secure, ok := c.(*tls.Conn); ok {
+			socket = secure.NetConn()
+		}
+		t.Cleanup(func() { socket.Close() })
+		defer func() { _ = socket.(*net.TCPConn).CloseWrite() }()
 		if err := c.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 			return err
 		}
