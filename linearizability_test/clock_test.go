@@ -87,6 +87,7 @@ func (s *testRun) transfer(to *process) {
 var wallClocksJump = func() nemesis {
 	// Fault 33.
 	n := killNemesis("wall clocks jump", theLeader)
+	n.needs = lacksInstalledGo
 	n.prepare = func(c *cluster) {
 		program := buildMutant(c.t, jumpingWallClock(c.t))
 		for _, p := range c.nodes {
@@ -95,6 +96,17 @@ var wallClocksJump = func() nemesis {
 	}
 	return n
 }()
+
+// lacksInstalledGo detects a Go that GOTOOLCHAIN has downloaded. Its standard library is in the module
+// cache, whose files -overlay refuses to replace.
+func lacksInstalledGo() (missing string) {
+	out, _ := exec.Command("go", "env", "GOROOT", "GOMODCACHE").Output() // jumpingWallClock reports a failure
+	goroot, cache, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
+	if strings.HasPrefix(goroot, filepath.Clean(cache)+string(filepath.Separator)) {
+		return "an installed Go, not one that GOTOOLCHAIN has downloaded"
+	}
+	return ""
+}
 
 // jumpingWallClock returns a change of the standard library that makes time.Now return a
 // different wall time every half second. libfaketime would be simpler, but it has no effect on
