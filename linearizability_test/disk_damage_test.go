@@ -1,6 +1,7 @@
 package linearizability_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io/fs"
@@ -117,7 +118,7 @@ func damagesLog(damage func(s *testRun, file string, length int64) error) func(c
 
 const recoveringMessage = "the disk has lost the end of the log; recovering it from the leader"
 
-// newestLogFile returns the newest file of the node's log and its length.
+// newestLogFile returns the newest file of the node's log and its length without the padding.
 func (p *process) newestLogFile() (name string, length int64) {
 	p.t.Helper()
 	files, err := fs.Glob(os.DirFS(p.Dir), "log/*.log")
@@ -125,11 +126,11 @@ func (p *process) newestLogFile() (name string, length int64) {
 		p.t.Fatalf("log files of n%d: %v, %v", p.ID, files, err)
 	}
 	name = filepath.Join(p.Dir, slices.Max(files))
-	info, err := os.Stat(name)
+	data, err := os.ReadFile(name)
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	return name, info.Size()
+	return name, int64(len(bytes.TrimRight(data, "\x00")))
 }
 
 // exitsWith reports whether the node exits instead of serving requests. If it exits, the last

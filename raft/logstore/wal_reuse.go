@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
+	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/wal"
@@ -14,7 +15,7 @@ import (
 // that has stalled for a moment may save 64 MiB in one batch. Six such files would fill a small disk
 // until the next restart, so oversized ones are deleted instead of reused.
 
-// walFS is a file system that does not reuse oversized WALs.
+// walFS is a file system that does not reuse oversized WALs, and pads growing ones: see wal_padding.go.
 type walFS struct {
 	vfs.FS
 	memTableBytes int
@@ -27,6 +28,14 @@ func (w walFS) isOversized(name string) bool {
 	return err == nil && info.Size() > 2*int64(w.memTableBytes)
 }
 
+func (w walFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	file, err := w.FS.Create(name, category)
+	if err != nil || !strings.HasSuffix(name, ".log") {
+		return file, err
+	}
+	return padWAL(file)
+}
+
 // ReuseForWrite creates a new file if the old one is oversized, or was deleted for that reason.
 func (w walFS) ReuseForWrite(old, name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	if w.isOversized(old) {
@@ -36,7 +45,10 @@ func (w walFS) ReuseForWrite(old, name string, category vfs.DiskWriteCategory) (
 	if errors.Is(err, fs.ErrNotExist) {
 		return w.Create(name, category)
 	}
-	return file, err
+	if err != nil {
+		return nil, err
+	}
+	return padWAL(file)
 }
 
 // removeOversizedWALs deletes the oversized files that are waiting to be reused. On a full disk, writes
