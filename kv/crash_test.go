@@ -32,6 +32,8 @@ type crashRecorder struct {
 	rng     *rand.Rand
 	flushed raft.Index
 	points  []crashPoint
+	// manifests counts those that Pebble has created.
+	manifests int
 }
 
 func (c *crashRecorder) String() string { return "crash recorder" }
@@ -42,6 +44,9 @@ func (c *crashRecorder) MaybeError(op errorfs.Op) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if createsManifest(op) {
+		c.manifests++
+	}
 	// Of the unsynced blocks, all, some or none are lost.
 	for _, percent := range []int{0, 50, 100} {
 		c.points = append(c.points, crashPoint{
@@ -119,7 +124,9 @@ func TestCrashAtEveryPersistPoint(t *testing.T) {
 
 	disk := vfs.NewCrashableMem()
 	recorder := &crashRecorder{disk: disk, rng: rand.New(rand.NewPCG(1, 2))}
-	s := mustOpen(t, testOptions(t, recorder.record()))
+	opts := testOptions(t, recorder.record())
+	opts.MemTableBytes = 32 << 10 // so that Pebble replaces its manifest
+	s := mustOpen(t, opts)
 	rng := rand.New(rand.NewPCG(3, 4))
 	for rest := entries; len(rest) > 0; {
 		n := min(1+rng.IntN(16), len(rest))
@@ -173,6 +180,9 @@ func TestCrashAtEveryPersistPoint(t *testing.T) {
 	t.Logf("%d crash points, reopened at %d different applied indexes", len(recorder.points), len(starts))
 	if len(starts) < 8 || !starts[0] {
 		t.Errorf("the crashes left only %d different applied indexes: the test proves little", len(starts))
+	}
+	if recorder.manifests < 2 {
+		t.Error("Pebble has never replaced its manifest")
 	}
 }
 

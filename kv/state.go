@@ -88,6 +88,10 @@ const (
 	// all of it to add four memtables. With Pebble's default of 64 MiB, a store with memtables of
 	// 1 MiB writes twice as much to disk, and writes wait for the long merges.
 	firstLevelMemTables = 8
+	// memTablePerManifest limits Pebble's manifest, for the same reason as in the log store, and because
+	// it counts against a storage quota. If the list of tables alone is larger, Pebble keeps the manifest
+	// until as many tables have changed as it lists.
+	memTablePerManifest = 64
 	// bloomBitsPerKey gives a false positive rate of about 1%. The filters avoid a
 	// search through every level when a compare-and-set creates a new key.
 	bloomBitsPerKey = 10
@@ -248,6 +252,7 @@ func pebbleOptions(opts Options, logger *slog.Logger, f *failure) *pebble.Option
 	if opts.MemTableBytes > 0 {
 		po.MemTableSize = uint64(opts.MemTableBytes)
 	}
+	po.MaxManifestFileSize = int64(po.MemTableSize) / memTablePerManifest
 	table := max(int64(po.MemTableSize), minMergedTable)
 	po.TargetFileSizes[0], po.TargetFileSizes[1] = flushedTable, min(table, maxMergedTable)
 	po.LBaseMaxBytes = firstLevelMemTables * table

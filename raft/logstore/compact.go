@@ -48,7 +48,8 @@ func (s *Store) Compact(last raft.EntryID) error {
 	s.stageRecord(startKey, encodeEntryID(last))
 	terms := s.stageTerms(start, last)
 	if oldest < inForce {
-		s.stageRangeDeletion(configurationPrefix, oldest, inForce)
+		// From zero, so that the tables with these deletions overlap. Otherwise Pebble would never merge them.
+		s.stageRangeDeletion(configurationPrefix, 0, inForce)
 	}
 	// Entries that are only in memtables are deleted, so that a flush does not write them
 	// to disk.

@@ -160,8 +160,9 @@ func TestCompactionAndReadDoNotBlock(t *testing.T) {
 	var armed atomic.Bool
 	reading, release := make(chan struct{}), make(chan struct{})
 	s := openForTest(t, errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
-		// reclaim also reads the table, but only the metadata, which follow the entries.
-		isEntry := strings.HasSuffix(op.Path, ".sst") && op.Kind == errorfs.OpFileReadAt && op.Offset < 10*2*blockSize
+		// reclaim and Pebble also read tables, but only small ones, and the metadata that follow the entries.
+		isEntry := strings.HasSuffix(op.Path, ".sst") && op.Kind == errorfs.OpFileReadAt &&
+			blockSize < op.Offset && op.Offset < 10*2*blockSize
 		if isEntry && armed.CompareAndSwap(true, false) {
 			close(reading)
 			<-release

@@ -23,7 +23,8 @@ import (
 // step, and not later than the one in progress. A crash must never look like lost entries,
 // and the marker must still have the state that it had when a step was acknowledged.
 //
-// With an odd seed the marker is lazy.
+// With an odd seed the marker is lazy. With an even one, the memtables are so small that Pebble often replaces its
+// manifest.
 //
 // Pitfall 2.
 // Rules: vote.persist.
@@ -43,11 +44,13 @@ func TestPowerFailureAtEveryWrite(t *testing.T) {
 
 // crashRun is one history on a disk that is copied before every operation.
 type crashRun struct {
-	t       *testing.T
-	disk    *vfs.MemFS
-	lazy    bool
-	history history
-	steps   []crashStep
+	t    *testing.T
+	disk *vfs.MemFS
+	lazy bool
+	// memTable is zero for the default size.
+	memTable int
+	history  history
+	steps    []crashStep
 
 	mu  sync.Mutex
 	rng *rand.Rand
@@ -60,6 +63,8 @@ type crashRun struct {
 	markerSynced int
 	identity     Identity
 	crashes      int
+	// manifests counts those that Pebble has created.
+	manifests int
 	// torn counts the crashes that damaged a slot of the marker.
 	torn int
 	// outcomes counts the crashes by the number of surviving steps, relative to
@@ -82,6 +87,9 @@ func newCrashRun(t *testing.T, seed uint64) *crashRun {
 	r := &crashRun{
 		t: t, disk: vfs.NewCrashableMem(), lazy: seed%2 == 1, rng: rand.New(rand.NewPCG(seed, 7)), outcomes: map[int]int{},
 		history: history{rng: rand.New(rand.NewPCG(seed, 8))},
+	}
+	if !r.lazy {
+		r.memTable = tinyMemTable
 	}
 	h := &r.history
 	r.steps = []crashStep{{after: h.contents()}}
@@ -177,6 +185,16 @@ func (r *crashRun) step(do func(s *Store) error) {
 	r.steps = append(r.steps, crashStep{do: do, after: r.history.contents(), cluster: clusterA})
 }
 
+func (r *crashRun) options(fs vfs.FS) Options {
+	return Options{
+		NodeID:        1,
+		FS:            fs,
+		LazyMarker:    r.lazy,
+		MemTableBytes: r.memTable,
+		Fatal:         func(message string) { panic(message) },
+	}
+}
+
 func (r *crashRun) run() {
 	fs := errorfs.Wrap(r.disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
@@ -184,7 +202,7 @@ func (r *crashRun) run() {
 		}
 		return nil
 	}))
-	s, err := Open(testDir, Options{NodeID: 1, FS: fs, LazyMarker: r.lazy, Fatal: func(message string) { panic(message) }})
+	s, err := Open(testDir, r.options(fs))
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -220,12 +238,18 @@ func (r *crashRun) run() {
 	if r.crashes < 200 || r.torn == 0 || lost == 0 || r.outcomes[0] == 0 || r.outcomes[1] == 0 {
 		r.t.Fatal("the crashes do not cover all the intended outcomes")
 	}
+	if r.memTable != 0 && r.manifests < 3 {
+		r.t.Errorf("Pebble has created only %d manifests", r.manifests)
+	}
 }
 
 // crash checks copies of the disk. It is called before each operation on the disk.
 func (r *crashRun) crash(op errorfs.Op) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if op.Kind == errorfs.OpCreate && strings.Contains(op.Path, "/MANIFEST-") {
+		r.manifests++
+	}
 	check := func(disk *vfs.MemFS, survivors string) {
 		r.crashes++
 		if err := r.recover(disk); err != nil {
@@ -352,7 +376,7 @@ func (r *crashRun) continueWith(s *Store, before contents) error {
 
 // reopen opens the store and checks its identity if one was acknowledged.
 func (r *crashRun) reopen(disk *vfs.MemFS) (*Store, Identity, error) {
-	s, err := Open(testDir, Options{NodeID: 1, FS: disk, LazyMarker: r.lazy, Fatal: func(message string) { panic(message) }})
+	s, err := Open(testDir, r.options(disk))
 	if err != nil {
 		return nil, Identity{}, err
 	}

@@ -41,6 +41,10 @@ const (
 	// mergedTable is the size of the files that a merge creates. Pebble adds neighbouring files to
 	// a merge, up to 25 times this size. With its default, it would rewrite most entries.
 	mergedTable = 64 << 10
+	// memTablePerManifest is how many times larger a memtable is than the manifest, at which Pebble begins a new one.
+	// Each flush appends to the manifest, and a start needs five times its size in memory. With Pebble's default
+	// of 128 MiB, a node that has run for months could not start within its memory limit.
+	memTablePerManifest = 64
 )
 
 // pebbleOptions returns the options to open Pebble with.
@@ -58,6 +62,7 @@ func pebbleOptions(fs vfs.FS, lock *pebble.Lock, memTableBytes int, log *slog.Lo
 		MemTableSize:                uint64(memTableBytes),
 		MemTableStopWritesThreshold: memTables,
 		MaxOpenFiles:                MaxOpenFiles,
+		MaxManifestFileSize:         int64(memTableBytes) / memTablePerManifest,
 		BytesPerSync:                pebblefs.BytesPerSync,
 	}
 	// Separate table files for entries and for other keys. The other keys sort before
@@ -66,9 +71,6 @@ func pebbleOptions(fs vfs.FS, lock *pebble.Lock, memTableBytes int, log *slog.Lo
 	entries := pebble.KeyRange{Start: []byte{entryPrefix}, End: prefixEnd(entryPrefix)}
 	o.Experimental.SpanPolicyFunc = pebble.MakeStaticSpanPolicyFunc(bytes.Compare, entries, pebble.SpanPolicy{})
 	o.Experimental.CompactionScheduler = pebblefs.NewScheduler()
-	// Pebble uses table statistics to free space, which reclaim does here.
-	// Collecting them would read the files in the background.
-	o.DisableTableStats = true
 	o.L0CompactionThreshold = flushesToMerge
 	o.L0StopWritesThreshold = 4 * flushesToMerge
 	o.Levels[0].BlockSize = blockSize

@@ -142,6 +142,9 @@ func Open(dir string, opts Options) (*Store, error) {
 			return errors.Join(err, s.fs.Close())
 		}
 		o := pebbleOptions(files, s.lock.ofPebble, s.memTableBytes, log, s.failure)
+		// Pebble reads the statistics of tables in the background, and a damaged one would end a recovery. A node
+		// needs them: until it has read them, Pebble keeps each new table in a list, even after its deletion.
+		o.DisableTableStats = opts.ForRecovery
 		o.AddEventListener(pebble.EventListener{FlushEnd: s.noteFlush})
 		if err = s.open(o, opts); err != nil {
 			return errors.Join(err, s.lock.Close(), s.fs.Close())
