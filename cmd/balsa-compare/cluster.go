@@ -47,6 +47,7 @@ type cluster struct {
 	subject
 	flags     []string // further arguments of each node
 	directory string
+	slowSyncs bool
 	ports     ports.Set
 	processes []*exec.Cmd
 	leader    int         // position of the leader
@@ -56,13 +57,17 @@ type cluster struct {
 }
 
 // startCluster starts a system with empty disks, and waits until it has a leader.
-func startCluster(ctx context.Context, o options, s subject, flags []string, far bool) (*cluster, error) {
-	directory, err := os.MkdirTemp(o.data, "cluster-")
+func startCluster(ctx context.Context, o options, s subject, flags []string, l *load) (*cluster, error) {
+	parent := o.data
+	if l.slowSyncs {
+		parent = memoryDirectory
+	}
+	directory, err := os.MkdirTemp(parent, "balsa-compare-cluster-")
 	if err != nil {
 		return nil, err
 	}
-	cl := &cluster{subject: s, flags: flags, directory: directory}
-	if far {
+	cl := &cluster{subject: s, flags: flags, directory: directory, slowSyncs: l.slowSyncs}
+	if l.far {
 		if err := cl.useRegions(o.roundTrip); err != nil {
 			cl.stop()
 			return nil, err
@@ -127,7 +132,11 @@ func (cl *cluster) startNode(ctx context.Context, n node) error {
 		}
 		arguments = append(arguments, further...)
 	}
-	command := exec.CommandContext(ctx, cl.program, append(arguments, cl.flags...)...)
+	newCommand := exec.CommandContext
+	if cl.slowSyncs {
+		newCommand = withSlowSyncs
+	}
+	command := newCommand(ctx, cl.program, append(arguments, cl.flags...)...)
 	log, err := os.Create(n.logFile())
 	if err != nil {
 		return err

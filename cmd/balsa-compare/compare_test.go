@@ -62,6 +62,33 @@ func TestEachLoadIsMeasuredAcrossRegions(t *testing.T) {
 	}
 }
 
+func TestSyncsAreDelayed(t *testing.T) {
+	if err := checkSlowSyncs(t.Context()); err != nil {
+		t.Skip(err)
+	}
+	o := options{
+		rounds:      1,
+		duration:    450 * time.Millisecond,
+		keys:        100,
+		etcdClients: 1,
+		data:        t.TempDir(),
+		programs:    []string{""},
+		modes:       []string{"strict"},
+	}
+	rows, err := selectRows("31") // row 32 differs only in its numbers
+	if err != nil {
+		t.Fatal(err)
+	}
+	all, err := compare(t.Context(), o, rows)
+	if err != nil {
+		t.Fatal(err)
+	}
+	// No machine can beat the delay.
+	if ours, theirs := all[0].ours[0].median, all[0].theirs[0].median; ours < 2*syncDelay || theirs < syncDelay {
+		t.Errorf("a write takes %s in balsa, and %s in etcd", ours, theirs)
+	}
+}
+
 func TestTransferTimeIgnoresFailedAttempt(t *testing.T) {
 	log := []byte(`{"ts":"2026-01-01T00:01:01.000000Z","msg":"sending database snapshot"}
 {"ts":"2026-01-01T00:01:02.000000Z","msg":"sending database snapshot"}

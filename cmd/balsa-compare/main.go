@@ -2,7 +2,7 @@
 // README.md.
 //
 // Reading order: rows.go (what is compared), turns.go (the rounds), measure.go (one measurement),
-// systems.go, cluster.go, regions.go, platform_linux.go and usage.go (the processes),
+// systems.go, cluster.go, regions.go, slow_syncs.go, platform_linux.go and usage.go (the processes),
 // the loads in keys.go, watch.go, list.go, lock.go, catch_up.go, fill.go, snapshot.go and failover.go,
 // stores.go and go_clients.go (clients), figures.go, table.go and chart.go (output).
 // The programs in servers are the nodes of all systems but balsa's store.
@@ -98,6 +98,11 @@ func compareFromFlags(ctx context.Context) error {
 	far := slices.ContainsFunc(rows, func(r row) bool { return r.load.far })
 	if far {
 		if err := checkRegions(); err != nil {
+			return err
+		}
+	}
+	if slices.ContainsFunc(rows, func(r row) bool { return r.load.slowSyncs }) {
+		if err := checkSlowSyncs(ctx); err != nil {
 			return err
 		}
 	}

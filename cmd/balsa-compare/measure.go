@@ -28,6 +28,8 @@ type load struct {
 	long bool
 	// far puts each node in its own region.
 	far bool
+	// slowSyncs makes each sync take syncDelay.
+	slowSyncs bool
 	// failover means that each round needs new clusters. There are almost twice as many rounds, because election
 	// timeouts are random.
 	failover bool
@@ -89,7 +91,7 @@ func start(ctx context.Context, o options, s subject, l *load) (*contestant, err
 	if s.system == balsaStore {
 		flags = slices.Concat(flags, o.storeFlags)
 	}
-	cl, err := startCluster(ctx, o, s, flags, l.far)
+	cl, err := startCluster(ctx, o, s, flags, l)
 	if err != nil {
 		return nil, err
 	}

@@ -23,6 +23,7 @@ var (
 	againstCeiling    = pair{"The library and the ceiling", balsaLibrary, ceiling, false}
 	againstLibrary    = pair{"The store and the library", balsaStore, balsaLibrary, false}
 	acrossRegions     = pair{"The store and etcd in three regions", balsaStore, etcd, false}
+	onSlowDisks       = pair{"The store and etcd with syncs of " + syncDelay.String(), balsaStore, etcd, false}
 )
 
 // steadyEtcd makes etcd delete old values, as balsa does. Otherwise its file and its memory would grow with the
@@ -65,6 +66,29 @@ var (
 	snapshot     = &load{name: "a snapshot of 100 MiB reaches a node", prepare: prepareSnapshot, size: 8000, long: true, far: true, flags: snapshotFlags}
 	silentLeader = &load{name: "writes pause after the leader's host goes silent", prepare: prepareSilentLeader, far: true, failover: true}
 	killedLeader = &load{name: "writes pause after a quiet leader is killed", prepare: prepareKilledLeader, far: true, failover: true}
+)
+
+// The loads with slow syncs.
+var (
+	oneSlowWriter = &load{
+		name:      singleWrites.name,
+		prepare:   prepareWrites,
+		clients:   1,
+		size:      128,
+		goClient:  true,
+		brief:     true,
+		slowSyncs: true,
+	}
+	slowWriters = &load{
+		name:           unbatched.name,
+		prepare:        prepareWrites,
+		clients:        64,
+		size:           128,
+		goClient:       true,
+		withoutBatches: true,
+		slowSyncs:      true,
+		flags:          steadyEtcd,
+	}
 )
 
 // row is a load, and the figures that its pair is compared in.
@@ -111,9 +135,12 @@ var table = []row{
 	{27, acrossRegions, snapshot, []*figure{seconds}},
 	{28, acrossRegions, silentLeader, []*figure{seconds}},
 	{29, acrossRegions, killedLeader, []*figure{seconds}},
+
+	{31, onSlowDisks, oneSlowWriter, []*figure{latency}},
+	{32, onSlowDisks, slowWriters, []*figure{latency}},
 }
 
-// loopbackRows are the default, because the others need root's rights.
+// loopbackRows are the default, because the others need root's rights or strace.
 const loopbackRows = "1-24,30"
 
 // selectRows parses a list of numbers such as 1,3-5, and returns these rows in the order of the table.
