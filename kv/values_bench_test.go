@@ -47,6 +47,29 @@ func BenchmarkBlobFiles(b *testing.B) {
 	}
 }
 
+// BenchmarkRareWrites measures how much a store with 200,000 keys writes to disk if it gets one write a minute,
+// so that each is flushed alone. Run it with -benchtime 1x.
+func BenchmarkRareWrites(b *testing.B) {
+	const minutes = 120
+	w := overwrites{size: 128, keys: 200_000}
+	for b.Loop() {
+		disk := countingFS{vfs.NewMem(), new(atomic.Int64)}
+		s := openToCompare(b, disk, defaultMemTableBytes, true)
+		r := rand.New(rand.NewPCG(1, 2))
+		order := r.Perm(w.keys)
+		w.put(b, s, w.keys, func(i int) int { return order[i] })
+		disk.written.Store(0)
+		for range minutes {
+			w.put(b, s, 1, func(int) int { return r.IntN(w.keys) })
+		}
+		b.ReportMetric(float64(disk.written.Load())/minutes*24*60/1e9, "GB/day")
+		b.ReportMetric(0, "ns/op")
+		if err := s.Close(); err != nil {
+			b.Fatal(err)
+		}
+	}
+}
+
 // openToCompare opens a new store like OpenState, but can turn blob files off.
 func openToCompare(b *testing.B, disk vfs.FS, memTable int, blobs bool) *State {
 	opts := Options{Identity: testIdentity, FS: disk, MemTableBytes: memTable, Fatal: func(err error) { b.Error(err) }}

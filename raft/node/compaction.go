@@ -26,9 +26,7 @@ import (
 //
 // The tail is long only while a member lacks some of it (Config.TailEntries, TailBytes).
 // Usually all members have stored the newest entries within milliseconds. The tail is
-// then 1/tailDivisor as long, for a member whose disk loses the end of its log. So a log
-// store with large memtables still has most entries in memory when they are deleted, and
-// writes them to disk only once.
+// then 1/tailDivisor as long, for a member whose disk loses the end of its log.
 //
 // The state machine usually decides by itself when to flush. When it lags by more than
 // Config.MaxLogEntries or MaxLogBytes, the compactor makes it flush. This limits the
