@@ -420,6 +420,35 @@ func TestMissingTableIsReported(t *testing.T) {
 	mustBeCorrupt(t, err, 0)
 }
 
+// Nothing but Pebble's statistics reads a table of compacted entries.
+func TestDamagedFooterIsReportedByOpenButAllowsRecovery(t *testing.T) {
+	disk := vfs.NewMem()
+	s := mustOpen(t, disk)
+	mustSave(t, s, write(configurationEntry(1, 1, 1)), write(commands(1, 2, 100)...))
+	if err := s.db.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	mustSave(t, s, write(commands(1, 101, 200)...))
+	mustCompact(t, s, 1, 150)
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
+	}
+	data, _, _ := fileContaining(t, disk, ".sst", []byte("50 of term 1"))
+	data[len(data)-20] ^= 4
+	for range 2 { // the second time, to check that the directory was unlocked
+		_, err := Open(testDir, Options{NodeID: 1, FS: disk})
+		mustBeCorrupt(t, err, 0)
+	}
+	s, err := Open(testDir, Options{NodeID: 1, FS: disk, ForRecovery: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	if got, err := s.Entries(151, 200, 1<<20); err != nil || len(got) != 50 {
+		t.Errorf("a recovery reads %d entries, %v", len(got), err)
+	}
+}
+
 // panickingDisk panics when a MANIFEST is read.
 type panickingDisk struct{ vfs.FS }
 

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"reflect"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -61,17 +60,6 @@ func stopBackground(s *Store) {
 	close(s.stop)
 	s.background.Wait()
 	s.stop = make(chan struct{}) // for Close
-}
-
-// awaitStatistics waits until Pebble has stopped reading tables in the background.
-func awaitStatistics(s *Store) {
-	for {
-		tables := s.db.Metrics().Table
-		if tables.InitialStatsCollectionComplete && tables.PendingStatsCollectionCount == 0 {
-			return
-		}
-		time.Sleep(time.Millisecond)
-	}
 }
 
 func command(term raft.Term, i raft.Index, data string) raft.Entry {

@@ -215,7 +215,6 @@ func TestSizeReadsNoEntries(t *testing.T) {
 	fs := vfs.NewMem()
 	longLog(t, fs, length)
 	s := openForTest(t, fs)
-	awaitStatistics(s)
 	misses := func() int64 { return s.db.Metrics().BlockCache.Misses }
 	before := misses()
 	if size, err := s.Size(1, length); err != nil || size < length*raft.EntryOverhead {

@@ -164,7 +164,6 @@ func TestOpeningLongLogReadsFewBlocks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	awaitStatistics(s)
 	opening := reads.Load()
 	if log.Last != length || len(log.Spans) != 2 || len(log.Configurations) != 2 {
 		t.Fatalf("state of the long log: %+v", log)

@@ -142,9 +142,7 @@ func Open(dir string, opts Options) (*Store, error) {
 			return errors.Join(err, s.fs.Close())
 		}
 		o := pebbleOptions(files, s.lock.ofPebble, s.memTableBytes, log, s.failure)
-		// Pebble reads the statistics of tables in the background, and a damaged one would end a recovery. A node
-		// needs them: until it has read them, Pebble keeps each new table in a list, even after its deletion.
-		o.DisableTableStats = opts.ForRecovery
+		o.DisableTableStats = opts.ForRecovery // see table_stats.go
 		o.AddEventListener(pebble.EventListener{FlushEnd: s.noteFlush})
 		if err = s.open(o, opts); err != nil {
 			return errors.Join(err, s.lock.Close(), s.fs.Close())
@@ -166,8 +164,12 @@ func Open(dir string, opts Options) (*Store, error) {
 // open opens Pebble and loads or creates the store. The caller holds the lock on the
 // directory.
 func (s *Store) open(o *pebble.Options, opts Options) error {
+	awaitStatistics := watchStatistics(o)
 	if err := s.openPebble(o); err != nil {
 		return err
+	}
+	if err := awaitStatistics(); err != nil {
+		return errors.Join(s.readError(0, err), s.db.Close())
 	}
 	s.batch = s.db.NewBatch()
 	if err := s.load(opts); err != nil {

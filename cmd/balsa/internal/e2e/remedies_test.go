@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -58,6 +59,21 @@ func (n *node) damageLastEntry(t *testing.T) {
 	entry := bytes.Clone(entries.Value())
 	entry[len(entry)-1] ^= 1
 	noErrors(t, db.Set(entries.Key(), entry, pebble.Sync), entries.Close(), db.Close())
+}
+
+// damageUnusedTable adds a damaged table to the log that holds no entry, as if they all were compacted.
+func (n *node) damageUnusedTable(t *testing.T) {
+	t.Helper()
+	db, err := pebble.Open(filepath.Join(n.dir, "log"), &pebble.Options{DisableAutomaticCompactions: true})
+	noErrors(t, err)
+	noErrors(t, db.Set([]byte("unused"), nil, pebble.Sync), db.Flush(), db.Close())
+	tables, err := fs.Glob(os.DirFS(n.dir), "log/*.sst")
+	noErrors(t, err)
+	newest := filepath.Join(n.dir, slices.Max(tables))
+	table, err := os.ReadFile(newest)
+	noErrors(t, err)
+	table[len(table)-20] ^= 1 // in the footer
+	noErrors(t, os.WriteFile(newest, table, 0o600))
 }
 
 // damageRecord changes a record of the state so that only its own checksum reveals it.
@@ -165,6 +181,10 @@ func TestRemediesForSingleNode(t *testing.T) {
 	run("damaged entry", func(t *testing.T, n *node) {
 		n.damageLastEntry(t)
 		n.recoverAsAdvised(t, n.refusal(t, "No other server votes"))
+	})
+	run("damaged table that a recovery does not read", func(t *testing.T, n *node) {
+		n.damageUnusedTable(t)
+		n.recoverAsAdvised(t, n.refusal(t, "is damaged"))
 	})
 	run("moved marker", func(t *testing.T, n *node) {
 		n.damage(t, "mv log.marker moved")

@@ -98,7 +98,25 @@ func Recover(cfg OfflineConfig, confirmed bool) (_ Recovery, err error) {
 			err = recoverFrom(s, store, &r, now, cfg.MinRevision)
 		}
 	}
-	return r, errors.Join(s.explainUnusableLog(err), store.Close(), giveBack())
+	closeErr := store.Close()
+	if confirmed && err == nil && closeErr == nil {
+		err = s.checkLogOpens()
+	}
+	return r, errors.Join(s.explainUnusableLog(err), closeErr, giveBack())
+}
+
+// checkLogOpens opens the log as a start would. That also finds damage in files that the recovery has not needed,
+// and would then only advise another recovery.
+func (s *server) checkLogOpens() error {
+	store, err := logstore.Open(s.logDir(), logstore.Options{
+		NodeID: s.cfg.ID,
+		Logger: s.cfg.Logger,
+		Fatal:  s.cfg.Fatal,
+	})
+	if err != nil {
+		return err
+	}
+	return store.Close()
 }
 
 // lastWritten returns when the data of the node was last changed, or zero if there is none.
