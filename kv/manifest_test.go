@@ -125,9 +125,14 @@ func TestFullDiskWhileManifestIsReplaced(t *testing.T) {
 		var failure error
 		applied := 0
 		for ; failure == nil && applied < len(entries); applied++ {
-			mustApply(t, s, entries[applied:applied+1])
-			flushed := make(chan error, 1)
-			go func() { flushed <- s.Flush() }()
+			next, flushed := entries[applied:applied+1], make(chan error, 1)
+			go func() { // a compaction may fail first, during any of the calls
+				_, err := s.Apply(next)
+				if err == nil {
+					err = s.Flush()
+				}
+				flushed <- err
+			}()
 			select {
 			case failure = <-flushed:
 			case failure = <-exited:

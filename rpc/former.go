@@ -10,9 +10,9 @@ import (
 // add up in a cluster whose nodes are replaced with new IDs.
 //
 // The peer's own sender decides, and only while it is idle. So forgetting a peer interrupts no connection
-// attempt and shortens no pause of the sender. The next message or command creates the peer again. A caller
-// that still holds the old one can lose a Raft message, which Raft tolerates. Its commands and snapshots
-// do not need the sender.
+// attempt and shortens no pause of the sender. The next message or command creates the peer again. A Raft
+// message that is queued at that moment can be lost, which Raft tolerates. Commands and snapshots do not
+// need the sender.
 
 // recheckPeers makes each sender check whether its peer is still a member.
 func (t *Transport) recheckPeers() {

@@ -35,10 +35,9 @@ const (
 )
 
 // This test ages a node quickly. With ten times the flushes, snapshots, restarts, terms, sessions and former members,
-// but the same keys, it must need no more of anything.
+// but the same keys, it must need no more of anything. It measures the heap, so it must not be parallel.
 func TestOldNodeNeedsNoMoreThanYoungOne(t *testing.T) {
 	level.Night(t)
-	level.Alone(t)
 	synctest.Test(t, func(t *testing.T) {
 		a := &ageing{t: t, disk: vfs.NewMem(), random: rand.NewChaCha8([32]byte{})}
 		a.start()
