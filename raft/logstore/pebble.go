@@ -41,7 +41,7 @@ const (
 	// mergedTable is the size of the files that a merge creates. Pebble adds neighbouring files to
 	// a merge, up to 25 times this size. With its default, it would rewrite most entries.
 	mergedTable = 64 << 10
-	// memTablePerManifest is how many times larger a memtable is than the manifest, at which Pebble begins a new one.
+	// memTablePerManifest makes Pebble begin a new manifest when the old one reaches 1/64 of a memtable.
 	// Each flush appends to the manifest, and a start needs five times its size in memory. With Pebble's default
 	// of 128 MiB, a node that has run for months could not start within its memory limit.
 	memTablePerManifest = 64
