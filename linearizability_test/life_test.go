@@ -147,6 +147,7 @@ func (l *life) outage(behind *process, first, rest ending) {
 	l.waitForWrites(l.load.writes)
 	l.sample.change()
 	l.end(rest, holder, last)
+	clientsGiveUp := time.Now().Add(l.load.timeout)
 
 	l.split([]*process{behind}, l.others(behind))
 	l.resume(behind)
@@ -158,7 +159,8 @@ func (l *life) outage(behind *process, first, rest ending) {
 		holder.kill()
 		holder.Flags = append(holder.Flags, "--bootstrap-expect", "0")
 		l.resume(holder)
-		for end := time.Now().Add(time.Second); time.Now().Before(end); {
+		// Meanwhile, the writes that were in flight time out. last may have them, so their outcome is unknown.
+		for end := time.Now().Add(time.Second); time.Now().Before(end) || time.Now().Before(clientsGiveUp); {
 			l.sample.ask(behind)
 		}
 		l.resume(last)
