@@ -20,8 +20,9 @@ type Gossip struct {
 	config Config
 	log    *slog.Logger
 	view   *view
-	// list is set when opened is closed.
+	// list and port are set when opened is closed.
 	list   *memberlist.Memberlist
+	port   *transport
 	opened chan struct{}
 
 	// keys are those of the transport, and listKeys those of memberlist: nil without encryption.
@@ -117,6 +118,7 @@ func (g *Gossip) open(ctx context.Context) error {
 		return errors.Join(fmt.Errorf("gossip: cannot start: %w", err), port.Shutdown())
 	}
 	g.list = list
+	g.port = port
 	close(g.opened)
 	return nil
 }
@@ -230,6 +232,9 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	// First tell each node directly that this is not a crash; see leave.go.
 	g.view.recordLeave()
 	unreached := g.join(ctx, g.view.aliveMembers())
+	// If all nodes were stopped to start over, new ones may run before this one is gone. They must not
+	// learn of the old cluster from its table.
+	g.port.onlyPackets.Store(true)
 
 	deadline, _ := ctx.Deadline()
 	// memberlist takes 0 for "without limit".

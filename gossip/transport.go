@@ -38,8 +38,10 @@ type transport struct {
 	places chan struct{}
 	// encrypted is the size of the encrypted messages of all open connections, in bytes.
 	encrypted atomic.Int64
-	end       context.CancelFunc
-	wg        sync.WaitGroup
+	// onlyPackets ends the exchanges of tables: no further connection is opened or served.
+	onlyPackets atomic.Bool
+	end         context.CancelFunc
+	wg          sync.WaitGroup
 }
 
 // maxStreams limits the incoming connections. Further ones wait in the kernel's queue.
@@ -93,6 +95,10 @@ func (t *transport) receiveStreams(end <-chan struct{}) {
 		select {
 		case c := <-t.Transport.StreamCh():
 			s := t.newStream(c, true)
+			if t.onlyPackets.Load() {
+				s.Close()
+				continue
+			}
 			select {
 			case t.streams <- s:
 			case <-end:
@@ -124,6 +130,9 @@ func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	if _, err := netip.ParseAddrPort(addr); err != nil {
 		return nil, err
+	}
+	if t.onlyPackets.Load() {
+		return nil, net.ErrClosed
 	}
 	c, err := t.Transport.DialTimeout(addr, timeout)
 	if err != nil {

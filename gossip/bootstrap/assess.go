@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"balsa/gossip"
+	"balsa/gossip/internal/startover"
 )
 
 // state describes the progress of the bootstrap for operators.
@@ -69,8 +70,8 @@ func assessGossip(self Server, expect int, members []gossip.Member, conflicts []
 		}
 	}
 	if cluster != (gossip.UUID{}) {
-		a.state = statef("this node has seen cluster %s, so it creates no other; start, recover or restore that cluster. "+
-			"To start over with an empty cluster instead, stop all nodes first, and then start them with new data directories", cluster)
+		a.state = statef("this node has seen cluster %s, so it creates no other; start, recover or restore that cluster. %s",
+			cluster, startover.Advice(members))
 	}
 	for _, c := range conflicts {
 		if c.Kind == gossip.ConflictID || c.Kind == gossip.ConflictInstance {
@@ -89,8 +90,12 @@ func assessGossip(self Server, expect int, members []gossip.Member, conflicts []
 	case have < expect:
 		a.state = statef("waiting for %d nodes to appear in gossip: have %d (%s); if this lasts, check that the others run, and that the nodes can reach each other", expect, have, plan)
 	case have > expect:
-		a.state = statef("cannot bootstrap: %d nodes (%s) take part, but %d are expected; stop the extra ones, or restart all with the correct number",
-			have, plan, expect)
+		expected := fmt.Sprintf("%d are expected", expect)
+		if expect == 1 {
+			expected = "1 is expected"
+		}
+		a.state = statef("cannot bootstrap: %d nodes (%s) take part, but %s; "+
+			"stop the extra ones, or restart all with the correct number", have, plan, expected)
 	case !found || me.InstanceID != self.InstanceID:
 		a.state = statef("cannot bootstrap: gossip shows %s, but not this node (%s) with its data directory; check that no other node uses its ID", plan, serverName(self.ID))
 	default:

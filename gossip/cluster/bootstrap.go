@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"balsa/gossip"
 	"balsa/gossip/bootstrap"
@@ -44,7 +45,8 @@ func (s *Server) planAlone() (plan bootstrap.Plan, alone bool) {
 }
 
 // bootstrapAlone bootstraps a new single-node cluster, if the log is empty and the settings ask for one.
-// If the seeds lead to a cluster, the server waits to join that one instead.
+// If the seeds lead to a cluster, the server waits to join that one instead. If they lead to another single
+// founder, the coordinator waits until only one is left.
 func (s *Server) bootstrapAlone(ctx context.Context) error {
 	plan, alone := s.planAlone()
 	if !alone {
@@ -54,7 +56,7 @@ func (s *Server) bootstrapAlone(ctx context.Context) error {
 		if err := s.askSeeds(ctx); err != nil {
 			return fmt.Errorf("no cluster was created, because this node was still asking its seeds whether one exists: %w", err)
 		}
-		if s.Gossip.SeenCluster() != (gossip.UUID{}) {
+		if s.Gossip.SeenCluster() != (gossip.UUID{}) || s.seesOtherSingleFounder() {
 			return nil
 		}
 	}
@@ -62,14 +64,25 @@ func (s *Server) bootstrapAlone(ctx context.Context) error {
 		return err
 	}
 	s.Gossip.SetClusterID(plan.ClusterID())
-	s.bootstrappedAlone = true
 	s.log.Info("bootstrapped a new single-node cluster", "cluster", plan.ClusterID().String())
 	return nil
 }
 
+func (s *Server) seesOtherSingleFounder() bool {
+	self := s.Gossip.Self()
+	return slices.ContainsFunc(s.Gossip.Members(), func(m gossip.Member) bool {
+		return m.Status == gossip.StatusAlive && m.Expect == 1 && m.InstanceID != self.InstanceID
+	})
+}
+
 // askSeeds returns when each seed has answered or failed once. Its only error is that of ctx.
 func (s *Server) askSeeds(ctx context.Context) error {
-	for s.Gossip.Self().GossipAddr == "" { // gossip opens its port only when this node's host name resolves
+	isOpen := func() bool { return s.Gossip.Self().GossipAddr != "" }
+	if !isOpen() {
+		s.log.Warn("waiting until the host name of this node resolves, to ask the seeds whether a cluster exists; " +
+			"this node answers no requests before that. Without seeds, it would create its cluster at once")
+	}
+	for !isOpen() {
 		if !sleepAbout(ctx, seedPause) {
 			return ctx.Err()
 		}
@@ -106,6 +119,7 @@ func (s *Server) bootstrap(plan bootstrap.Plan) error {
 		return fmt.Errorf("bootstrapping the cluster: %w", err)
 	}
 	s.saveInitial = nil
+	s.bootstrappedAlone.Store(len(plan.Servers) == 1)
 	return s.join()
 }
 

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -62,6 +63,92 @@ func TestSingleFounderJoinsClusterOfItsSeed(t *testing.T) {
 		m.stop(3)
 		m.start(2)
 		m.expect("data", 2)
+	})
+}
+
+func TestSingleFoundersThatMeetWait(t *testing.T) {
+	for name, seeds := range map[string][]int{"all seeds answer": {1, 2, 3}, "a seed is silent": {1, 2, 3, 9}} {
+		t.Run(name, func(t *testing.T) {
+			onMachines(t, func(t *testing.T, m *machines) {
+				all := ids(1, 2, 3)
+				m.split(9)
+				m.install(all, 1, seeds...)
+				m.startAtOnce(all...)
+				m.expectWaiting(all, "(n1, n2, n3) take part, but 1 is expected; stop the extra ones")
+				m.stop(2, 3)
+				m.nodes[1].append("data", "data")
+				m.start(2, 3)
+				m.expect("data", all...)
+			})
+		})
+	}
+}
+
+func TestSingleFounderIgnoresNodesWithOtherSettings(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.install(ids(2), 0, 1)
+		m.install(ids(3), 3, 1)
+		m.start(2, 3)
+		m.found(ids(1), 2, 3)
+		m.expect("data", 2, 3)
+	})
+}
+
+// A store stops in this situation. A replica cannot know whether its initial state matters.
+func TestReplicasThatFoundTogetherIgnoreCalls(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		founders := ids(1, 2, 3)
+		m.found(founders, founders...)
+		m.install(ids(4, 5), 0, founders...)
+		m.start(4, 5)
+		m.nodes[1].awaitStatus(func(s raft.Status) bool { return len(s.Configuration.Voters()) == 5 })
+		time.Sleep(time.Second)
+		m.split(4, 5)
+		m.loseDisk(founders...)
+		m.start(founders...)
+		m.expect("", founders...)
+		m.split()
+		time.Sleep(30 * time.Second)
+		for _, id := range founders {
+			s := m.nodes[id].server
+			if _, reported := s.CalledByOtherCluster(); reported || s.otherCluster.Load() == nil {
+				t.Errorf("node %d was called by %v; reported: %v", id, s.otherCluster.Load(), reported)
+			}
+		}
+		m.expect("", founders...)
+	})
+}
+
+func TestForgottenNodeIsNamed(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		founders := ids(1, 2, 3)
+		m.found(founders, founders...)
+		m.install(ids(4), 0, founders...)
+		m.network.Split(ipOf(4) + rpcPort) // it sees the cluster, but cannot join
+		m.start(4)
+		time.Sleep(10 * time.Second)
+		m.loseDisk(founders...)
+		time.Sleep(time.Minute)
+		m.start(1, 2)
+		m.expectWaiting(ids(1, 2, 4), "stop all nodes first", "n2 at 127.0.0.2:20001, n4 at 127.0.0.4:20001")
+	})
+}
+
+func TestSingleFounderSaysThatItWaitsForItsName(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		var log strings.Builder
+		cfg := inMemory(testConfig(t, 1))
+		cfg.Gossip.Transport = nil
+		cfg.Gossip.Resolver = hostsFile{}
+		cfg.Gossip.Advertise = "pod:20001"
+		cfg.BootstrapExpect = 1
+		cfg.Seeds = []string{"pod:20001"}
+		cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		_, err := Replicate(testContext(t), cfg, new(text))
+		wantError(t, err, "no cluster was created")
+		if strings.Count(log.String(), "Without seeds, it would create its cluster at once") != 1 {
+			t.Errorf("the log is:\n%s", &log)
+		}
 	})
 }
 

@@ -4,6 +4,8 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
+	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -83,6 +85,41 @@ func (m *machines) loseDisk(nodes ...int) {
 	m.stop(nodes...)
 	for _, id := range nodes {
 		m.configs[id].DataDir = m.t.TempDir()
+	}
+}
+
+// resetAtOnce stops all nodes at the same moment. Each of the given machines then starts its node with an empty
+// disk, without waiting for the other machines.
+func (m *machines) resetAtOnce(nodes ...int) {
+	m.t.Helper()
+	const startOfProcess = 20 * time.Millisecond
+	stopped := make(chan int, len(m.nodes))
+	for id, r := range m.nodes {
+		go func() {
+			_ = r.Close()
+			time.Sleep(startOfProcess)
+			stopped <- id
+		}()
+	}
+	for range len(m.nodes) {
+		id := <-stopped
+		if m.loseDisk(id); slices.Contains(nodes, id) {
+			m.start(id)
+		}
+	}
+}
+
+// startAtOnce is like start, for nodes whose start waits for their seeds.
+func (m *machines) startAtOnce(nodes ...int) {
+	started := make([]testReplica, len(nodes))
+	var all sync.WaitGroup
+	for i, id := range nodes {
+		cfg := onHost(m.network, ipOf(id), *m.configs[id])
+		all.Go(func() { started[i] = startAsGiven(m.t, cfg, new(text)) })
+	}
+	all.Wait()
+	for i, id := range nodes {
+		m.nodes[id] = started[i]
 	}
 }
 

@@ -110,6 +110,9 @@ func (s *Server) clusterID() [16]byte {
 // resolve returns the addresses at which a node may be reached, the most likely one first. The
 // data directory that Raft's configuration lists decides which node in gossip is meant.
 func (s *Server) resolve(id raft.NodeID) []string {
+	if !s.mayConnect(id) {
+		return nil
+	}
 	configuration, _ := s.configuration()
 	member, _ := configuration.Member(id)
 	member.ID = id // it may be unknown

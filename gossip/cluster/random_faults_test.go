@@ -35,6 +35,7 @@ func TestRandomFaults(t *testing.T) {
 				r.endFaults()
 				r.awaitRest()
 				r.replaceLostDisks()
+				r.startOver()
 			})
 		})
 	}
@@ -342,4 +343,21 @@ func (r *randomRun) replaceLostDisks() {
 			}
 		}
 	}
+}
+
+// startOver resets all nodes at once, in whatever state the faults have left them. Three of them return. In half
+// of the runs, each of those is set to be the only founder by mistake.
+func (r *randomRun) startOver() {
+	founders := r.pick(3)
+	if r.rng.IntN(2) == 0 {
+		r.logf("reset all nodes, and start %v", founders)
+		r.resetAtOnce(founders...)
+		r.expect("", founders...)
+		return
+	}
+	r.logf("reset all nodes, and start %v as single founders", founders)
+	r.resetAtOnce()
+	r.install(founders, 1, r.all...)
+	r.startAtOnce(founders...)
+	r.expectWaiting(founders, "stop the extra ones")
 }

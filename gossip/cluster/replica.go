@@ -55,6 +55,7 @@ var errClosed = errors.New("the replica was closed")
 //
 // Replicate does not wait for other nodes, except that a single founder asks each of its seeds once, as soon as
 // its own host name resolves. That can take a few seconds. If the seeds lead to a cluster, the node joins that one.
+// If they lead to other single founders, it creates the cluster only once those have stopped.
 // ctx applies only to this call. An error loses no data.
 // If ctx ends during a method of m, that method continues, so do not use m again.
 func Replicate(ctx context.Context, cfg Config, m node.Machine) (*Replica, error) {

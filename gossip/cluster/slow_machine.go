@@ -78,6 +78,7 @@ func (r *Replica) shutDownWithin(limit time.Duration, reason error) error {
 // shutDown stops all parts. The last snapshot comes after the node has stopped, so that it does not have to
 // wait for a batch of slow commands, and the node cannot become the leader meanwhile.
 func (r *Replica) shutDown(reason error) error {
+	r.server.BeginClose()
 	r.serving.Wait()
 	if reason == errClosed {
 		r.server.StepDown()

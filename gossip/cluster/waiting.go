@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"balsa/gossip"
+	"balsa/gossip/internal/startover"
 )
 
 // setWaitingFor records what this server is waiting for, and logs every change.
@@ -57,8 +58,8 @@ func pendingError(message string) error {
 func (s *Server) noMemberFound() error {
 	if cluster := s.Gossip.SeenCluster(); cluster != (gossip.UUID{}) {
 		// This is not an ErrNoClusterFound, because the advice for that error leads to a new cluster.
-		return fmt.Errorf("this node has seen cluster %s, but reaches none of its members now; start, recover or restore that cluster. "+
-			"To start over with an empty cluster instead, stop all nodes first, and then create it with new data directories", cluster)
+		return fmt.Errorf("this node has seen cluster %s, but reaches none of its members now; "+
+			"start, recover or restore that cluster. %s", cluster, startover.Advice(s.Gossip.Members()))
 	}
 	if s.lacksFounders() {
 		return describedError{ErrTooFewFounders, "the other nodes are waiting for more nodes to bootstrap one with, but this node was started only to join"}

@@ -3,7 +3,12 @@ package e2e
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"balsa/linearizability_test/level"
@@ -91,4 +96,104 @@ func TestAdviceToStartOverWorks(t *testing.T) {
 		n.restart(t)
 	}
 	put(t, clientOf(t, nodes...), "key", "another value")
+}
+
+// resetAtOnce stops, empties and starts each node without waiting for the others, as a tool for many machines does.
+// A write keeps the leader running after the others have stopped.
+func resetAtOnce(t *testing.T, nodes []*node) {
+	t.Helper()
+	status, err := nodes[0].status(t.Context())
+	noErrors(t, err)
+	leader := nodes[status.LeaderID-1]
+	// The server asks for the body once the request runs, and waits for it during its shutdown.
+	write, err := net.Dial("tcp", leader.api)
+	noErrors(t, err)
+	defer write.Close()
+	_, err = io.WriteString(write, "PUT /api/kv/last HTTP/1.1\r\nHost: localhost\r\n"+
+		"Content-Length: 1\r\nExpect: 100-continue\r\n\r\n")
+	noErrors(t, err)
+	_, err = write.Read(make([]byte, 1))
+	noErrors(t, err)
+
+	others := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == leader })
+	for _, n := range others {
+		n.kill()
+	}
+	leader.signal(syscall.SIGTERM)
+	leader.waitForMessage(t, "stopping")
+	for _, n := range append(others, leader) {
+		n.exitCode()
+		n.dir = t.TempDir()
+		n.restart(t)
+	}
+}
+
+func TestResetDuringWriteFormsCluster(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	nodes, _ := startFounders(t, 3)
+	resetAtOnce(t, nodes)
+	for _, n := range nodes {
+		n.ready(t)
+	}
+}
+
+// The old leader still runs when node 1 has created its new cluster.
+func TestResetDoesNotStopNewFounder(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	nodes := grow(t, 3)
+	eventually(t, "node 3 leads", func(context.Context) error {
+		if out, code := runBalsa(t, "transfer", "3", "--endpoints", nodes[0].api); code != exitOK {
+			return errors.New(out)
+		}
+		return nil
+	})
+	resetAtOnce(t, nodes)
+	nodes[0].waitForVoters(t, 3)
+}
+
+// The founders list only each other as seeds, and start faster than the survivors look for them in gossip.
+func TestFoundersStopWhenTheirOldClusterCalls(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	founders, _ := startFounders(t, 3)
+	var survivors []*node
+	for id := 4; id <= 5; id++ {
+		survivors = append(survivors,
+			startNode(t, id, t.TempDir(), "--stabilization-time", "1s", "--seed-gossip-addrs", founders[0].gossip))
+	}
+	for _, n := range survivors {
+		n.waitForVoters(t, 5)
+		n.signal(syscall.SIGSTOP)
+	}
+	for _, n := range founders {
+		n.kill()
+	}
+	for _, n := range founders {
+		n.dir = t.TempDir()
+		n.restart(t)
+	}
+	for _, n := range founders {
+		n.ready(t)
+	}
+	for _, n := range survivors {
+		n.signal(syscall.SIGCONT)
+	}
+
+	// The last one may lack a majority to confirm that the cluster is empty, but then it serves nothing either.
+	var stopped []*node
+	eventually(t, "a majority of the founders stops", func(context.Context) error {
+		stopped = slices.DeleteFunc(slices.Clone(founders), func(n *node) bool {
+			return !strings.Contains(n.out.String(), "probably in the wrong cluster")
+		})
+		if len(stopped) < 2 {
+			return fmt.Errorf("%d have stopped", len(stopped))
+		}
+		return nil
+	})
+	for _, n := range stopped {
+		n.exitCode()
+		n.refusal(t, "Start it with its old --data-dir")
+	}
 }

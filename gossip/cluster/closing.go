@@ -1,0 +1,27 @@
+package cluster
+
+import "balsa/raft"
+
+// A member can take seconds to stop, because it transfers leadership and lets requests finish. If an operator
+// resets all nodes at once, new nodes run at the addresses of its peers by then. They must not notice the old
+// cluster, or they would refuse to create theirs.
+
+// BeginClose makes a member stop looking for other nodes: it closes gossip in the background, and opens
+// connections only to the leader. Call it before StepDown and Close. It does nothing on a server that is
+// waiting to join or is leaving its cluster, because Close must tell gossip that such a server has left.
+func (s *Server) BeginClose() {
+	if !s.joined.Load() || s.leaving.Load() > 0 || s.closing.Swap(true) {
+		return
+	}
+	s.tasks.Go(func() { // it can wait seconds for a node that does not answer, and must not delay StepDown
+		if err := s.Gossip.Close(); err != nil {
+			s.log.Warn("while stopping: " + err.Error())
+		}
+	})
+}
+
+// mayConnect reports whether this server may open a connection to a peer.
+func (s *Server) mayConnect(id raft.NodeID) bool {
+	m := s.member.Load()
+	return !s.closing.Load() || m != nil && m.node.Leader() == id
+}
