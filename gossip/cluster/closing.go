@@ -10,7 +10,7 @@ import "balsa/raft"
 // connections only to the leader. Call it before StepDown and Close. It does nothing on a server that is
 // waiting to join or is leaving its cluster, because Close must tell gossip that such a server has left.
 func (s *Server) BeginClose() {
-	if !s.joined.Load() || s.leaving.Load() > 0 || s.closing.Swap(true) {
+	if !s.joined.Load() || s.leaving.Load() > 0 || s.left.Load() || s.closing.Swap(true) {
 		return
 	}
 	s.tasks.Go(func() { // it can wait seconds for a node that does not answer, and must not delay StepDown

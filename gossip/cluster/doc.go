@@ -34,7 +34,8 @@
 //     settings say.
 //   - If it is empty, and there are neither seeds nor BootstrapExpect, the server bootstraps
 //     a new single-node cluster. With BootstrapExpect, it bootstraps a cluster of that many
-//     nodes. But if it finds an existing cluster first, it waits to join instead.
+//     nodes. But if it finds an existing cluster first, it waits to join instead. If it finds
+//     more founders than it expects, it waits until the extra ones have stopped.
 //   - If it is empty, and there are only seeds, the server waits to join. It never creates a
 //     cluster: an unreachable cluster looks the same as one that does not exist.
 package cluster

@@ -112,9 +112,12 @@ func (m *machines) resetAtOnce(nodes ...int) {
 // startAtOnce is like start, for nodes whose start waits for their seeds.
 func (m *machines) startAtOnce(nodes ...int) {
 	started := make([]testReplica, len(nodes))
+	var configs []Config
+	for _, id := range nodes { // open all ports first
+		configs = append(configs, onHost(m.network, ipOf(id), *m.configs[id]))
+	}
 	var all sync.WaitGroup
-	for i, id := range nodes {
-		cfg := onHost(m.network, ipOf(id), *m.configs[id])
+	for i, cfg := range configs {
 		all.Go(func() { started[i] = startAsGiven(m.t, cfg, new(text)) })
 	}
 	all.Wait()

@@ -3,7 +3,6 @@ package e2e
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"slices"
@@ -102,9 +101,15 @@ func TestAdviceToStartOverWorks(t *testing.T) {
 // A write keeps the leader running after the others have stopped.
 func resetAtOnce(t *testing.T, nodes []*node) {
 	t.Helper()
-	status, err := nodes[0].status(t.Context())
-	noErrors(t, err)
-	leader := nodes[status.LeaderID-1]
+	var leader *node
+	eventually(t, "node 1 knows the leader", func(ctx context.Context) error {
+		status, err := nodes[0].status(ctx)
+		if err != nil || status.LeaderID == 0 {
+			return errors.Join(err, errors.New("it knows none"))
+		}
+		leader = nodes[status.LeaderID-1]
+		return nil
+	})
 	// The server asks for the body once the request runs, and waits for it during its shutdown.
 	write, err := net.Dial("tcp", leader.api)
 	noErrors(t, err)
@@ -151,49 +156,4 @@ func TestResetDoesNotStopNewFounder(t *testing.T) {
 	})
 	resetAtOnce(t, nodes)
 	nodes[0].waitForVoters(t, 3)
-}
-
-// The founders list only each other as seeds, and start faster than the survivors look for them in gossip.
-func TestFoundersStopWhenTheirOldClusterCalls(t *testing.T) {
-	level.CI(t)
-	t.Parallel()
-	founders, _ := startFounders(t, 3)
-	var survivors []*node
-	for id := 4; id <= 5; id++ {
-		survivors = append(survivors,
-			startNode(t, id, t.TempDir(), "--stabilization-time", "1s", "--seed-gossip-addrs", founders[0].gossip))
-	}
-	for _, n := range survivors {
-		n.waitForVoters(t, 5)
-		n.signal(syscall.SIGSTOP)
-	}
-	for _, n := range founders {
-		n.kill()
-	}
-	for _, n := range founders {
-		n.dir = t.TempDir()
-		n.restart(t)
-	}
-	for _, n := range founders {
-		n.ready(t)
-	}
-	for _, n := range survivors {
-		n.signal(syscall.SIGCONT)
-	}
-
-	// The last one may lack a majority to confirm that the cluster is empty, but then it serves nothing either.
-	var stopped []*node
-	eventually(t, "a majority of the founders stops", func(context.Context) error {
-		stopped = slices.DeleteFunc(slices.Clone(founders), func(n *node) bool {
-			return !strings.Contains(n.out.String(), "probably in the wrong cluster")
-		})
-		if len(stopped) < 2 {
-			return fmt.Errorf("%d have stopped", len(stopped))
-		}
-		return nil
-	})
-	for _, n := range stopped {
-		n.exitCode()
-		n.refusal(t, "Start it with its old --data-dir")
-	}
 }

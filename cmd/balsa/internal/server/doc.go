@@ -17,7 +17,8 @@
 // follow, and finally, for a member, the state store and the Raft node.
 //
 // No part may be left waiting for one that has already stopped. So the API completes its
-// requests first. Then gossip, the Raft node, the transport and the two stores stop.
+// requests first. Then the Raft node, the transport and the two stores stop. No request needs
+// gossip, so a member that is told to stop closes it at once: see [cluster.Server.BeginClose].
 //
 // Error messages name the flags of balsa serve, so that each contains its remedy.
 //
