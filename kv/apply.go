@@ -139,6 +139,12 @@ func (s *State) publish(entries []raft.Entry) {
 	for i := range entries {
 		size += entries[i].Size()
 	}
+	// A command that computes its value, as an append would, can keep far more memory than its entry has bytes.
+	kept := 0
+	for i := range s.batch.changes {
+		kept += len(s.batch.changes[i].Key) + len(s.batch.changes[i].Value)
+	}
+	size = max(size, kept)
 	if len(s.batch.changes) > 0 {
 		s.changed.Store(true)
 	}

@@ -59,6 +59,28 @@ func wantCompacted(t testing.TB, s *State, after, oldest uint64) {
 	}
 }
 
+// No command of balsa computes its value, so the test makes up the changes.
+func TestHistoryIsChargedForEntriesOrValues(t *testing.T) {
+	const large = 100 << 10
+	for name, c := range map[string]struct{ inEntry, inChange int }{
+		"a put":                      {large, large},
+		"a short append":             {1, large},
+		"a transaction with an else": {large, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			opts := testOptions(t, vfs.NewMem())
+			opts.HistoryBytes = 10*large + large/2
+			s := mustOpen(t, opts)
+			for i := range uint64(30) {
+				id := raft.EntryID{Term: 1, Index: raft.Index(i + 1)}
+				s.batch.changes = []changes.Change{{Revision: i + 1, Key: []byte("k"), Value: make([]byte, c.inChange)}}
+				s.publish([]raft.Entry{raft.NewEntry(id, raft.EntryCommand, make([]byte, c.inEntry))})
+			}
+			wantCompacted(t, s, 0, 20)
+		})
+	}
+}
+
 // Pitfall 81.
 func TestOnlyEffectiveWritesAreChanges(t *testing.T) {
 	s := openMem(t)

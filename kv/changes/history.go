@@ -105,8 +105,9 @@ func New(applied uint64, limit int) *History {
 func (h *History) Close() { h.dispatcher.stop() }
 
 // Add adds the changes of a batch of log entries, in the order of their revisions, and
-// keeps the slice. The batch ends with entry applied, and size is the total size of its
-// entries in bytes. The effects of the batch must be committed to the store already: a
+// keeps the slice. The batch ends with entry applied. size is the total size of its
+// entries in bytes, or that of the changes' keys and values if it is larger.
+// The effects of the batch must be committed to the store already: a
 // watcher may be told of the changes at once, and must never see one that a crash undoes.
 func (h *History) Add(changes []Change, applied uint64, size int) {
 	h.mu.Lock()
