@@ -1,6 +1,10 @@
 package node
 
-import "time"
+import (
+	"time"
+
+	"balsa/raft"
+)
 
 // clock produces the ticks of the loop. It drops ticks if the loop is late, as a [time.Ticker]
 // does: if this process was paused, the core must not believe that the leader was silent in
@@ -46,5 +50,22 @@ func (c *clock) set(ticks int) {
 	if ticks < c.sleep || 2*c.sleep < ticks && c.sleep != 1 {
 		c.sleep = ticks
 		c.timer.Reset(time.Until(c.next) + time.Duration(ticks-1)*c.tick)
+	}
+}
+
+// quietTicks returns how many of the next ticks have no effect, so that the loop can sleep
+// until the one after them.
+//
+// After a pause of this process, the core gets all of these ticks at once, although the
+// leader's heartbeats may still be on their way to the inbox. So the loop sleeps for only half
+// of the time until an election: otherwise, a busy machine would cause elections.
+func (l *loop) quietTicks() int {
+	switch quiet := l.core.QuietTicks(); {
+	case l.clientsWait():
+		return 0 // each tick ends those whose contexts have ended
+	case l.core.Role() == raft.Leader:
+		return quiet
+	default:
+		return quiet / 2
 	}
 }

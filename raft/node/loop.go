@@ -1,10 +1,6 @@
 package node
 
-import (
-	"runtime"
-
-	"balsa/raft"
-)
+import "balsa/raft"
 
 // loop owns the core.
 //
@@ -79,17 +75,6 @@ func (l *loop) run() error {
 	}
 }
 
-// letRequestsArrive lets the clients that are ready to run send their requests first. Larger
-// batches need fewer messages.
-func (l *loop) letRequestsArrive() {
-	if !l.clientsWait() {
-		return // at rest, it would only wake up another thread
-	}
-	for range 3 { // some clients become ready only while others run
-		runtime.Gosched()
-	}
-}
-
 // advance passes the inputs to the core, and the ticks that are due.
 func (l *loop) advance(clock *clock, in inputs) {
 	quiet, due := clock.passed()
@@ -116,23 +101,6 @@ func (l *loop) advance(clock *clock, in inputs) {
 func (l *loop) tick() {
 	l.now++
 	l.core.Tick()
-}
-
-// quietTicks returns how many of the next ticks have no effect, so that the loop can sleep
-// until the one after them.
-//
-// After a pause of this process, the core gets all of these ticks at once, although the
-// leader's heartbeats may still be on their way to the inbox. So the loop sleeps for only half
-// of the time until an election: otherwise, a busy machine would cause elections.
-func (l *loop) quietTicks() int {
-	switch quiet := l.core.QuietTicks(); {
-	case l.clientsWait():
-		return 0 // each tick ends those whose contexts have ended
-	case l.core.Role() == raft.Leader:
-		return quiet
-	default:
-		return quiet / 2
-	}
 }
 
 // clientsWait reports whether any proposals or reads of this node's clients are waiting.
