@@ -36,7 +36,7 @@ var plantedForSearch = []plantedBug{
 	r.queued = nil
 	core.ReadIndex(id)`,
 	}},
-	{randomFaults, "but a replay of the log leads to", mutants.Mutant{
+	{randomFaults, "and a replay of the log have different states", mutants.Mutant{
 		Name: "snapshot-continued-with-another", File: "kv/receive.go",
 		Old: `	left := r.resumable`,
 		New: `	if k := r.sink; k != nil && !k.complete && string(k.position.After) < string(appliedKey) {

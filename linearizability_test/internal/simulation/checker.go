@@ -2,16 +2,11 @@ package simulation
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"fmt"
 	"slices"
 	"sync"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
-	"balsa/kv"
 	"balsa/raft"
-	"balsa/raft/node"
 )
 
 // checker records what the servers do and checks Raft's guarantees. Two more checks are
@@ -123,87 +118,6 @@ func (c *checker) checkAcknowledged(p *process) {
 				p.id, key, item.Value, item.Revision, found, err, want.value, want.revision)
 			return
 		}
-	}
-}
-
-// replay returns the hash of the state after applying all entries up to last. It
-// returns false if one of them is not known, because the server that applied it crashed
-// at that moment.
-func (c *checker) replay(last raft.EntryID) (string, bool) {
-	var entries []raft.Entry
-	c.mu.Lock()
-	for i := raft.Index(1); i <= last.Index; i++ {
-		e, ok := c.entries[i]
-		if !ok {
-			c.mu.Unlock()
-			return "", false
-		}
-		entries = append(entries, e)
-	}
-	c.mu.Unlock()
-	if len(entries) > 0 && entries[len(entries)-1].ID() != last {
-		return fmt.Sprintf("nothing: entry %d is of term %d", last.Index, entries[len(entries)-1].Term), true
-	}
-	s, err := kv.OpenState("state", kv.Options{
-		Identity: kv.Identity{Cluster: testCluster, Node: 1}, FS: vfs.NewMem(), CacheBytes: 1 << 20,
-		Fatal: func(err error) { panic(err) },
-	})
-	if err != nil {
-		panic(err)
-	}
-	defer s.Close()
-	if _, err := s.Apply(entries); err != nil {
-		return "an error: " + err.Error(), true
-	}
-	hash, err := hashOf(s)
-	if err != nil {
-		return "an error: " + err.Error(), true
-	}
-	return hash, true
-}
-
-// hashOf returns a hash of all replicated records in a state.
-func hashOf(s *kv.State) (string, error) {
-	src, err := s.Snapshot()
-	if err != nil {
-		return "", err
-	}
-	defer src.Close()
-	hash := sha256.New()
-	if err := src.Seek(node.Position{}); err != nil {
-		return "", err
-	}
-	for last := false; !last; {
-		chunk, err := src.Next()
-		if err != nil {
-			return "", err
-		}
-		hash.Write(chunk.Data)
-		last = chunk.Last
-	}
-	return fmt.Sprintf("%x", hash.Sum(nil)[:8]), nil
-}
-
-const whyStatesDiffer = "check snapshots and recovery, and that no command's effect depends on the node or on how entries are batched"
-
-// checkState compares the state that a server has loaded from its disk, or received as
-// a snapshot, with a replay of the log up to the same entry.
-func (p *process) checkState() {
-	last, err := p.state.Applied()
-	if err != nil || last.Index == 0 {
-		return // Applied never fails, and an empty state needs no check
-	}
-	got, err := hashOf(p.state)
-	if err != nil {
-		if !p.stopped.Load() && p.diskFailure.Load() == nil {
-			p.w.fail("n%d cannot read its state: %v", p.id, err)
-		}
-		return
-	}
-	if want, known := p.w.checker.replay(last); known && got != want && !p.stopped.Load() {
-		p.w.fail("n%d has state %s after entry %s, but a replay of the log leads to %s; %s", p.id, got, last, want, whyStatesDiffer)
-	} else if known {
-		p.w.seen.statesChecked.Add(1)
 	}
 }
 

@@ -19,7 +19,7 @@
 // A seed determines the random choices, but not the order in which goroutines run. Therefore the same seed
 // may fail in one run and pass in the next.
 //
-// Porcupine checks the responses to clients, and checker.go and copies.go check the servers. Some
+// Porcupine checks the responses to clients, and checker.go, copies.go and states.go check the servers. Some
 // clients check something themselves: that a repeated request takes effect only once (counter.go), and
 // that no key expires too early (expiry.go).
 //

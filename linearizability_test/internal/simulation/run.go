@@ -131,19 +131,7 @@ func (w *world) waitForAgreement(when string) []*process {
 			return nil
 		}
 	}
-	var first string
-	for i, p := range members {
-		hash, err := hashOf(p.state)
-		if err != nil {
-			w.fail("%s, n%d cannot read its state: %v", when, p.id, err)
-		}
-		if i == 0 {
-			first = hash
-		}
-		if hash != first {
-			w.fail("%s, n%d has the state %s, n%d has %s; %s", when, members[0].id, first, p.id, hash, whyStatesDiffer)
-		}
-	}
+	w.compareStates(when, members)
 	return members
 }
 
