@@ -52,6 +52,11 @@ var plantedForSearch = []plantedBug{
 	page.Revision = max(page.Revision, uint64(latest.Index))
 	return page, nil`,
 	}},
+	{randomFaults, contradiction, mutants.Mutant{
+		Name: "page-skips-longer-keys", File: "kv/list.go",
+		Old: `append(after, 0)`,
+		New: `append(after, 0xff)`,
+	}},
 	{randomFaults, wrongEnding, mutants.Mutant{
 		Name: "writes-in-snapshot-count-as-dropped", File: "raft/node/waiters.go",
 		Old: `fmt.Errorf("%w: a snapshot has replaced the log", ErrOutcomeUnknown)`,

@@ -24,7 +24,8 @@ type Coverage struct {
 	Unchecked []string
 	// Stale are the exceptions for routes that do not exist, or that the clients do use.
 	Stale []string
-	// Broken has an error for each entry of [All] or [Updates] that checks nothing.
+	// Broken has an error for each entry of [All] or [Updates] that checks nothing, or gets a wrong response. The
+	// other two lists omit its route and that route's parameters, because it is not known which ones it would use.
 	Broken []error
 }
 
@@ -35,7 +36,7 @@ func FindCoverage(ctx context.Context, n Node, router chi.Routes) (c Coverage, e
 	if err != nil {
 		return c, err
 	}
-	var used []string
+	var used, broken []string
 	try := func(name string, send func(Node) error) {
 		o := &observer{next: n.Transport, router: router}
 		observed := n
@@ -46,12 +47,13 @@ func FindCoverage(ctx context.Context, n Node, router chi.Routes) (c Coverage, e
 			c.Broken = append(c.Broken, fmt.Errorf("%q does not use the route in its name, but %q", name, o.used))
 		} else {
 			used = append(used, o.used...)
+			return
 		}
+		broken = append(broken, o.routeIn(name))
 	}
 	for _, route := range All {
 		for _, kind := range route.kinds {
-			in := history.Input{Kind: kind, Key: history.Text(rand.Text())}
-			try(route.Name, func(observed Node) error { return route.try(ctx, n, observed, in) })
+			try(route.Name, func(observed Node) error { return route.try(ctx, n, observed, kind) })
 		}
 	}
 	for _, u := range NewClients(history.NewRecorder(), func(Node, error) {}).updaters {
@@ -62,23 +64,70 @@ func FindCoverage(ctx context.Context, n Node, router chi.Routes) (c Coverage, e
 		path, _, isParameter := strings.Cut(route, "?")
 		return slices.Contains(used, route) || isParameter && !slices.Contains(used, path)
 	}))
+	isBroken := func(route string) bool {
+		path, _, _ := strings.Cut(route, "?")
+		return slices.Contains(broken, path)
+	}
+	c.Unchecked = slices.DeleteFunc(c.Unchecked, isBroken)
+	c.Stale = slices.DeleteFunc(c.Stale, isBroken)
 	return c, nil
 }
 
-// try returns an error unless the route records a success, either for a missing key or for an existing one. Only the
-// route's own requests go to the observed node.
-func (r Route) try(ctx context.Context, n, observed Node, in history.Input) error {
-	err := fmt.Errorf("it records no %s with the outcome %q", in.Kind, history.OK)
-	cs := NewClients(history.NewRecorder(), func(_ Node, reported error) { err = reported })
-	if in.Kind != history.CompareAndDelete && cs.Do(ctx, observed, r, in).Outcome == history.OK {
-		return nil
+// try returns an error if the route gets a wrong response, or records no success. It sends operations for a missing key,
+// for an existing one with an outdated and with the current revision, and reads of similar keys, so that each parameter
+// has an effect. Only the route's own requests go to the observed node.
+func (r Route) try(ctx context.Context, n, observed Node, kind history.Kind) error {
+	var impossible error
+	failure := fmt.Errorf("it records no %s with the outcome %q", kind, history.OK)
+	recorder := history.NewRecorder()
+	cs := NewClients(recorder, func(_ Node, err error) {
+		if failure = err; impossible == nil && errors.Is(err, ErrImpossible) {
+			impossible = err
+		}
+	})
+	succeeded := false
+	send := func(key history.Text, expected uint64) {
+		in := history.Input{Kind: kind, Key: key}
+		if (call{Input: in}).compares() {
+			in.Expected = expected
+		}
+		if kind != history.CompareAndDelete || expected != 0 {
+			succeeded = cs.Do(ctx, observed, r, in).Outcome == history.OK || succeeded
+		}
 	}
-	put := history.Input{Kind: history.Put, Key: in.Key, Value: "v"}
-	in.Expected = cs.Do(ctx, n, Route{Name: "PUT /api/kv/{key}", send: writeBytes}, put).Revision
-	if cs.Do(ctx, observed, r, in).Outcome == history.OK {
-		return nil
+	put := func(key history.Text) uint64 {
+		in := history.Input{Kind: history.Put, Key: key, Value: "v"}
+		return cs.Do(ctx, n, Route{Name: "PUT /api/kv/{key}", send: writeBytes}, in).Revision
 	}
-	return err
+
+	job := history.Text(rand.Text()[:8] + "/job")
+	key := job + "1"
+	send(key, 0)
+	outdated := put(key)
+	current := put(key)
+	if !slices.Contains(writes, kind) {
+		similar := []history.Text{job + "10", job + "11", job + "12", job + "2"}
+		for _, other := range similar {
+			put(other)
+		}
+		for _, other := range similar {
+			send(other, 0)
+		}
+	}
+	send(key, outdated)
+	send(key, current)
+	cs.Do(ctx, n, Route{Name: "GET /api/kv/{key}", send: readBytes}, history.Input{Kind: history.Get, Key: key})
+
+	if impossible != nil {
+		return impossible
+	}
+	if contradiction, found := history.Check(ctx, recorder.History(), 0).Contradiction(time.Minute); found {
+		return fmt.Errorf("even with a single client, a response is wrong:\n%s", contradiction.Describe(nil))
+	}
+	if !succeeded {
+		return failure
+	}
+	return nil
 }
 
 // try is like [Route.try]. It also checks the effect, because a wrong entry is easier to understand without faults
@@ -174,11 +223,22 @@ func (o *observer) find(method, path string) string {
 	return routeName(method, o.router.Find(chi.NewRouteContext(), method, path))
 }
 
+// routeIn returns the route with which an entry's name begins. It lacks the method if the name does.
+func (o *observer) routeIn(name string) string {
+	words := strings.FieldsFunc(name, func(r rune) bool { return r == ' ' || r == '?' })
+	switch {
+	case strings.HasPrefix(name, "/"):
+		return words[0]
+	case len(words) < 2:
+		return name
+	}
+	return o.find(words[0], words[1])
+}
+
 // hasUsed reports whether a request went to the method and path with which an entry's name begins.
 func (o *observer) hasUsed(name string) bool {
-	words := strings.FieldsFunc(name, func(r rune) bool { return r == ' ' || r == '?' })
-	if strings.HasPrefix(name, "/") {
-		return slices.ContainsFunc(o.used, func(route string) bool { return strings.HasSuffix(route, " "+words[0]) })
-	}
-	return len(words) >= 2 && slices.Contains(o.used, o.find(words[0], words[1]))
+	named := o.routeIn(name)
+	return slices.ContainsFunc(o.used, func(route string) bool {
+		return route == named || strings.HasSuffix(route, " "+named)
+	})
 }

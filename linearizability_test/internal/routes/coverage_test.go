@@ -19,12 +19,17 @@ func TestCoverageNamesWhatIsNotChecked(t *testing.T) {
 	s.Post("/api/busy/*", func(w http.ResponseWriter, _ *http.Request) { sendProblem(w, wire.OutcomeUnknown) })
 	s.Patch("/api/kv/*", http.NotFound)
 	s.Get("/hidden", http.NotFound)
+	s.Get("/undocumented", http.NotFound)
 	s.Get("/ui/page", http.NotFound)
 	s.Get("/spec", func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(w, `{"paths": {"/documented": {"post": {}}, "/api/kv/{key}": {"get": {"parameters": [
+		fmt.Fprint(w, `{"paths": {"/documented": {"post": {}},
+			"/api/busy/{key}": {"post": {"parameters": [{"name": "ttl", "in": "query"}]}}, "/api/kv/{key}": {"get": {"parameters": [
 			{"name": "key", "in": "path"}, {"name": "consistency", "in": "query"}, {"name": "cached", "in": "query"}]}}}}`)
 	})
-	replace(t, &Exceptions, map[string][]string{"a reason": {"GET /spec", "GET /ui/*", "GET /gone", "PUT /api/kv/{key}"}})
+	replace(t, &Exceptions, map[string][]string{
+		"a reason":          {"GET /spec", "GET /ui/*", "GET /gone", "PUT /api/kv/{key}"},
+		"its route is busy": {"POST /api/busy/{key}?ttl"},
+	})
 	replace(t, &All, []Route{
 		{Name: "GET /api/kv/{key}?consistency=lease", kinds: reads, send: readWithLease},
 		{Name: "PUT /api/kv/{key}", kinds: puts, send: writeBytes},
@@ -44,7 +49,7 @@ func TestCoverageNamesWhatIsNotChecked(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	unchecked := []string{"GET /api/kv/{key}?cached", "GET /hidden", "PATCH /api/kv/{key}", "POST /api/busy/{key}", "POST /documented"}
+	unchecked := []string{"GET /api/kv/{key}?cached", "GET /undocumented", "POST /documented"}
 	if !slices.Equal(c.Unchecked, unchecked) {
 		t.Errorf("unchecked: %q, want %q", c.Unchecked, unchecked)
 	}

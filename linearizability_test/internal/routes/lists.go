@@ -39,18 +39,27 @@ func (vs *versions) addPage(n Node, page wire.Page) {
 }
 
 // ListExactly lets the Go client list a key and its neighbors, with one key on each page. The result must be
-// the state at one revision, which is at least that of its newest key.
+// the state at one revision, which is at least that of its newest key. It also counts as a read of the key, because
+// [Clients.CheckLists] does not notice a key that is missing.
 func (cs *Clients) ListExactly(ctx context.Context, c *client.Client, key history.Text) {
 	var items []client.Item
 	in := listing{source: "the Go client (All with Exact)"}
+	read := cs.Begin(Route{}, history.Input{Kind: history.Get, Key: key}, "")
+	defer read.End()
+	read.pending.AnsweredBy(in.source)
 	for item, err := range c.All(ctx, []byte(key[:len(key)-1]), client.ListOptions{Exact: true, Limit: 1}) {
 		if err != nil {
+			read.out = noInformation
 			return
 		}
 		items, in.revision = append(items, item), max(in.revision, item.Revision)
 	}
+	read.out = notFound
 	for _, item := range items {
 		cs.known.addListed(listed{history.Text(item.Key), item.Revision}, in)
+		if history.Text(item.Key) == key {
+			read.out = found(string(item.Value), item.Revision)
+		}
 	}
 }
 

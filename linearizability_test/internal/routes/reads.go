@@ -1,11 +1,11 @@
 package routes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -50,6 +50,16 @@ func readIfUnchanged(ctx context.Context, c call) (history.Output, error) {
 	return c.get(ctx, Request{Path: c.path(), IfMatch: tag(c.known.latest(c.Key).revision())})
 }
 
+// readNotModified sends the latest revision in If-None-Match, so that the header has an effect on a correct node.
+func readNotModified(ctx context.Context, c call) (history.Output, error) {
+	return c.get(ctx, Request{Path: c.path(), IfNoneMatch: tag(c.known.latest(c.Key).revision())})
+}
+
+// readFailingPrecondition sends an outdated revision in If-Match, for the same reason.
+func readFailingPrecondition(ctx context.Context, c call) (history.Output, error) {
+	return c.get(ctx, Request{Path: c.path(), IfMatch: tag(c.known.previous(c.Key).revision())})
+}
+
 func readRevision(ctx context.Context, c call) (history.Output, error) {
 	return c.get(ctx, Request{Method: http.MethodHead, Path: c.path()})
 }
@@ -58,7 +68,10 @@ func tag(revision uint64) string { return fmt.Sprintf(`"%d"`, revision) }
 
 func (c call) get(ctx context.Context, r Request) (history.Output, error) {
 	response, err := c.node.Send(ctx, r)
+	problem, _ := errors.AsType[*wire.Problem](err)
 	switch {
+	case IsProblem(err, wire.PreconditionFailed) && problem.Revision != nil:
+		return noInformation, cmp.Or(checkConditions(r, response.Status, *problem.Revision), err)
 	case err != nil:
 		return noInformation, err
 	case response.Status == http.StatusNotFound: // the response to HEAD has no body with a problem
@@ -69,44 +82,32 @@ func (c call) get(ctx context.Context, r Request) (history.Output, error) {
 		return noInformation, wire.NewProblem(wire.Internal, "HEAD: "+http.StatusText(response.Status))
 	}
 	revision, err := strconv.ParseUint(strings.Trim(response.Header.Get("ETag"), `"`), 10, 64)
-	switch {
-	case err != nil:
+	if err != nil {
 		return noInformation, fmt.Errorf("%w: ETag: %v", ErrImpossible, err)
-	case r.Method == http.MethodHead, response.Status == http.StatusNotModified:
+	}
+	if err := checkConditions(r, response.Status, revision); err != nil {
+		return noInformation, err
+	}
+	if r.Method == http.MethodHead || response.Status == http.StatusNotModified {
 		return c.known.read(c.Key, revision), nil
 	}
 	return found(string(response.Body), revision), nil
 }
 
-func listKeys(ctx context.Context, c call) (history.Output, error) {
-	return c.list(ctx, "values=false&prefix="+string(c.Key))
-}
-
-func listNextPage(ctx context.Context, c call) (history.Output, error) {
-	return c.list(ctx, fmt.Sprintf("limit=1&prefix=%s&after=%s", c.Key, c.Key[:len(c.Key)-1]))
-}
-
-// listNeighbors also lists the other keys that are in use, so that some of them change meanwhile.
-func listNeighbors(ctx context.Context, c call) (history.Output, error) {
-	return c.list(ctx, "prefix="+string(c.Key[:max(1, len(c.Key)-2)]))
-}
-
-// list reads c.Key by listing keys. The query must cover c.Key, because a key that is not listed counts as not found.
-func (c call) list(ctx context.Context, query string) (history.Output, error) {
-	page, err := Call[wire.Page](ctx, c.node, Request{Path: "/api/kv?" + query})
-	c.known.addPage(c.node, page)
-	i := slices.IndexFunc(page.Items, func(item wire.Item) bool { return item.Key == string(c.Key) })
-	if i < 0 {
-		return notFound, err
+// checkConditions checks the status of a read that has found this revision. The history cannot, because it has no
+// conditional reads.
+func checkConditions(r Request, status int, revision uint64) error {
+	want := http.StatusOK
+	if r.IfMatch != "" && r.IfMatch != tag(revision) {
+		want = http.StatusPreconditionFailed
+	} else if r.IfNoneMatch == tag(revision) {
+		want = http.StatusNotModified
 	}
-	switch item := page.Items[i]; {
-	case item.Revision > page.Revision:
-		return noInformation, fmt.Errorf("%w: a list at revision %d has a key of revision %d", ErrImpossible, page.Revision, item.Revision)
-	case item.Value == nil:
-		return c.known.read(c.Key, item.Revision), err
-	default:
-		return found(*item.Value, item.Revision), err
+	if status != want {
+		return fmt.Errorf("%w: status %d instead of %d for a key of revision %d, with the condition %s",
+			ErrImpossible, status, want, revision, cmp.Or(r.IfMatch, r.IfNoneMatch, "missing"))
 	}
+	return nil
 }
 
 // compare learns the key's revision from a comparison, whether that holds or not.
@@ -121,7 +122,10 @@ func compare(ctx context.Context, c call) (history.Output, error) {
 func poll(ctx context.Context, c call) (history.Output, error) {
 	old := c.known.previous(c.Key)
 	result, err := Call[wire.Changes](ctx, c.node, Request{Path: fmt.Sprintf("/api/watch?wait=0s&key=%s&after=%d", c.Key, old.index)})
-	if len(result.Changes) > 0 || IsProblem(err, wire.Compacted) {
+	if err == nil {
+		err = c.checkPoll(old.index, result)
+	}
+	if err == nil && len(result.Changes) > 0 || IsProblem(err, wire.Compacted) {
 		return noInformation, nil
 	}
 	return c.known.read(c.Key, old.revision()), err

@@ -40,6 +40,8 @@ var All = []Route{
 	{Name: "GET /api/kv/{key}?consistency=lease", kinds: reads, send: readWithLease},
 	{Name: "GET /api/kv/{key} with If-None-Match", kinds: reads, send: readIfChanged},
 	{Name: "GET /api/kv/{key} with If-Match", kinds: reads, send: readIfUnchanged},
+	{Name: "GET /api/kv/{key} with a current If-None-Match", kinds: reads, send: readNotModified},
+	{Name: "GET /api/kv/{key} with an outdated If-Match", kinds: reads, send: readFailingPrecondition},
 	{Name: "HEAD /api/kv/{key}", kinds: reads, send: readRevision},
 	{Name: "GET /api/kv", kinds: reads, send: listNeighbors},
 	{Name: "GET /api/kv?values=false", kinds: reads, send: listKeys},

@@ -59,15 +59,34 @@ func (cs *Clients) CheckUpdates(prefix string, updates iter.Seq2[client.Update, 
 	return nil
 }
 
+// checkPoll returns an error unless a long poll has reported exactly the changes of c.Key after a revision.
+func (c call) checkPoll(after uint64, result wire.Changes) error {
+	w := watch{key: c.Key, after: after, until: after, reported: map[history.Text][]version{}}
+	for _, change := range result.Changes {
+		key, value := change.Bytes()
+		if err := w.add(change.Revision, key, value, change.Deleted); err != nil {
+			return fmt.Errorf("%w: %v", ErrImpossible, err)
+		}
+		w.until = change.Revision
+	}
+	w.until = max(w.until, result.Revision)
+	if err := w.compare(c.known); err != nil {
+		return fmt.Errorf("%w: %v", ErrImpossible, err)
+	}
+	return nil
+}
+
 // watch contains the changes that one response has reported for a range of revisions.
 type watch struct {
+	key          history.Text
 	prefixes     []string
 	after, until uint64
 	reported     map[history.Text][]version
 }
 
 func (w *watch) selects(key history.Text) bool {
-	return slices.ContainsFunc(w.prefixes, func(prefix string) bool { return strings.HasPrefix(string(key), prefix) })
+	return key == w.key ||
+		slices.ContainsFunc(w.prefixes, func(prefix string) bool { return strings.HasPrefix(string(key), prefix) })
 }
 
 func (w *watch) read(stream []byte) error {
@@ -111,8 +130,11 @@ func (w *watch) compare(known *versions) error {
 		}
 	}
 	for key, acknowledged := range known.ofKey {
+		if !w.selects(key) {
+			continue
+		}
 		for _, v := range acknowledged {
-			if w.after < v.index && v.index <= w.until && w.selects(key) && !slices.Contains(w.reported[key], v) {
+			if w.after < v.index && v.index <= w.until && !slices.Contains(w.reported[key], v) {
 				return fmt.Errorf("the watch has reached revision %d, but omits or alters the change of %q at revision %d", w.until, key, v.index)
 			}
 		}

@@ -30,12 +30,13 @@ func writeBytes(ctx context.Context, c call) (history.Output, error) {
 	return c.write(ctx, c.bytesRequest())
 }
 
-// writeIfAny adds an impossible revision to the If-Match header, if the request has that header. The result is the same,
-// but a list of revisions makes the node read the key first.
+// writeIfAny adds impossible revisions to the If-Match header, if the request has that header. The result is the same,
+// but a list of revisions makes the node read the key first. The real one is in the middle, in case the node reads only
+// one end of the list.
 func writeIfAny(ctx context.Context, c call) (history.Output, error) {
 	r := c.bytesRequest()
 	if r.IfMatch != "" {
-		r.IfMatch += ", " + tag(impossibleRevision)
+		r.IfMatch = tag(impossibleRevision) + ", " + r.IfMatch + ", " + tag(impossibleRevision+1)
 	}
 	return c.write(ctx, r)
 }
