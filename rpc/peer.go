@@ -177,10 +177,12 @@ func (p *peer) observe(e connectionEvent, now time.Time) (isNew, lasts bool) {
 	return false, lasts
 }
 
+// isUnreachable ignores a refusal while Raft messages still have a connection. The refused one was then
+// for commands or a snapshot, and there may never be another attempt that shows that the problem is over.
 func (p *peer) isUnreachable() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.lastEvent.state == stateUnreachable
+	return p.lastEvent.state == stateUnreachable || p.lastEvent.state == stateRefused && !p.sender.connected.Load()
 }
 
 // backoff is a growing pause between two attempts. It is partly random, so that the

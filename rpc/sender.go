@@ -5,6 +5,7 @@ import (
 	"errors"
 	netrpc "net/rpc"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"balsa/raft"
@@ -71,6 +72,8 @@ type sender struct {
 	instance raft.InstanceID
 	// tooLarge makes sure that this problem is logged only once.
 	tooLarge sync.Once
+	// connected is true while the sender has a connection.
+	connected atomic.Bool
 
 	mu      sync.Mutex
 	waiting []queued
@@ -174,7 +177,9 @@ func (s *sender) serve(c *conn) {
 	t := s.peer.t
 	release := t.track(c)
 	t.links.up(s.peer.id)
+	s.connected.Store(true)
 	replied := s.stream(c)
+	s.connected.Store(false)
 	release()
 	if _, refused := errors.AsType[*Refusal](c.cause()); !refused { // release has reported that
 		t.log.Debug("connection to peer lost", "peer", s.peer.id, "error", c.cause())

@@ -42,7 +42,8 @@ type PeerStats struct {
 	// succeeded, and SnapshotBytesSent the data of all sent chunks, whether or not they
 	// arrived.
 	SnapshotsOffered, SnapshotsSent, SnapshotBytesSent uint64
-	// Unreachable reports whether the last attempt to connect to the peer failed.
+	// Unreachable reports whether the last attempt to connect to the peer failed. A [Refusal] counts
+	// only while Raft messages have no connection to the peer.
 	Unreachable bool
 }
 

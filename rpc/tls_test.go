@@ -214,4 +214,26 @@ func TestRecheckEndsConnectionsOfOldAuthority(t *testing.T) {
 	a.Recheck()
 	eventually(t, "the other node learns the reason", func() bool { return slices.Contains(b.host.refusals(), WrongCertificate) })
 	eventually(t, "no connection is left", func() bool { return a.Stats().Connections == 0 })
+	eventually(t, "the peer counts as unreachable", func() bool { return b.Stats().Peers[1].Unreachable })
+	config.Store(old.node(1))
+	sendUntil(t, b, a, 3)
+	if b.Stats().Peers[1].Unreachable {
+		t.Error("the peer is still unreachable, although it accepts messages again")
+	}
+}
+
+func TestRefusedCommandLeavesConnectedPeerReachable(t *testing.T) {
+	ours, d := newAuthority(t), newDirectory()
+	var config atomic.Pointer[tls.Config]
+	config.Store(ours.node(1))
+	a := start(t, d, 1, &host{}, func(c *Config) { c.TLS = config.Load })
+	b := start(t, d, 2, &host{}, withTLS(ours.node(2)))
+	sendUntil(t, b, a, 1)
+	config.Store(ours.expired(1))
+	if _, _, err := b.Forward(t.Context(), 1, nil); !errors.Is(err, WrongCertificate) {
+		t.Fatalf("forwarding to a node with an expired certificate: %v", err)
+	}
+	if b.Stats().Peers[1].Unreachable {
+		t.Error("the peer is unreachable, although Raft messages have a connection")
+	}
 }

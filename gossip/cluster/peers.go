@@ -192,9 +192,12 @@ func removedMessage(id raft.NodeID) string {
 }
 
 // refused is called when a peer rejects a connection.
-func (s *Server) refused(_ raft.NodeID, refusal *rpc.Refusal) {
+func (s *Server) refused(peer raft.NodeID, refusal *rpc.Refusal) {
 	if refusal.Code == rpc.Removed {
 		notify(s.rejected)
+	}
+	if tellOwner := s.cfg.RPC.OnRefused; tellOwner != nil {
+		tellOwner(peer, refusal)
 	}
 }
 

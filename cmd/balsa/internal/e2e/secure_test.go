@@ -176,7 +176,52 @@ func TestSecureCluster(t *testing.T) {
 		write(string(old))
 	})
 
+	t.Run("reports followers that reject each other", c.dropOldCATooEarly)
 	t.Run("replaces its CA without losing a write", c.replaceCA)
+}
+
+// dropOldCATooEarly replaces the CA, but node 2 stops trusting the old one while node 1 still uses it.
+func (c *secureCluster) dropOldCATooEarly(t *testing.T) {
+	const loaded = "read the certificates again"
+	newDir, bothDir := filepath.Join(t.TempDir(), "certs"), t.TempDir()
+	newCA, bothCAs := filepath.Join(newDir, "ca.crt"), filepath.Join(bothDir, "ca.crt")
+	c.copy(filepath.Join(c.dir, "gossip.key"), newDir)
+	c.balsa("cert", "ca", "--certs-dir", newDir)
+	oldCA := filepath.Join(c.dir, "ca.crt")
+	noErrors(t, os.WriteFile(bothCAs, append(readFileOf(t, newCA), readFileOf(t, oldCA)...), 0o600))
+	c.copy(bothCAs, c.clientsDir)
+	for _, n := range c.nodes {
+		c.copy(bothCAs, c.certsOf(n.id))
+		c.reload(n, loaded)
+	}
+	renew := func(n *node) {
+		c.balsa("cert", "node", fmt.Sprint(n.id), c.host, "--certs-dir", newDir)
+		for _, file := range []string{"node.key", "node.crt"} {
+			c.copy(filepath.Join(newDir, fmt.Sprint("node", n.id), file), c.certsOf(n.id))
+		}
+		c.reload(n, loaded)
+	}
+	askNode3 := func(args ...string) (string, int) {
+		return runBalsa(t, append(args, "--endpoints", c.nodes[2].api, "--ca-file", bothCAs, "--token", c.token)...)
+	}
+	renew(c.nodes[1])
+	renew(c.nodes[2])
+	askNode3("transfer", "3") // the rest must hold with any leader, but only this one is connected to both others
+	c.copy(newCA, c.certsOf(2))
+	c.reload(c.nodes[1], loaded)
+	eventually(t, "balsa status names the certificates", func(context.Context) error {
+		out, code := askNode3("status", "--wait", "1ms")
+		if code != exitUnavailable || !strings.Contains(out, "Check the certificates of node") {
+			return fmt.Errorf("exit code %d: %s", code, out)
+		}
+		return nil
+	})
+
+	renew(c.nodes[0])
+	if out, code := askNode3("status", "--wait", "1m"); code != exitOK {
+		t.Errorf("exit code %d although all nodes have new certificates: %s", code, out)
+	}
+	c.copy(newCA, c.dir)
 }
 
 // replaceCA follows the section "Replace the CA" of docs/run/production.md while clients write.

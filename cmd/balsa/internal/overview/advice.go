@@ -83,6 +83,36 @@ func (c *cluster) startVoters(failed []*node, missing int) []wire.Advice {
 	return append(first, steps...)
 }
 
+// checkConnections returns the steps for a node that cannot connect to others. If a connection is
+// refused, the network works.
+func checkConnections(from *node, to []*node) []wire.Advice {
+	var refusals map[uint64]Refusal
+	if from.responds {
+		refusals = from.report.Refusals
+	}
+	var steps []wire.Advice
+	var silent []*node
+	for _, n := range to {
+		refusal, refused := refusals[n.ID]
+		if !refused {
+			silent = append(silent, n)
+			continue
+		}
+		cause := "settings"
+		if refusal.Certificate {
+			cause = "certificates"
+		}
+		steps = append(steps, wire.Advice{
+			Title: fmt.Sprintf("Check the %s of %s and %s", cause, name(from.ID), name(n.ID)),
+			Text:  Sentence(fmt.Sprintf("%s reports: %s", name(from.ID), refusal.Message)),
+		})
+	}
+	if len(silent) > 0 {
+		steps = append(steps, checkNetwork(from, silent))
+	}
+	return steps
+}
+
 func checkNetwork(from *node, to []*node) wire.Advice {
 	var addresses []string
 	for _, n := range to {
@@ -189,7 +219,7 @@ func (c *cluster) repair(n *node) []wire.Advice {
 	case diverged:
 		return c.replaceDiverged(n)
 	case separated:
-		return []wire.Advice{checkNetwork(c.leader, []*node{n})}
+		return checkConnections(c.leader, []*node{n})
 	case full:
 		if strings.Contains(n.report.Full, "quota") { // nodes report the reason only as text
 			return []wire.Advice{{

@@ -88,7 +88,7 @@ func (c *cluster) blockedVoters() (reasons []string, advice []wire.Advice) {
 	for _, from := range voters {
 		if blocked := only(voters, func(to *node) bool { return c.isBlocked(from, to) }); len(blocked) > 0 {
 			reasons = append(reasons, fmt.Sprintf("%s cannot connect to %s", name(from.ID), or(blocked)))
-			advice = append(advice, checkNetwork(from, blocked))
+			advice = append(advice, checkConnections(from, blocked)...)
 		}
 	}
 	return reasons, advice

@@ -12,6 +12,15 @@ func unconnected(ids ...uint64) func(*Report) {
 	return func(r *Report) { r.Unreachable, r.UnconnectedVoters = ids, ids }
 }
 
+func refusedBy(id uint64, refusal Refusal) func(*Report) {
+	return func(r *Report) {
+		unconnected(id)(r)
+		r.Refusals = map[uint64]Refusal{id: refusal}
+	}
+}
+
+var otherCA = Refusal{Message: "the certificate of node 2 comes from another CA", Certificate: true}
+
 func TestLinksBetweenVoters(t *testing.T) {
 	restarted := func(r *Report) { r.Past[0].Since = now - second }
 	promoted := func(r *Report) {

@@ -156,6 +156,15 @@ func situations() []situation {
 		{"a voter does not reach the leader", threeVoters().silent(1, 40*second), 1},
 		{"a firewall between the followers", threeVoters().reporting(1, unconnected(2)).reporting(2, unconnected(1)), 3},
 		{"a one-way firewall between two of five voters", voters(5).reporting(1, unconnected(2)), 3},
+		{"a follower rejects the certificate of the other", threeVoters().reporting(1, refusedBy(2, otherCA)), 3},
+		{"the leader rejects the certificate of a follower",
+			threeVoters().silent(2, 40*second).reporting(3, refusedBy(2, otherCA)), 1},
+		{"no leader, and a rejected certificate",
+			leaderless(threeVoters(), minute).reporting(1, refusedBy(2, otherCA)), 3},
+		{"a voter is refused by one, and blocked from another", voters(5).reporting(1, func(r *Report) {
+			refusedBy(2, Refusal{Message: "this is node 4, not node 2; check the addresses of both"})(r)
+			unconnected(2, 4)(r)
+		}), 3},
 		{"the disk of a follower is stalled", threeVoters().reporting(2, stalled), 1},
 		{"files of a voter are missing", threeVoters().reporting(2, deleted), 1},
 		{"files of two voters are missing", threeVoters().reporting(2, deleted).reporting(3, deleted), 1},

@@ -50,6 +50,9 @@ type Report struct {
 	// UnconnectedVoters lists the other voters to which this voter has no connection. Older releases omit it.
 	// Their Unreachable is no substitute, because some never dial a follower again once it has been down.
 	UnconnectedVoters []uint64 `json:"unconnected_voters,omitempty"`
+	// Refusals explain, by ID, those of the failed connections that one of the two nodes has refused.
+	// Older releases omit it.
+	Refusals map[uint64]Refusal `json:"refusals,omitempty"`
 	// Conflicts describe problems that only an operator can solve, such as two nodes with the
 	// same ID or a certificate that expires soon.
 	Conflicts []string `json:"conflicts,omitempty"`
@@ -68,6 +71,14 @@ type Report struct {
 	Writes []float64 `json:"writes,omitempty"`
 	// Events are important events on this node.
 	Events []wire.Event `json:"events,omitempty"`
+}
+
+// Refusal is the reason why one of two nodes refuses a connection between them.
+type Refusal struct {
+	// Message describes the problem and what to do about it.
+	Message string `json:"message"`
+	// Certificate reports whether a certificate is the cause.
+	Certificate bool `json:"certificate,omitempty"`
 }
 
 // Period is a period in the past of a node, with the leader that it followed.

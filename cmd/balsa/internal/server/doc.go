@@ -38,7 +38,7 @@
 //	cluster.go     the status of the cluster; notes.go adds the autopilot's notes
 //	readiness.go   logs why this node is not ready; systemd.go reports its start
 //	overview.go    the overview for operators, from the reports of all members
-//	history.go     the recent past of this node, for its report
+//	history.go     the recent past of this node, for its report; refusals.go adds refused connections
 //	metrics.go     Prometheus metrics
 //	health.go      the port for health checks and profiles
 //	usage.go       disk space and number of keys, for the metrics

@@ -95,6 +95,7 @@ func (s *server) report(ctx context.Context) (overview.Report, error) {
 	}
 	peers := s.transport.Stats().Peers
 	r.UnconnectedVoters = unconnectedVoters(s.cfg.ID, raftStatus.Configuration, peers)
+	r.Refusals = s.refusals.current(membersToAsk(s.cfg.ID, raftStatus.Configuration), peers)
 	for id, peer := range peers {
 		if peer.Unreachable {
 			r.Unreachable = append(r.Unreachable, uint64(id))
