@@ -3,6 +3,7 @@ package cluster
 import (
 	"go/scanner"
 	"go/token"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -44,4 +45,20 @@ func TestErrorOfUnusableLogNamesMethods(t *testing.T) {
 		_, err := Replicate(t.Context(), inMemory(cfg), new(text))
 		wantError(t, err, "Keep the data directory", "call Replica.Remove", "call Restore")
 	})
+}
+
+func TestMoreFoundersThanMaxVotersCauseWarning(t *testing.T) {
+	for maxVoters, want := range map[int]bool{0: true, 7: false} {
+		inBubble(t, func(t *testing.T) {
+			var log strings.Builder
+			cfg := testConfig(t, 1)
+			cfg.BootstrapExpect = 7
+			cfg.Autopilot.MaxVoters = maxVoters
+			cfg.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+			check(t, start(t, cfg, new(text)).Close())
+			if strings.Contains(log.String(), "set MaxVoters to 7") != want {
+				t.Errorf("with MaxVoters %d, the log is\n%s", maxVoters, &log)
+			}
+		})
+	}
 }

@@ -98,6 +98,18 @@ func (c Config) validate() error {
 	return cmp.Or(c.Node.Validate(), c.RPC.Limits.Validate(), c.autopilot().Validate(), c.checkTLS())
 }
 
+// maxVotersProblem describes why a cluster of the expected size would lose a voter with each replacement,
+// or returns "".
+func (c Config) maxVotersProblem() string {
+	maxVoters := cmp.Or(c.Autopilot.MaxVoters, autopilot.DefaultMaxVoters)
+	if c.NoAutopilot || c.BootstrapExpect <= maxVoters {
+		return ""
+	}
+	return fmt.Sprintf("Config.BootstrapExpect %d exceeds Config.Autopilot.MaxVoters %d, so a node that replaces "+
+		"a voter would stay a learner: set MaxVoters to %d on all nodes",
+		c.BootstrapExpect, maxVoters, c.BootstrapExpect|1)
+}
+
 // checkTLS rejects a configuration with which no other node could connect, or anyone could.
 func (c Config) checkTLS() error {
 	if c.RPC.TLS == nil {

@@ -119,6 +119,9 @@ func (r *Replica) start(ctx context.Context, cfg *Config, m node.Machine) (err e
 	if r.loopbackProblem = cfg.LoopbackProblem(ctx, func(field string) string { return "Config." + field }); r.loopbackProblem != "" {
 		cfg.Logger.Warn(r.loopbackProblem)
 	}
+	if problem := cfg.maxVotersProblem(); problem != "" {
+		cfg.Logger.Warn(problem)
+	}
 	isMember := !r.log.Empty() && !r.server.mayBeSecondRestore()
 	if err = r.server.Start(replicaService{r}); err != nil || !isMember {
 		return err

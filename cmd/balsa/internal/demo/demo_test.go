@@ -46,6 +46,15 @@ func TestPlanAssignsPortsAndSeeds(t *testing.T) {
 	}
 }
 
+func TestLargeDemoRaisesMaxVoters(t *testing.T) {
+	for nodes, want := range map[int]string{5: "", 6: "7", 9: "9"} {
+		args := strings.Join(nodePlan{id: 1}.args(Config{Nodes: nodes}, "data"), " ")
+		if _, got, _ := strings.Cut(args, "--max-voters "); got != want {
+			t.Errorf("%d nodes start with %q", nodes, args)
+		}
+	}
+}
+
 func TestPlannedPortsStayFree(t *testing.T) {
 	var addresses []string
 	for _, p := range planOf(t, Config{Nodes: 3}) {

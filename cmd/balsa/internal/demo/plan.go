@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 
+	"balsa/gossip/autopilot"
 	"balsa/raft/platform"
 	"balsa/rpc/ports"
 )
@@ -99,6 +100,9 @@ func (p nodePlan) args(cfg Config, dir string) []string {
 	args = append(args, "--bootstrap-expect", strconv.Itoa(cfg.Nodes),
 		"--stabilization-time", stabilizationTime,
 		"--data-dir", nodeDir(dir, p.id))
+	if cfg.Nodes > autopilot.DefaultMaxVoters {
+		args = append(args, "--max-voters", strconv.Itoa(cfg.Nodes|1)) // it must be odd
+	}
 	if cfg.Secure {
 		args = append(args, securityFlags(dir, p.id)...)
 	}

@@ -287,6 +287,9 @@ func (c *cluster) replace(n *node, when string) wire.Advice {
 		a.Text = "It does not vote, so this changes nothing else."
 	case voters%2 == 0:
 		a.Text = fmt.Sprintf("The other %s voters then tolerate %s.", number(voters-1), count((voters-2)/2, "failure"))
+	case c.exceedsMaxVoters(voters):
+		a.Text = fmt.Sprintf("Then add a node, or choose a learner, and give it a vote with balsa promote. "+
+			"The autopilot does not, because it stops at --max-voters %d.", c.leader.report.MaxVoters)
 	case len(spares) == 0:
 		a.Text = fmt.Sprintf("Then start a node with a new data directory and --seed-gossip-addrs %s. It becomes a voter by itself.", seed(c.self))
 	case !c.promotes(spares[0]):
@@ -297,6 +300,12 @@ func (c *cluster) replace(n *node, when string) wire.Advice {
 		a.Text = Sentence(fmt.Sprintf("%s then becomes a voter in its place", name(spares[0].ID)))
 	}
 	return a
+}
+
+// exceedsMaxVoters reports whether the leader's autopilot stops before there are that many voters.
+func (c *cluster) exceedsMaxVoters(voters int) bool {
+	r := c.leader.report
+	return r != nil && r.Autopilot && r.MaxVoters != 0 && voters > r.MaxVoters
 }
 
 // canReplace reports whether a learner can take the place of a voter, now or later.

@@ -26,6 +26,8 @@ type Report struct {
 	ReplacesMember bool `json:"replaces_member,omitempty"`
 	// Autopilot reports whether the node would promote learners if it were the leader.
 	Autopilot bool `json:"autopilot,omitempty"`
+	// MaxVoters is the --max-voters of the node. Older releases omit it.
+	MaxVoters int `json:"max_voters,omitempty"`
 
 	// Version is the version of the node's program, or "" if it is too old to report it.
 	Version string `json:"version,omitempty"`

@@ -278,6 +278,16 @@ func (c Config) validateFiles() error {
 	return fmt.Errorf("TLS needs a CA, a certificate, its key and a gossip key: add %s, or --certs-dir", strings.Join(missing, " and "))
 }
 
+// maxVotersProblem describes why a cluster of the expected size would lose a voter with each replacement,
+// or returns "".
+func (c Config) maxVotersProblem() string {
+	if !c.Autopilot || c.BootstrapExpect <= c.MaxVoters {
+		return ""
+	}
+	return fmt.Sprintf("--bootstrap-expect %d exceeds --max-voters %d, so a node that replaces a voter would stay "+
+		"a learner: start all nodes with --max-voters %d", c.BootstrapExpect, c.MaxVoters, c.BootstrapExpect|1)
+}
+
 // rpcFlag returns the flag that sets the RPC address that other nodes use.
 func (c Config) rpcFlag() string {
 	if c.AdvertiseRPC != "" {

@@ -60,6 +60,7 @@ func (s *server) report(ctx context.Context) (overview.Report, error) {
 		ClusterStatus: status, InstanceID: gossip.UUID(s.logStore.Identity().InstanceID).String(),
 		DataDir: s.cfg.DataDir, ClusterName: s.cfg.ClusterName, Time: time.Now().UnixMilli(), Autopilot: s.cfg.Autopilot,
 		Version: s.cfg.Version, KnownVersion: uint32(s.cfg.StateVersion), Timeouts: s.timeoutAdvice(),
+		MaxVoters: s.cfg.MaxVoters,
 	}
 	if dir, err := filepath.Abs(r.DataDir); err == nil {
 		r.DataDir = dir

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"regexp"
 	"strings"
@@ -254,5 +255,30 @@ func TestKeysWithAwkwardSlashesReachTheAPI(t *testing.T) {
 	var problem wire.Problem
 	if err := json.Unmarshal(get(t, api+"/no-such-page", http.StatusNotFound), &problem); err != nil || problem.Type != wire.EndpointNotFound {
 		t.Errorf("another page: %+v, %v", problem, err)
+	}
+}
+
+func TestMoreFoundersThanMaxVotersCauseWarning(t *testing.T) {
+	for _, tt := range []struct {
+		expect, maxVoters int
+		autopilot         bool
+		want              string
+	}{
+		{7, 5, true, "7"},
+		{4, 3, true, "5"},
+		{7, 7, true, ""},
+		{7, 5, false, ""},
+	} {
+		var log bytes.Buffer
+		cfg := singleNodeConfig(t)
+		cfg.BootstrapExpect = tt.expect
+		cfg.MaxVoters = tt.maxVoters
+		cfg.Autopilot = tt.autopilot
+		cfg.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		_, stop := startNode(t, cfg)
+		stop()
+		if warned := strings.Contains(log.String(), "with --max-voters "+tt.want); warned != (tt.want != "") {
+			t.Errorf("%+v: the log is\n%s", tt, &log)
+		}
 	}
 }
