@@ -20,9 +20,20 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Writes work. If another voter fails, they stop."
-          action: "Start the unreachable voter again, or remove it, if it is permanently lost: balsa status names it. If it is only catching up, keep the other nodes running."
+          summary: "The cluster cannot tolerate the failure of another voter."
+          action: "balsa status shows which voter has a problem, and whether writes work. If the voter is permanently lost, replace it: removing it is not enough. If it is only catching up, keep the other nodes running."
           runbook: docs/run/recovery.md#following-the-advice
+
+      - alert: BalsaOnlyTwoVoters
+        # This is a separate alert, so that you can silence it without losing the previous one.
+        expr: max by (job) (balsa_raft_voters) == 2
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The cluster has only two voters. If either fails, writes stop."
+          action: "Add a third node. If you want only two, silence this alert."
+          runbook: docs/run/operations.md#adding-a-node
 
       - alert: BalsaNodeNotReady
         expr: balsa_ready == 0 or up{job="balsa"} == 0
@@ -31,7 +42,7 @@ groups:
           severity: warning
         annotations:
           summary: "The node at {{ $labels.instance }} is unreachable or not ready."
-          action: "Start the node again, or remove it, if it is permanently lost. If it runs, balsa status shows what it is waiting for."
+          action: "Start the node again, or replace it, if it is permanently lost. If it runs, balsa status shows what it is waiting for."
           runbook: docs/run/recovery.md#following-the-advice
 
       - alert: BalsaNodeDiverged
@@ -51,7 +62,7 @@ groups:
           severity: warning
         annotations:
           summary: "The disk of the node at {{ $labels.instance }} needs {{ $value | humanizeDuration }} to store a write."
-          action: "Check the disk of the node. If the disk works again, the node continues by itself. Remove the node, if its disk is broken."
+          action: "Check the disk of the node. If the disk works again, the node continues by itself. Replace the node, if its disk is broken."
           runbook: docs/run/recovery.md#slow-disks
 
       - alert: BalsaDiskNearlyFull

@@ -23,13 +23,31 @@ tests:
     promql_expr_test:
       - {expr: 'count_over_time(ALERTS{alertstate="firing"}[25m])', eval_time: 25m}
 
-  - name: a cluster of one or two nodes cannot tolerate a failure
+  - name: a single node cannot tolerate a failure, and grows to three voters
     interval: 30s
     input_series:
-      - {series: 'balsa_raft_voters{job="balsa", instance="n1"}', values: '2x20'}
-      - {series: 'balsa_failures_tolerated{job="balsa", instance="n1"}', values: '0x20'}
+      - {series: 'balsa_raft_voters{job="balsa", instance="n1"}', values: '1x20 2 3x20'}
+      - {series: 'balsa_failures_tolerated{job="balsa", instance="n1"}', values: '0x21 1x20'}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertstate="firing"}[20m])', eval_time: 20m}
+
+  - name: a lost voter is removed after five minutes, and replaced ten minutes later
+    interval: 30s
+    input_series:
+      - {series: 'balsa_raft_voters{job="balsa", instance="n1"}', values: '3x9 2x19 3x10'}
+      - {series: 'balsa_failures_tolerated{job="balsa", instance="n1"}', values: '0x29 1x10'}
     alert_rule_test:
+      - {alertname: BalsaOnlyTwoVoters, eval_time: 4m}
       - {alertname: BalsaNoFailureTolerated, eval_time: 10m}
+      - alertname: BalsaOnlyTwoVoters
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {job: balsa, severity: warning}
+            exp_annotations:
+              summary: "The cluster has only two voters. If either fails, writes stop."
+              action: "Add a third node. If you want only two, silence this alert."
+              runbook: docs/run/operations.md#adding-a-node
+      - {alertname: BalsaOnlyTwoVoters, eval_time: 16m}
 
   - name: one of three voters fails after one minute, and another one after 15 minutes
     interval: 30s
@@ -49,8 +67,8 @@ tests:
         exp_alerts:
           - exp_labels: {job: balsa, severity: warning}
             exp_annotations:
-              summary: "Writes work. If another voter fails, they stop."
-              action: "Start the unreachable voter again, or remove it, if it is permanently lost: balsa status names it. If it is only catching up, keep the other nodes running."
+              summary: "The cluster cannot tolerate the failure of another voter."
+              action: "balsa status shows which voter has a problem, and whether writes work. If the voter is permanently lost, replace it: removing it is not enough. If it is only catching up, keep the other nodes running."
               runbook: docs/run/recovery.md#following-the-advice
       - alertname: BalsaNodeNotReady
         eval_time: 14m
@@ -58,7 +76,7 @@ tests:
           - exp_labels: {job: balsa, instance: n2, severity: warning}
             exp_annotations:
               summary: "The node at n2 is unreachable or not ready."
-              action: "Start the node again, or remove it, if it is permanently lost. If it runs, balsa status shows what it is waiting for."
+              action: "Start the node again, or replace it, if it is permanently lost. If it runs, balsa status shows what it is waiting for."
               runbook: docs/run/recovery.md#following-the-advice
       - alertname: BalsaNoLeader
         eval_time: 16m
@@ -96,12 +114,12 @@ tests:
           - exp_labels: {job: balsa, instance: n1, severity: warning}
             exp_annotations:
               summary: "The disk of the node at n1 needs 280ms to store a write."
-              action: "Check the disk of the node. If the disk works again, the node continues by itself. Remove the node, if its disk is broken."
+              action: "Check the disk of the node. If the disk works again, the node continues by itself. Replace the node, if its disk is broken."
               runbook: docs/run/recovery.md#slow-disks
           - exp_labels: {job: balsa, instance: n2, severity: warning}
             exp_annotations:
               summary: "The disk of the node at n2 needs 10m 0s to store a write."
-              action: "Check the disk of the node. If the disk works again, the node continues by itself. Remove the node, if its disk is broken."
+              action: "Check the disk of the node. If the disk works again, the node continues by itself. Replace the node, if its disk is broken."
               runbook: docs/run/recovery.md#slow-disks
       - alertname: BalsaDiskNearlyFull
         eval_time: 10m

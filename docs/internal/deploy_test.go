@@ -81,6 +81,45 @@ func TestDashboardQueries(t *testing.T) {
 	promtool(t, "check", "rules", file)
 }
 
+// A full cluster has a leader, but rejects writes with 507.
+func TestDashboardShowsWhetherWritesWork(t *testing.T) {
+	level.CI(t)
+	var dashboard struct {
+		Panels []struct{ Targets []struct{ Expr string } }
+	}
+	if err := json.Unmarshal([]byte(readDeployFile(t, "grafana.json")), &dashboard); err != nil {
+		t.Fatal(err)
+	}
+	const failing, working, noRoom = 0, 1, 2
+	tests := "tests:"
+	for _, tt := range []struct {
+		name, leader, full, tolerated string
+		want                          int
+	}{
+		{"healthy", "1", "0", "1", working},
+		{"a voter is down", "1", "0", "0", working},
+		{"a learner is full", "1", "1", "1", working},
+		{"voters are full", "1", "1", "0", noRoom},
+		{"no leader", "0", "1", "_", failing},
+	} {
+		tests += fmt.Sprintf(`
+  - name: %s
+    interval: 1m
+    input_series:
+      - {series: 'balsa_raft_has_leader{job="balsa"}', values: '%s'}
+      - {series: 'balsa_storage_full{job="balsa"}', values: '%s'}
+      - {series: 'balsa_failures_tolerated{job="balsa"}', values: '%s'}
+    promql_expr_test:
+      - {expr: '%s', exp_samples: [{labels: '{}', value: %d}]}`, tt.name, tt.leader, tt.full, tt.tolerated,
+			strings.ReplaceAll(dashboard.Panels[0].Targets[0].Expr, "$job", "balsa"), tt.want)
+	}
+	file := filepath.Join(t.TempDir(), "tests.yml")
+	if err := os.WriteFile(file, []byte(tests), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	promtool(t, "test", "rules", file)
+}
+
 func TestLatencyOfWritesHasAllOperations(t *testing.T) {
 	selectors := regexp.MustCompile(`operation=~\\"([^"]*\bput\b[^"]*)\\"`).FindAllStringSubmatch(readDeployFile(t, "grafana.json"), -1)
 	if len(selectors) == 0 {
