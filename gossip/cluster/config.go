@@ -39,6 +39,9 @@ type Config struct {
 	Seeds []string
 	// BootstrapExpect is the number of nodes, including this one, that bootstrap a new cluster
 	// together. A node that joins an existing cluster leaves it 0.
+	//
+	// Once the cluster exists, set it to 0, and give every node Seeds. Otherwise, nodes that start
+	// without their data, say because a disk was not mounted, can form a new, empty cluster.
 	BootstrapExpect int
 	// NoAutopilot keeps the leader from adding and promoting the nodes that gossip discovers.
 	NoAutopilot bool

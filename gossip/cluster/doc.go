@@ -16,7 +16,8 @@
 //	err = replica.Read(ctx, func() { count = state["apples"] })
 //
 // For three nodes, give each its own ID, directory and addresses, set BootstrapExpect to 3, and
-// list their gossip addresses in Seeds. Any node accepts any request.
+// list their gossip addresses in Seeds. Any node accepts any request. Once the cluster works, remove
+// BootstrapExpect, or three nodes that start without their data would form a new, empty one.
 //
 // Apply must be deterministic, UnmarshalBinary must replace the whole state, and the program may
 // read the state only inside Read or ReadLocal. The guide is docs/use/embedding.md.
