@@ -25,7 +25,7 @@ services:
       BALSA_SEED_GOSSIP_ADDRS: node1:20001,node2:20001,node3:20001
       BALSA_INSECURE: "true"
       # With !*, the nodes reject all other names except localhost, which stops DNS rebinding by web pages.
-      BALSA_ALLOWED_HOSTS: "node1,node2,node3,!*"
+      BALSA_ALLOWED_HOSTS: "node1,node2,node3,host.docker.internal,!*"
     ports: ["127.0.0.1:3001:8080"]
     volumes: ["data1:/data"]
   node2:
