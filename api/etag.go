@@ -31,6 +31,10 @@ func writePrecondition(ifMatch, ifNoneMatch string) (precondition, error) {
 		// With 412, a client would read the key, get a weak tag again, and never end.
 		return p, newProblem(wire.MalformedRequest, "If-Match needs a strong tag, got "+quoteShort(ifMatch)+
 			": a proxy that compresses responses adds W/ to the ETag; remove it, or switch the compression off")
+	case p.ifMatch != "*" && matchesAny(p.ifMatch, 0, strong):
+		// In a transaction or a batch, revision 0 means that the key must not exist.
+		return p, newProblem(wire.MalformedRequest, "If-Match needs the revision of an existing key, got "+
+			quoteShort(ifMatch)+": to write a key only if it does not exist, send a PUT with If-None-Match: *")
 	case ifMatch != "" && !namesRevisions(p.ifMatch):
 		return p, newProblem(wire.MalformedRequest, `If-Match on a write must be * or revisions, such as If-Match: 12; got `+quoteShort(ifMatch))
 	case ifNoneMatch != "" && !namesRevisions(p.ifNoneMatch):

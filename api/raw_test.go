@@ -181,6 +181,16 @@ func TestUnsupportedConditionsAreRejected(t *testing.T) {
 	}
 }
 
+func TestIfMatchZeroNamesIfNoneMatch(t *testing.T) {
+	server := serve(t, apitest.NewStore(t), &apitest.Cluster{})
+	for tags, want := range map[string]bool{`0`: true, `"0"`: true, `"5", "0"`: true, `"abc"`: false} {
+		got := send(t, "PUT", server.URL+"/api/kv/k", "v", "If-Match", tags)
+		if got.status != 400 || strings.Contains(got.body, "If-None-Match: *") != want {
+			t.Errorf("If-Match: %s: %d %s", tags, got.status, got.body)
+		}
+	}
+}
+
 func TestGetHonoursConditions(t *testing.T) {
 	server := serve(t, apitest.NewStore(t), &apitest.Cluster{})
 	send(t, "PUT", server.URL+"/api/kv/other", "x")
