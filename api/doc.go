@@ -13,7 +13,7 @@
 //	GET    /                            Swagger UI, served from files in the program
 //	GET    /ui                          the dashboard: the cluster as this node sees it, and its data
 //	GET    /spec                        the OpenAPI 3.1 document (also /spec.json, /spec.yaml)
-//	POST   /api/write                   {"key","value"}: write text
+//	POST   /api/write                   {"key","value"}, optionally "ttl": write text
 //	GET    /api/read/{key}              read text from the local state, possibly stale
 //	GET    /api/consistent_read/{key}   read text, linearizable
 //	GET    /api/kv/{key}                read bytes; ?consistency=linearizable|stale, &min_revision=

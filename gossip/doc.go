@@ -40,8 +40,8 @@
 //
 // # Replacing the key
 //
-// All nodes share one key. It is replaced without an interruption in three steps, each of
-// which restarts one node after the other:
+// All nodes share one key. It is replaced in three steps, without a restart. In each step, pass
+// these keys to [Gossip.SetKeys] on every node before you begin the next:
 //
 //	old, new    every node can decrypt the new key
 //	new, old    every node encrypts with the new key, and can still decrypt the old one

@@ -49,7 +49,8 @@ type Options struct {
 	// the disk is changed, except that an interrupted write is completed. The store opens
 	// even if the tail marker is missing or unreadable or entries are damaged.
 	ForRecovery bool
-	// FS replaces the operating system's file system in tests.
+	// FS is the file system. Nil means that of the operating system. A node passes one that notices
+	// deleted files and keeps a reserve of disk space.
 	FS vfs.FS
 }
 

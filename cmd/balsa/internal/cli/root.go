@@ -164,8 +164,7 @@ func otherTools(root *cobra.Command, args []string) (typed, name string) {
 }
 
 // flagName accepts underscores in place of the dashes of a flag, and --node_id as an
-// alias of --node-name. The name has another flag than in the required interface,
-// because the ID of a node is --id.
+// alias of --node-name. Despite its spelling, that alias sets the name in gossip; the ID of a node is --id.
 func flagName(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 	if name == "node_id" {
 		return "node-name"
