@@ -2,10 +2,14 @@ package server
 
 import (
 	"bytes"
+	"fmt"
 	"log/slog"
 	"math"
+	"os"
 	"strings"
 	"testing"
+
+	"balsa/api"
 )
 
 // Fault 32.
@@ -28,5 +32,23 @@ func TestConnectionsLeaveDescriptorsForFiles(t *testing.T) {
 	}
 	if _, err := divideDescriptors(256, 4096, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "ulimit -n") {
 		t.Errorf("with 256 descriptors: %v", err)
+	}
+}
+
+func TestManualListsWhatOpenFilesAllow(t *testing.T) {
+	page, err := os.ReadFile("../../../../docs/run/operations.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, available := range []int{1024, 5656, 8192, 16384, 32768} {
+		d, err := divideDescriptors(available, api.DefaultMaxConnections, slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		row := fmt.Sprintf("| %d | %d | %d | %d | %d |",
+			available, d.maxConnections, d.peerConnections, d.peerConnections/3, d.keptTables)
+		if !strings.Contains(strings.ReplaceAll(string(page), ",", ""), row) {
+			t.Errorf("docs/run/operations.md lacks the row %s", row)
+		}
 	}
 }
