@@ -196,6 +196,8 @@ func refineTypes(spec *huma.OpenAPI) {
 	for _, t := range wire.ProblemTypes {
 		problemType.Enum = append(problemType.Enum, t.URI)
 	}
+	// oapi-codegen declares a type BatchResponse of its own, for the operation "batch".
+	spec.Components.Schemas.Map()["BatchResponse"].Extensions = map[string]any{"x-go-name": "BatchResults"}
 	raw := spec.Paths["/api/kv/{key}"]
 	for _, p := range slices.Concat(raw.Get.Parameters, raw.Put.Parameters, raw.Delete.Parameters) {
 		if strings.HasPrefix(p.Name, "If-") {

@@ -46,6 +46,31 @@ func TestSpecIsValidOpenAPI31(t *testing.T) {
 	}
 }
 
+// oapi-codegen declares types for each schema and each operation, all in one package.
+func TestSpecLeadsToDistinctGoNames(t *testing.T) {
+	spec := loadSpec(t)
+	declared := map[string]bool{}
+	declare := func(name string) {
+		key := strings.ToLower(strings.ReplaceAll(name, "-", ""))
+		if declared[key] {
+			t.Errorf("%s would be declared twice: give the schema an x-go-name", name)
+		}
+		declared[key] = true
+	}
+	for name, schema := range spec.Components.Schemas {
+		if goName, ok := schema.Value.Extensions["x-go-name"].(string); ok {
+			name = goName
+		}
+		declare(name)
+	}
+	for _, item := range spec.Paths.Map() {
+		for _, operation := range item.Operations() {
+			declare(operation.OperationID + "Response")
+			declare(operation.OperationID + "Params")
+		}
+	}
+}
+
 func TestSpecIsServedAsJSONAndYAML(t *testing.T) {
 	server := serve(t, apitest.NewStore(t), &apitest.Cluster{})
 	plain := send(t, "GET", server.URL+"/spec", "")
