@@ -73,9 +73,9 @@ func FindCoverage(ctx context.Context, n Node, router chi.Routes) (c Coverage, e
 	return c, nil
 }
 
-// try returns an error if the route gets a wrong response, or records no success. It sends operations for a missing key,
-// for an existing one with an outdated and with the current revision, and reads of similar keys, so that each parameter
-// has an effect. Only the route's own requests go to the observed node.
+// try returns an error if the route gets a wrong response, or records no success. So that each parameter has an effect,
+// it sends operations for a missing key, for an outdated and for the current revision, and reads of similar keys. Only
+// the route's own requests go to the observed node.
 func (r Route) try(ctx context.Context, n, observed Node, kind history.Kind) error {
 	var impossible error
 	failure := fmt.Errorf("it records no %s with the outcome %q", kind, history.OK)

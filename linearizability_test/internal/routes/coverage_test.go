@@ -23,7 +23,8 @@ func TestCoverageNamesWhatIsNotChecked(t *testing.T) {
 	s.Get("/ui/page", http.NotFound)
 	s.Get("/spec", func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprint(w, `{"paths": {"/documented": {"post": {}},
-			"/api/busy/{key}": {"post": {"parameters": [{"name": "ttl", "in": "query"}]}}, "/api/kv/{key}": {"get": {"parameters": [
+			"/api/busy/{key}": {"post": {"parameters": [{"name": "ttl", "in": "query"}]}},
+			"/api/kv/{key}": {"get": {"parameters": [
 			{"name": "key", "in": "path"}, {"name": "consistency", "in": "query"}, {"name": "cached", "in": "query"}]}}}}`)
 	})
 	replace(t, &Exceptions, map[string][]string{
