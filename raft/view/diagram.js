@@ -14,7 +14,7 @@ import {escape, termClass, text} from './svg.js'
 export function diagram(view, width, height = 440) {
   const at = layout(view, width, height)
   const lanes = view.servers.map((server, i) => lane(view, server, at, at.top + i * (at.lane + at.gap)))
-  const cuts = partitions(view, at).map(y => `<path class="partition" d="M${at.past} ${y}H${at.now || at.width}"/>`)
+  const cuts = at.cuts.map(y => `<path class="partition" d="M${at.past} ${y}H${at.now || at.width}"/>`)
   return `<svg class="diagram${at.narrow ? ' narrow' : ''}" viewBox="0 0 ${width} ${at.height}" width="${width}" height="${at.height}" aria-hidden="true">` +
     timeLabels(view, at) + indexLabels(view, at) + lanes.join('') + past(view, at) + cuts.join('') + pending(view, at) +
     requests(view, at) + writes(view, at) + committed(view, at) + '</svg>'
@@ -31,6 +31,9 @@ function layout(view, width, height) {
   }
   at.bottom = at.top + count * (at.lane + at.gap) - at.gap
   at.height = at.bottom + (view.live ? 70 : 42)
+  // middle returns the vertical centre of a server's lane.
+  at.middle = id => at.top + view.servers.findIndex(s => s.id === id) * (at.lane + at.gap) + at.lane / 2
+  at.cuts = partitions(view, at)
   if (view.live) {
     const status = narrow ? 164 : 190
     at.status = width - status
@@ -47,11 +50,6 @@ function layout(view, width, height) {
   at.pending = at.log - at.pendingWidth - 10
   at.now = narrow ? 0 : at.pending - 10
   return at
-}
-
-// middle returns the vertical centre of a server's lane.
-export function middle(view, at, id) {
-  return at.top + view.servers.findIndex(s => s.id === id) * (at.lane + at.gap) + at.lane / 2
 }
 
 function lane(view, server, at, y) {
@@ -112,7 +110,7 @@ function pending(view, at) {
     const fit = Math.max(1, Math.floor(at.lane / 24))
     const shown = own.length > fit ? own.slice(0, fit - 1) : own
     const rows = own.length > fit ? fit : own.length
-    const top = middle(view, at, server.id) - rows * 12
+    const top = at.middle(server.id) - rows * 12
     const buttons = shown.map((m, i) => button(m, choices.indexOf(m) + 1, at.pending, top + i * 24, at.pendingWidth, at.narrow))
     if (own.length > fit) buttons.push(text(at.pending + 12, top + shown.length * 24 + 16, `${own.length - shown.length} more`, 'note'))
     return buttons.join('')
@@ -131,7 +129,7 @@ function button(m, number, x, y, width, narrow) {
 }
 
 // partitions returns the vertical position of each gap between lanes that cannot communicate.
-export function partitions(view, at) {
+function partitions(view, at) {
   const cut = (a, b) => view.cut?.some(l => l.from === a && l.to === b || l.from === b && l.to === a)
   return view.servers.slice(1).flatMap((server, i) => cut(view.servers[i].id, server.id) ? [at.top + (i + 1) * (at.lane + at.gap) - at.gap / 2] : [])
 }

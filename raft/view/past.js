@@ -1,7 +1,6 @@
 // The past on the left of the diagram: the role and term of each server, the messages, and
 // the requests of the clients.
 
-import {middle, partitions} from './diagram.js'
 import {besideLine, labelWidth, nearDot, place} from './labels.js'
 import {escape, termClass, text} from './svg.js'
 
@@ -30,7 +29,7 @@ export function past(view, at) {
 
 // role draws the line of a server: thick while it leads, broken while it campaigns.
 function role(view, at, server) {
-  const y = middle(view, at, server.id), periods = server.past ?? []
+  const y = at.middle(server.id), periods = server.past ?? []
   return periods.map((p, i) => {
     const from = x(view, at, p.since), to = i + 1 < periods.length ? x(view, at, periods[i + 1].since) : at.now
     if (!p.up) return i > 0 && periods[i - 1].up ? `<path class="end" d="M${from - 5} ${y - 5}l10 10m0 -10l-10 10"/>` : ''
@@ -56,7 +55,7 @@ function why(view) {
 function messages(view, at) {
   const chain = why(view)
   return (view.messages ?? []).filter(m => m.from !== m.to).map(m => {
-    const from = [x(view, at, m.sent), middle(view, at, m.from)], to = [m.arrived ? x(view, at, m.arrived) : at.now, middle(view, at, m.to)]
+    const from = [x(view, at, m.sent), at.middle(m.from)], to = [m.arrived ? x(view, at, m.arrived) : at.now, at.middle(m.to)]
     if (m.sent < view.start) { // it began outside the picture
       const part = (view.start - m.sent) / (Math.max(m.arrived || view.time + 1, view.start + 1) - m.sent)
       from[1] += (to[1] - from[1]) * Math.min(part, 1)
@@ -72,7 +71,7 @@ function messages(view, at) {
 // marks returns a dot for each moment at which a server acted.
 function marks(view, at) {
   return view.servers.flatMap(s => (s.marks ?? []).map(m =>
-    ({point: [x(view, at, m.time), middle(view, at, s.id)], label: m.text ?? '', current: m.time === view.time})))
+    ({point: [x(view, at, m.time), at.middle(s.id)], label: m.text ?? '', current: m.time === view.time})))
 }
 
 // Lines and dots have a tooltip, because a crowded picture has no space for all labels.
@@ -93,8 +92,8 @@ function obstacles(view, at, lines, dots) {
   const row = (y, margin) => ({from: [at.past, y], to: [at.now, y], margin})
   const column = centre => ({from: [centre, 0], to: [centre, at.bottom], margin: 50})
   return [
-    column(at.past - 50), column(at.now + 48), ...partitions(view, at).map(y => row(y, 1.5)),
-    ...view.servers.map(s => row(middle(view, at, s.id), 5)),
+    column(at.past - 50), column(at.now + 48), ...at.cuts.map(y => row(y, 1.5)),
+    ...view.servers.map(s => row(at.middle(s.id), 5)),
     ...lines.map(l => ({...l, margin: 2})),
     ...lines.filter(l => l.kind === 'lost').map(l => ({from: l.to, to: l.to, margin: 5})),
     ...dots.filter(d => d.current).map(d => ({from: d.point, to: d.point, margin: 11})),
