@@ -21,7 +21,7 @@ const maxSimulatorSize = 1_780_000
 
 // maxPageSize limits the source of the page and of the renderer. It is small because nothing
 // in it is generated and no framework is needed.
-const maxPageSize = 76_000
+const maxPageSize = 77_000
 
 // The lab is built once, because that takes long.
 func TestLab(t *testing.T) {
@@ -39,6 +39,7 @@ func TestLab(t *testing.T) {
 	t.Run("has labels that cover nothing", func(t *testing.T) { testLabels(t, dir) })
 	t.Run("shows the deciding line once", func(t *testing.T) { testSourcePane(t, dir) })
 	t.Run("has calm lessons", func(t *testing.T) { testCalm(t, dir) })
+	t.Run("changes its address slowly", func(t *testing.T) { testAddress(t, dir) })
 }
 
 func testFiles(t *testing.T, dir string) {

@@ -11,6 +11,7 @@ import {ruleOf, source} from './source.js'
 import {begin, progress} from './challenge.js'
 import {load, readLink, words, writeLink} from './link.js'
 import {simulate} from './engine.js'
+import {setAddress} from './address.js'
 
 const $ = id => document.getElementById(id)
 const index = await load('index.json')
@@ -76,7 +77,7 @@ async function perform(action) {
   if (run.steps[at + 1]?.view.step.action === action) return move(1)
   const before = run.steps.slice(0, at + 1)
   const result = await simulate(run.scenario, [...actions(before), action], mutant)
-  history.pushState(null, '') // the recorded run stays behind the browser's button "back"
+  await setAddress(location.href, true) // the recorded run stays behind the browser's button "back"
   const from = run.name ? {name: run.name, at} : run.from
   const scenario = run.scenario.replace(`# ${run.outcome}\n`, '# \n'), title = run.challenge || run.hidden ? run.title : 'Your run'
   run = {...run, name: '', title, from, scenario, outcome: '', recorded: null, steps: [...before, ...result.steps.slice(before.length)]}
@@ -193,8 +194,7 @@ async function show(remark = '') {
   $('step').disabled = !following && !oldest()
   $('why').disabled = !view.step?.cause
   timeline()
-  const address = location.href, link = await writeLink(run, at, mutant)
-  if (location.href === address) history.replaceState(null, '', link) // else the reader has followed a link
+  await setAddress(writeLink(run, at, mutant))
 }
 
 function showOffers(challenge) {

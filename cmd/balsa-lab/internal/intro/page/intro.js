@@ -6,6 +6,8 @@ import {$, fill} from './frame.js'
 import {act, drawTools, load} from './live.js'
 import {drawLogs} from './logs.js'
 import {drawRing, moveRing} from './ring.js'
+// @ts-expect-error: the path is that in the built site, whose top folder has the lab's files.
+import {setAddress} from '../../address.js'
 
 /** @type {{section: string, sentence: string, frames: Frame[]}[]} */
 const story = await (await fetch(new URL('story.json', import.meta.url))).json()
@@ -25,7 +27,7 @@ const lastTick = () => isLive() ? Infinity : story[at].frames.length - 1
 async function go(step) {
   const focusOnNext = document.activeElement === $('next'), focusInLive = document.activeElement?.closest('#tools, #servers, #controls a')
   at = Math.max(0, Math.min(step, story.length))
-  history.replaceState(null, '', at ? `#${at + 1}` : location.pathname)
+  setAddress(at ? `#${at + 1}` : location.pathname)
   drawNavigation()
   if (!isLive()) {
     if (focusInLive || reducedMotion.matches && document.activeElement === $('pause')) $('next').focus()

@@ -1,0 +1,73 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"balsa/docs/browser"
+)
+
+// limitAddress imitates WebKit, which throws an error after 100 changes of the address in ten seconds.
+// It enforces the same rate in each second, so that a few keys exceed it.
+const limitAddress = `(() => {
+	const times = []
+	globalThis.refused = 0
+	for (const name of ['pushState', 'replaceState']) {
+		const real = history[name].bind(history)
+		history[name] = (...values) => {
+			if (performance.now() - times.at(-10) < 1000) throw Error('too many changes: ' + ++refused)
+			times.push(performance.now())
+			real(...values)
+		}
+	}
+	return true
+})()`
+
+// testAddress presses keys faster than WebKit lets the address change, in the lab and in chapter 0.
+func testAddress(t *testing.T, dir string) {
+	page := openLab(t, dir)
+	site := browser.Evaluate[string](page, "location.origin")
+	// hold presses each key as soon as the page has dealt with the one before, and then runs a script.
+	hold := func(keys, then string) {
+		t.Helper()
+		refused := browser.Evaluate[int](page, fmt.Sprintf(`(async () => {
+			for (const key of %q.trim().split(' ')) {
+				document.body.dispatchEvent(new KeyboardEvent('keydown', {key, repeat: true, bubbles: true}))
+				do await new Promise(resolve => setTimeout(resolve))
+				while (document.body.classList.contains('busy'))
+			}
+			%s
+			return refused
+		})()`, keys, then))
+		if refused > 0 {
+			t.Fatalf("WebKit would refuse %d changes of the address", refused)
+		}
+	}
+	backAndForth := strings.Repeat("ArrowRight ArrowLeft ", 15)
+
+	follow(page, "log-repair/1", 1)
+	browser.Evaluate[bool](page, limitAddress)
+	hold(backAndForth+"End", "")
+	page.WaitFor("location.hash === '#log-repair/16'")
+
+	// A change that is still waiting must not undo a link that the reader follows.
+	hold(backAndForth, "location.hash = '01-one-copy/2'")
+	page.WaitFor("document.getElementById('count').textContent.startsWith('2 of ')")
+
+	// Each step of the reader's own run adds to the browser's history, which also counts as a change.
+	hold(strings.Repeat("1 ", 12), "")
+	page.WaitFor("location.hash.startsWith('#s=') && " +
+		"location.hash.endsWith('/' + document.getElementById('count').textContent.split(' of ')[0])")
+	own := browser.Evaluate[string](page, "location.hash")
+	browser.Evaluate[bool](page, "history.back(), true")
+	page.WaitFor(fmt.Sprintf("location.hash !== %q && /^#(s=|01-one-copy)/.test(location.hash)", own))
+
+	page.Do(chromedp.Navigate(site + introAddress))
+	page.WaitFor("document.body.dataset.ready")
+	browser.Evaluate[bool](page, limitAddress)
+	hold(backAndForth+"ArrowRight ArrowRight", "")
+	page.WaitFor("location.hash === '#3'")
+}
