@@ -89,6 +89,12 @@ func (c *canvas) box(x, y, w int, colour, fill, text string) {
 	c.text(x+w/2, y+15, choose(fill == "solid", "paper", "ink")+" small", text)
 }
 
+// hexagon takes the place of rect, for an entry that holds a configuration.
+func (c *canvas) hexagon(x, y, w, h int, class string) {
+	const tip = 6
+	c.path(class, "M%d %dl%d %dH%dl%d %dl%d %dH%dZ", x, y+h/2, tip, -h/2, x+w-tip, tip, h/2, -tip, h/2, x+tip)
+}
+
 // cross draws an ×.
 func (c *canvas) cross(x, y int, colour string) {
 	c.path(colour+" line thick", "M%d %dl8 8m0 -8l-8 8", x-4, y-4)

@@ -187,7 +187,7 @@ func (t *table) drawLog(v sim.ServerView) {
 			fill = "tint dash"
 			t.explain("Dashed: only in memory.")
 		}
-		t.drawEntry(e.ID(), fill, t.label(e), t.markOf("%s entry %d of term %d", v.ID, e.Index, e.Term))
+		t.drawEntry(e, fill, t.label(e), t.markOf("%s entry %d of term %d", v.ID, e.Index, e.Term))
 	}
 	// A mark can point out a missing entry.
 	next := v.Start.Index + raft.Index(len(v.Log)) + 1
@@ -201,11 +201,17 @@ func (t *table) drawLog(v sim.ServerView) {
 // place returns the left edge and the width of the box of an entry.
 func (t *table) place(i raft.Index) (left, w int) { return t.edges[i-1], t.edges[i] - t.edges[i-1] - 3 }
 
-func (t *table) drawEntry(id raft.EntryID, fill, label, mark string) {
-	left, w := t.place(id.Index)
-	t.box(left, t.y, w, colourOf(id.Term), fill, label)
-	if mark != "" {
-		t.rect(left-1, t.y-1, w+2, boxHeight+2, choose(mark == "good", "ink", mark)+" line thick") // green is also a term
+func (t *table) drawEntry(e raft.Entry, fill, label, mark string) {
+	shape := t.rect
+	if t.shows("voters") && e.Kind == raft.EntryConfiguration {
+		shape = t.hexagon
+		t.explain("A hexagon is an entry that holds a configuration.")
+	}
+	left, w := t.place(e.Index)
+	shape(left, t.y, w, boxHeight, colourOf(e.Term)+" "+fill)
+	t.text(left+w/2, t.y+15, "ink small", label)
+	if mark != "" { // green is also a term
+		shape(left-1, t.y-1, w+2, boxHeight+2, choose(mark == "good", "ink", mark)+" line thick")
 	}
 }
 
@@ -219,9 +225,10 @@ func (t *table) drawMessage(to raft.NodeID, next step) {
 		switch b := received.Message.Body.(type) {
 		case *raft.AppendEntries:
 			t.text(t.edges[b.Prev.Index-1]-5, t.y+15, "ink small right", "Prev")
-			t.drawEntry(b.Prev, "line", fmt.Sprint(b.Prev.Term), t.markOf("Prev %d", b.Prev.Index))
+			prev := raft.NewEntry(b.Prev, raft.EntryNoop, nil) // the message has only its index and term
+			t.drawEntry(prev, "line", fmt.Sprint(b.Prev.Term), t.markOf("Prev %d", b.Prev.Index))
 			for _, e := range b.Entries {
-				t.drawEntry(e.ID(), "tint", t.label(e), "")
+				t.drawEntry(e, "tint", t.label(e), "")
 			}
 		case *raft.InstallSnapshot:
 			t.drawSnapshot(b.Snapshot.Last)
