@@ -99,7 +99,7 @@ var designs = map[string][]string{
 		backsUp, "if rejectedPrev > s.MatchIndex[peer] {", "s.NextIndex[peer]--", "s.NextIndex[peer] = s.MatchIndex[peer] + 1"),
 	"never-refuses": replace(refusesOld, "", rejectsOld, "", "s.Send(candidate,", "if !canVote || !upToDate {\nreturn\n}\ns.Send(candidate,", notesRound, "if reply.Success {\n"+notesRound+"\n}"),
 	"checks-quorum": withMap("silent", "map[raft.NodeID]int", notesRound, notesRound+"\ns.silent[peer] = 0",
-		onHeartbeat, "HeartbeatTimeout() {\nheard := 1\nfor _, peer := range s.Peers {\nif s.silent[peer]++; s.silent[peer] <= 12 {\nheard++\n}\n}\nif heard < s.majority() {\ns.Role = raft.Follower\nreturn\n}\ns.broadcast()"),
+		onHeartbeat, "HeartbeatTimeout() {\nheard := 1\nfor _, peer := range s.Peers {\nif s.silent[peer]++; s.silent[peer] < 6 {\nheard++\n}\n}\nif heard < s.majority() {\ns.Role = raft.Follower\nreturn\n}\ns.broadcast()"),
 }
 
 func TestCasesTellMistakesFromDesigns(t *testing.T) {
@@ -111,9 +111,13 @@ func TestCasesTellMistakesFromDesigns(t *testing.T) {
 	for name, texts := range designs {
 		edits[name] = edit{texts: texts}
 	}
-	arguments := slices.Concat([]string{"0"}, slices.Sorted(maps.Keys(caseMistakes)), []string{level.Pick("2", "2", "400")}, slices.Sorted(maps.Keys(designs)))
+	wrong, correct := maps.Clone(caseMistakes), maps.Clone(designs)
+	addCheckQuorum(wrong)
+	addCheckQuorum(correct)
+	arguments := slices.Concat([]string{"0"}, slices.Sorted(maps.Keys(wrong)),
+		[]string{level.Pick("2", "2", "400")}, slices.Sorted(maps.Keys(correct)))
 	reports := checkWithProbes(t, writeServers(t, edits), "mistakes", arguments)
-	for name, want := range caseMistakes {
+	for name, want := range wrong {
 		r := reports[name]
 		if f := r.Failure; f == nil || r.Passed+1 != want.stage || f.Rule != want.rule.text || len(f.Steps) > 40 || f.Link == "" {
 			t.Errorf("%s: want stage %d and the rule %q, within 40 steps of a case: %s", name, want.stage, want.rule.text, show(r))
@@ -121,7 +125,7 @@ func TestCasesTellMistakesFromDesigns(t *testing.T) {
 			t.Logf("%s: %d steps of %s: %s [%s]", name, len(f.Steps), f.Run, f.Detail, f.Code)
 		}
 	}
-	for name := range designs {
+	for name := range correct {
 		if r := reports[name]; r.Passed != len(Stages) || len(r.Advice) > 0 {
 			t.Errorf("%s: want all stages, and no advice: %s", name, show(r))
 		}

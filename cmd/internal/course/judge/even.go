@@ -45,6 +45,7 @@ func (c *cluster) actsWithHalf() string {
 	if c.limit(n1, n2, 9, never); c.failure == nil && c.unanswered(n1) == nil {
 		return "answers a read"
 	}
+	c.reelect(n1, n1, n2, n3)
 	c.read(n1, n1, n2, n3)
 	return ""
 }

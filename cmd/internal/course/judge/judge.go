@@ -8,7 +8,7 @@
 //
 // Files: stages.go (the stages), cases.go, read_cases.go, network.go, random.go and progress.go (their runs),
 // cluster.go (one run), rules.go, messages.go, timer.go and indexes.go (the checks of a step),
-// reads.go (the checks of reads), shorten.go, blame.go and
+// reads.go (the checks of reads), check_quorum.go (a leader that steps down), shorten.go, blame.go and
 // locate.go (the step and the line of a mistake), report.go and nulls.go (the result, in words), grade.go
 // (partial credit), script.go (a failed run for a debugger), even.go (advice from a run with four servers).
 // store.go begins those of the second exercise.

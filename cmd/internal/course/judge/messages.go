@@ -128,8 +128,11 @@ func (c *cluster) isExplainedBy(wrong wrongMessage) bool {
 		return false
 	case c.failure.expected:
 		// The run has stalled. If time has passed since this message, a correct heartbeat would
-		// have ended the stall, so the message is not the cause.
-		return !slices.ContainsFunc(later, func(m move) bool { return m.verb == sim.Ticks })
+		// have ended the stall, so the message is not the cause. A leader that steps down sends no heartbeat.
+		return !slices.ContainsFunc(later, func(m move) bool {
+			stepDown, _ := c.stepDownOf(m.node)
+			return m.verb == sim.Ticks && (stepDown == 0 || c.moves[stepDown-1].id != m.id)
+		})
 	}
 	return len(later) == 0 || slices.ContainsFunc(later, func(m move) bool {
 		return (m.verb == sim.Deliver || m.verb == sim.Copy) && m.origin == wrong.message.origin && wrong.message.is(m.node, m.to, m.kind)

@@ -196,10 +196,20 @@ func TestMistakesAreFoundAtTheirLine(t *testing.T) {
 	for name, e := range edits {
 		verdicts[name] = e.verdict
 	}
+	addCheckQuorum(verdicts)
 	dir, names := writeServers(t, edits), slices.Sorted(maps.Keys(verdicts))
 	reports := checkWithProbes(t, dir, "mistakes", names)
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) { verdicts[name].check(t, reports[name], dir) })
+	}
+}
+
+// addCheckQuorum expects the same of each server if it also has CheckQuorum. That doubles the time, so it is for the night.
+func addCheckQuorum[V any](servers map[string]V) {
+	if level.Pick(false, false, true) {
+		for name, want := range maps.Clone(servers) {
+			servers[name+"+CheckQuorum"] = want
+		}
 	}
 }
 

@@ -117,7 +117,7 @@ func (c *cluster) allows(m move) bool {
 		return c.canApply(m.node)
 	case m.verb == sim.Start:
 		return !up
-	case m.verb == sim.Write, m.verb == sim.Read, m.verb == sim.Ticks && m.number == heartbeatTicks:
+	case m.verb == sim.Write, m.verb == sim.Read, m.verb == sim.Ticks:
 		return c.leads(m.node)
 	case m.verb == sim.Log && m.node != n1 && c.hasOneLeader():
 		return !isBehind(lastOf(c.states[n1]), raft.EntryID{Index: raft.Index(len(m.terms)), Term: slices.Max(m.terms)})

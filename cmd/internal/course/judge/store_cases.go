@@ -363,7 +363,8 @@ func (c *cluster) restart(group ...raft.NodeID) {
 // share lets a leader copy its log to one follower, which is too few to commit it.
 func (c *cluster) share(leader, follower raft.NodeID) {
 	c.await(leader, []raft.NodeID{leader, follower}, func() *failure {
-		if f := c.uncommitted(leader, []raft.NodeID{follower}); f != nil && f.rule == replicates {
+		f := c.uncommitted(leader, []raft.NodeID{follower})
+		if f != nil && f.rule == replicates && !c.hasLostMajority(leader) {
 			return f
 		}
 		return nil

@@ -104,12 +104,14 @@ func TestStoreAcceptsWritesOfLab(t *testing.T) {
 	}
 }
 
-// storeMistakes are planted in testdata/figure2/store.go, where a comment with its name marks the
-// line of the faulty step. Without such a comment, no line is certain.
-var storeMistakes = map[string]struct {
+type storeVerdict struct {
 	stage int
 	rule  *rule
-}{
+}
+
+// storeMistakes are planted in testdata/figure2/store.go, where a comment with its name marks the
+// line of the faulty step. Without such a comment, no line is certain.
+var storeMistakes = map[string]storeVerdict{
 	// Others have made these mistakes. The guide is thesquareplanet.com/blog/students-guide-to-raft.
 	"no-sessions":          {6, executesOnce},   // etcd-io/etcd#18424
 	"sessions-expire":      {6, executesOnce},   // apache/ratis#915
@@ -165,19 +167,21 @@ func TestMistakesOfRaftAreFoundInStore(t *testing.T) {
 	}
 }
 
-// These mistakes need several open requests, or a lost or late message.
+// storeCaseMistakes need several open requests, or a lost or late message.
+var storeCaseMistakes = map[string]storeVerdict{
+	"latest-request-only":        {6, answersClients},
+	"one-waiter-per-session":     {6, answersClients},
+	"replies-after-loop":         {6, answersClients},
+	"open-retry-ignored":         {6, answersClients},
+	"compact-forgets-requests":   {7, answersClients},
+	"snapshot-sent-once":         {7, sendsSnapshot},
+	"snapshot-confirms-read":     {7, freshReads},
+	"snapshot-matches-whole-log": {7, tracksMatch},
+}
+
 func TestCasesFindMistakesOfStores(t *testing.T) {
 	level.CI(t)
-	for name, want := range map[string]verdict{
-		"latest-request-only":        {stage: 6, rule: answersClients},
-		"one-waiter-per-session":     {stage: 6, rule: answersClients},
-		"replies-after-loop":         {stage: 6, rule: answersClients},
-		"open-retry-ignored":         {stage: 6, rule: answersClients},
-		"compact-forgets-requests":   {stage: 7, rule: answersClients},
-		"snapshot-sent-once":         {stage: 7, rule: sendsSnapshot},
-		"snapshot-confirms-read":     {stage: 7, rule: freshReads},
-		"snapshot-matches-whole-log": {stage: 7, rule: tracksMatch},
-	} {
+	for name, want := range storeCaseMistakes {
 		create := storeSolution(snapshotStage)
 		figure2.Mistake = name
 		if r := checkStore(create, 0); clientStage+r.Passed != want.stage || r.Failure.Rule != want.rule.text {

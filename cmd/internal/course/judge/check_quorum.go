@@ -1,0 +1,91 @@
+package judge
+
+import (
+	"slices"
+
+	"balsa/raft"
+	"balsa/raft/sim"
+)
+
+// A leader may step down if it has not heard from a majority for an election timeout (CheckQuorum, thesis 6.2).
+// Some cases keep a majority from it for that long, and must go on without it. An earlier step-down is safe,
+// so it fails a run only if the run needs that leader.
+
+// heartbeatsPerTimeout is the number of heartbeats that take at least an election timeout.
+const heartbeatsPerTimeout = (electionTicks + heartbeatTicks - 1) / heartbeatTicks
+
+var keepsLeading = &rule{2, "", "A leader steps down only for a newer term, or if no majority has replied for an " +
+	"election timeout (CheckQuorum, chapter 8). In this check, that is 4 calls of HeartbeatTimeout. " +
+	"A rejection is a reply, too, and each new leader counts from 0."}
+
+// contact is what a leader has heard in its term.
+type contact struct {
+	// heartbeats counts its heartbeats, and replied has that count at each follower's latest reply.
+	heartbeats int
+	replied    map[raft.NodeID]int
+	// stepDown is the step in which it has stepped down without seeing a newer term, or 0.
+	stepDown int
+}
+
+// trackContact brings c.contacts up to date after a step.
+func (s step) trackContact() {
+	if s.now == nil {
+		return
+	}
+	leader, leads := s.c.contacts[s.now.ID], s.now.Role == raft.Leader
+	if leader != nil && s.move.verb == sim.Ticks {
+		leader.heartbeats++
+	}
+	switch led := s.before.Role == raft.Leader; {
+	case leads && !led:
+		s.c.contacts[s.now.ID] = &contact{replied: map[raft.NodeID]int{}}
+	case leads && s.move.kind == appendReply && s.received.Term == s.now.CurrentTerm:
+		leader.replied[s.received.From] = leader.heartbeats
+	case led && !leads && s.received.Term <= s.before.CurrentTerm:
+		leader.stepDown = len(s.c.moves)
+	case !leads && s.now.CurrentTerm > s.before.CurrentTerm:
+		delete(s.c.contacts, s.now.ID)
+	}
+}
+
+// stepDownOf returns the step in which a leader has stepped down without seeing a newer term, or 0.
+// silence is the number of its heartbeats since it had last heard from a majority.
+func (c *cluster) stepDownOf(id raft.NodeID) (step, silence int) {
+	leader := c.contacts[id]
+	if leader == nil || leader.stepDown == 0 {
+		return 0, 0
+	}
+	silences := []int{0} // its own
+	for _, peer := range c.nodes {
+		if peer != id {
+			silences = append(silences, leader.heartbeats-leader.replied[peer])
+		}
+	}
+	slices.Sort(silences)
+	return leader.stepDown, silences[len(silences)/2]
+}
+
+// hasLostMajority reports whether a leader has stepped down as CheckQuorum allows.
+func (c *cluster) hasLostMajority(id raft.NodeID) bool {
+	_, silence := c.stepDownOf(id)
+	return silence >= heartbeatsPerTimeout
+}
+
+// failEarlyStepDown ends the run if a leader has stepped down sooner than CheckQuorum allows.
+func (c *cluster) failEarlyStepDown(id raft.NodeID) {
+	if step, silence := c.stepDownOf(id); step > 0 && silence < heartbeatsPerTimeout {
+		f := keepsLeading.broken("%s steps down, although it has seen no newer term, and has been without a majority "+
+			"for only %d of %d heartbeats", id, silence, heartbeatsPerTimeout)
+		c.failAfter(step, f.at(step, changes(role)))
+	}
+}
+
+// reelect lets a leader that has lost its majority win a new term, with the votes of some servers.
+func (c *cluster) reelect(id raft.NodeID, group ...raft.NodeID) {
+	if c.hasLostMajority(id) {
+		c.act(sim.Timeout, id)
+		c.settle(group...)
+		c.failEarlyStepDown(id)
+		c.expect(c.leads(id), wins, "%s has stepped down, and does not win the next election", id)
+	}
+}
