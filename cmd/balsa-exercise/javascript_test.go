@@ -129,6 +129,18 @@ func TestHarmlessMessageFailsNoStageAndHidesNoMistake(t *testing.T) {
 	}
 }
 
+func TestRuleIsOneThatServerBreaks(t *testing.T) {
+	level.CI(t)
+	for want, edits := range map[string][]string{
+		"and all that follow it":     {"s.Log.splice(e.Index, Infinity, e)", "s.Log[e.Index] = e"},
+		"Leave CommitIndex as it is": {"New() {}", "New() { this.s.CommitIndex = this.s.Log.length - 1 }"},
+	} {
+		if r, out, _ := checkJavaScript(t, edits...); r.Failure == nil || !strings.Contains(r.Failure.Rule, want) {
+			t.Errorf("want a rule with %q: %s", want, out)
+		}
+	}
+}
+
 func TestNullIsReportedAsNull(t *testing.T) {
 	level.CI(t)
 	for want, edits := range map[string][]string{

@@ -86,6 +86,9 @@ func blameStep(s step, r *rule) blame {
 	case yields:
 		return blame{corrected: passes, about: []string{"Role"}}
 	case commitsStored:
+		if s.move.kind == voteReply { // to lose the election would also correct the step
+			return blame{values: []value{commitIndex}}
+		}
 		return blame{corrected: passes}
 	case adoptsTerm, termGrows, oldTerm, oldAppend:
 		return blame{corrected: passes, about: []string{"CurrentTerm"}, first: true, values: []value{term, role}}
@@ -107,6 +110,10 @@ func blameStep(s step, r *rule) blame {
 			return blame{corrected: passes, about: []string{"Granted"}, only: true, first: true}
 		}
 		return blame{corrected: passes, values: []value{role, sends}}
+	case leaderSends:
+		return blame{values: []value{sends}}
+	case candidateCounts:
+		return blame{values: []value{role}}
 	case resetsTimer:
 		return blame{corrected: func(other step) bool { return other.resets > 0 && vote(other) == vote(s) }, about: []string{"Entries"}, except: "Prev"}
 	case keepsTimer:
@@ -122,17 +129,23 @@ func blameStep(s step, r *rule) blame {
 		return b
 	case keepsEntries:
 		removed := s.before.Log[common(s.before.Log, s.now.Log)+1].ID()
-		return blame{corrected: acknowledges, about: anyCondition, values: []value{func(s step) any { return holds(s.now.Log, removed) }}, wrong: true}
+		return blame{corrected: acknowledges, about: anyCondition, values: []value{hasEntry(removed)}, wrong: true}
 	case reportsMatch:
 		request := s.received.Body.(*raft.AppendEntries)
-		if s.acknowledgement().MatchIndex == request.Prev.Index+raft.Index(len(request.Entries)) { // the log is wrong
+		if s.acknowledgement().MatchIndex == lastInMessage(request) { // the log is wrong
 			return blame{corrected: acknowledges, about: []string{"Entries"}, values: []value{lastEntry, sends}}
 		}
 		return blame{values: []value{sends}, field: "MatchIndex"}
-	case tracksMatch:
+	case tracksMatch, resetsMatch:
 		return blame{values: []value{matchIndex, role}, wrong: true}
 	case appendOnly, appendsOnce:
-		return blame{values: []value{lastEntry}}
+		keepsAll := func(other step) any {
+			before, now := s.before.Log, other.now.Log
+			return len(now) >= len(before) && slices.EqualFunc(before, now[:len(before)], isSameEntry)
+		}
+		return blame{values: []value{keepsAll, lastEntry}}
+	case commitsIfAccepted:
+		return blame{values: []value{commitIndex}}
 	case commitsKnown, leaderFirst:
 		return blame{values: []value{commitIndex, sends}, wrong: true}
 	case sendsLastLog:
@@ -158,15 +171,9 @@ func hasCommittedInTerm(s *course.State) bool {
 	return holds(s.Log, raft.EntryID{Index: s.CommitIndex, Term: s.CurrentTerm})
 }
 
-// blameOldCommit blames the commit of an entry that was lost, unless that commit was correct.
+// blameOldCommit blames the commit of an entry that was lost.
 func blameOldCommit(steps []step, commit int) blame {
-	if commit < 1 || commit > len(steps) {
-		return blame{}
-	}
 	s := steps[commit-1]
-	if s.now == nil || s.now.Role != raft.Leader || !raisesCommit(s) || hasCommittedInTerm(s.now) {
-		return blame{}
-	}
 	return blame{step: commit, corrected: func(other step) bool { return other.now.CommitIndex < s.now.CommitIndex }, about: []string{"Log CurrentTerm"}, values: []value{commitIndex}}
 }
 
@@ -241,8 +248,6 @@ func stalls(s step, r *rule) blame {
 		}
 	case *raft.AppendEntries:
 		switch reply := s.acknowledgement(); {
-		case r == replicates && reply == nil && holds(s.before.Log, m.Prev):
-			return blame{corrected: acknowledges, about: []string{"Prev"}}
 		case r == learnsCommit && reply != nil && min(m.LeaderCommit, reply.MatchIndex) > s.now.CommitIndex:
 			return blame{corrected: raisesCommit, about: []string{"LeaderCommit", "Entries"}}
 		case r == answersReads && reply != nil && reply.Round != m.Round:

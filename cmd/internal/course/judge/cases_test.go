@@ -55,7 +55,7 @@ var caseMistakes = map[string]struct {
 	"entries-sent-once": {2, replicates, withMap("sent", "map[raft.NodeID]raft.Index", "s.NextIndex[peer]--", "s.NextIndex[peer]--\ns.sent[peer] = 0",
 		"if reply.Success {", "if reply.Success {\nif reply.MatchIndex > s.MatchIndex[peer] {\ns.sent[peer] = 0\n}",
 		choosesNext, choosesNext+"\nentries := s.Log[next:]\nif s.sent[peer] == s.last().Index {\nentries = nil\n}\ns.sent[peer] = s.last().Index", "s.Log[next:],", "entries,")},
-	"duplicate-unanswered": {2, commits, replace("for _, entry := range", "if n := len(request.Entries); n > 0 && s.matches(request.Entries[n-1].ID()) {\nreturn\n}\nfor _, entry := range")},
+	"duplicate-unanswered": {2, answersAppend, replace("for _, entry := range", "if n := len(request.Entries); n > 0 && s.matches(request.Entries[n-1].ID()) {\nreturn\n}\nfor _, entry := range")},
 	"counts-old-replies":   {2, oldAppend, replace("if m.Term < s.CurrentTerm", "if _, isReply := m.Body.(*raft.AppendEntriesReply); !isReply && m.Term < s.CurrentTerm")},
 
 	"saves-first-entry": {3, saves, replace(savesEntries, "}", "s.Log = append(s.Log, entry)", "s.Log = append(s.Log, entry)\nif entry.Index == request.Prev.Index+1 {\ns.Save()\n}")},
@@ -114,8 +114,14 @@ func TestCasesTellMistakesFromDesigns(t *testing.T) {
 	wrong, correct := maps.Clone(caseMistakes), maps.Clone(designs)
 	addCheckQuorum(wrong)
 	addCheckQuorum(correct)
-	arguments := slices.Concat([]string{"0"}, slices.Sorted(maps.Keys(wrong)),
-		[]string{level.Pick("2", "2", "400")}, slices.Sorted(maps.Keys(correct)))
+	arguments := append([]string{"0"}, slices.Sorted(maps.Keys(wrong))...)
+	for _, name := range slices.Sorted(maps.Keys(correct)) {
+		seeds := level.Pick("2", "2", "400")
+		if designs[name] == nil { // it has CheckQuorum added
+			seeds = "20"
+		}
+		arguments = append(arguments, seeds, name)
+	}
 	reports := checkWithProbes(t, writeServers(t, edits), "mistakes", arguments)
 	for name, want := range wrong {
 		r := reports[name]

@@ -18,14 +18,18 @@ func (s step) checkMatchIndex() *failure {
 	if l.Role != raft.Leader {
 		return nil
 	}
+	broken := tracksMatch
+	if s.before.Role != raft.Leader {
+		broken = resetsMatch
+	}
 	for _, id := range l.Peers {
 		match, follower := l.MatchIndex[id], s.c.states[id]
 		switch {
 		case match == s.before.MatchIndex[id] && s.before.Role == raft.Leader:
 		case match > lastOf(l).Index:
-			return tracksMatch.broken("%s leads with MatchIndex[%s]=%s, but its own log ends at %d", l.ID, id, showIndex(match), lastOf(l).Index)
+			return broken.broken("%s leads with MatchIndex[%s]=%s, but its own log ends at %d", l.ID, id, showIndex(match), lastOf(l).Index)
 		case follower != nil && follower.CurrentTerm <= l.CurrentTerm && match > common(l.Log, follower.Log):
-			return tracksMatch.broken("%s leads with MatchIndex[%s]=%d, but their logs are equal only up to entry %d", l.ID, id, match, common(l.Log, follower.Log))
+			return broken.broken("%s leads with MatchIndex[%s]=%d, but their logs are equal only up to entry %d", l.ID, id, match, common(l.Log, follower.Log))
 		}
 	}
 	return nil
@@ -79,7 +83,7 @@ func (s step) explainStop(stop *failure) *failure {
 	var cause *failure
 	switch {
 	case isAppend && outOfRange && request.Prev.Index > lastOf(&s.before).Index:
-		cause = checksPrev.broken("%s lacks the entry %s, and does not reject the message. %s", s.now.ID, request.Prev, stop.detail)
+		cause = prevInRange.broken("%s lacks the entry %s. %s", s.now.ID, request.Prev, stop.detail)
 		cause.panics = true
 	case isAppend: // it may have cut its log too far
 		cause = s.checkRemoval(request)

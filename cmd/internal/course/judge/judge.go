@@ -7,8 +7,9 @@
 // whatever it sends when.
 //
 // Files: stages.go (the stages), cases.go, read_cases.go, network.go, random.go and progress.go (their runs),
-// cluster.go (one run), rules.go, messages.go, timer.go and indexes.go (the checks of a step),
-// reads.go (the checks of reads), check_quorum.go (a leader that steps down), shorten.go, blame.go and
+// cluster.go (one run), rules.go, messages.go, logs.go, timer.go and indexes.go (the checks of a step),
+// reads.go (the checks of reads), check_quorum.go (a leader that steps down),
+// violations.go and causes.go (the rule behind a failure), shorten.go, blame.go and
 // locate.go (the step and the line of a mistake), report.go and nulls.go (the result, in words), grade.go
 // (partial credit), script.go (a failed run for a debugger), even.go (advice from a run with four servers).
 // store.go begins those of the second exercise.
@@ -161,6 +162,9 @@ func (s *search) runStage(stage int, seeds Seeds) (shortest *namedRun) {
 // stageOfFailure returns the stage that teaches the broken rule.
 func (c *cluster) stageOfFailure() int {
 	if i := slices.IndexFunc(Stages, func(s Stage) bool { return s.Chapter == c.failure.rule.chapter }); i >= 0 && c.store == nil {
+		if c.failsByWrongLog() { // it can cost an election
+			return max(i+1, replicationStage)
+		}
 		return i + 1
 	}
 	if c.failure.inReplication {

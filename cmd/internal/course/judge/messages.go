@@ -1,45 +1,13 @@
 package judge
 
 import (
-	"bytes"
 	"cmp"
 	"slices"
 
 	"balsa/raft"
-	"balsa/raft/sim"
 )
 
-// A message that contradicts its sender's state can be harmless: after a wrong Prev, the leader may
-// just back up. So such a message alone does not fail a run. But if the receiver later seems to break a
-// rule because it trusted the message, the fault is the sender's, so the student is shown the message.
-
-// wrongMessage is a message that contradicts the state of its sender.
-type wrongMessage struct {
-	*failure
-	message *flight
-	// step counts from 1.
-	step int
-}
-
-// consequences maps a rule that a message breaks to the rules that can seem broken later as a result.
-var consequences = map[*rule][]*rule{
-	sendsTerm:     {campaigns, grantsVote, wins, heartbeats, needsMajority, oneVote, saves, quiet, replicates, commits, learnsCommit},
-	sendsOwnLog:   {quiet, replicates, commits, learnsCommit, answersReads, nextInRange, appendOnly, appendsOnce, reportsMatch, commitsKnown},
-	nextInRange:   {quiet, replicates, commits, learnsCommit, answersReads},
-	sendsFromNext: {learnsCommit},
-	sendsCommit:   {learnsCommit},
-	limitsCommit:  {leaderFirst, commitsKnown},
-}
-
-// checkMessages compares the messages of a step with the state of their sender.
-func (s step) checkMessages() {
-	for _, m := range s.sent {
-		if f := s.checkMessage(m.Message); f != nil {
-			s.c.wrongMessages = append(s.c.wrongMessages, wrongMessage{f, m, len(s.c.moves)})
-		}
-	}
-}
-
+// checkMessage compares a message with the state of its sender. causes.go uses the result, and that of checkReply.
 func (s step) checkMessage(m raft.Message) *failure {
 	now := s.now
 	if refusesOld := s.received.Body != nil && s.received.Term < now.CurrentTerm; m.Term != now.CurrentTerm && !refusesOld {
@@ -63,7 +31,7 @@ func (s step) checkEntries(m raft.Message, request *raft.AppendEntries) *failure
 		switch {
 		case !holds(now.Log, e.ID()):
 			return s.here(sendsOwnLog.broken("%s sends the entry %s to %s, but %s", now.ID, e.ID(), m.To, s.ownEntry(e.Index)), changes(hasSent(m)))
-		case e.Index > now.Snapshot.Last.Index && (e.Kind != now.Log[e.Index].Kind || !bytes.Equal(e.Data, now.Log[e.Index].Data)):
+		case e.Index > now.Snapshot.Last.Index && !isSameEntry(e, now.Log[e.Index]):
 			return s.here(sendsOwnLog.broken("%s sends the entry %s to %s, but not with the Kind and Data in its own log", now.ID, e.ID(), m.To), changes(hasSent(m)))
 		}
 	}
@@ -86,7 +54,7 @@ func (s step) checkCommit(m raft.Message, request *raft.AppendEntries) *failure 
 	case len(request.Entries) == 0 && request.Prev.Index < least:
 		f := sendsFromNext.broken("%s sends a heartbeat with Prev=%s to %s, but its MatchIndex[%s] is %d", now.ID, request.Prev, m.To, m.To, now.MatchIndex[m.To])
 		return s.here(f, changes(hasSent(m)))
-	case request.LeaderCommit < min(least, request.Prev.Index+raft.Index(len(request.Entries))):
+	case request.LeaderCommit < min(least, lastInMessage(request)):
 		r = sendsCommit
 	default:
 		return nil
@@ -105,36 +73,30 @@ func hasSent(m raft.Message) value {
 	}
 }
 
-// upToCause returns a failed run up to the wrong message that explains it, or else the whole run.
-func (c *cluster) upToCause() *cluster {
-	i := slices.IndexFunc(c.wrongMessages, c.isExplainedBy)
+// checkReply compares a follower's reply to an AppendEntries with that message.
+func (s step) checkReply() *failure {
+	request, ok := s.received.Body.(*raft.AppendEntries)
+	if !ok || s.received.Term != s.now.CurrentTerm || s.c.stage < replicationStage {
+		return nil
+	}
+	id, hasPrev := s.now.ID, holds(s.before.Log, request.Prev)
+	i := slices.IndexFunc(s.sent, func(f *flight) bool { return f.is(id, s.received.From, appendReply) })
 	if i < 0 {
-		return c
+		return s.here(answersAppend.broken("%s does not reply to its leader %s", id, s.received.From), blame{})
 	}
-	broken := c.wrongMessages[i].rule
-	first := c.wrongMessages[slices.IndexFunc(c.wrongMessages, func(m wrongMessage) bool { return m.rule == broken })]
-	shorter := newCluster(c.stage, len(c.nodes))
-	shorter.repeat(c.moves[:first.step], false)
-	if shorter.failure = first.failure; first.step < len(c.moves) {
-		shorter.failure.detail += ". The run fails later: " + c.failure.detail
+	switch reply := s.sent[i].Body.(*raft.AppendEntriesReply); {
+	case reply.Success && reply.MatchIndex < lastInMessage(request):
+		f := reportsMatch.broken("%s reports MatchIndex=%d for a message that ends with entry %d",
+			id, reply.MatchIndex, lastInMessage(request))
+		return s.here(f, blame{values: []value{sends}, field: "MatchIndex"})
+	case reply.Success:
+	case hasPrev:
+		f := acceptsPrev.broken("%s rejects the message, although it has the entry %s", id, request.Prev)
+		return s.here(f, blame{corrected: acknowledges, about: []string{"Prev"}})
+	case reply.RejectedPrev != request.Prev.Index && reply.Hint == (raft.EntryID{}):
+		f := reportsPrev.broken("%s answers Prev=%s with Success=false RejectedPrev=%s",
+			id, request.Prev, showIndex(reply.RejectedPrev))
+		return s.here(f, changes(sends))
 	}
-	return shorter
-}
-
-func (c *cluster) isExplainedBy(wrong wrongMessage) bool {
-	later := c.moves[wrong.step:]
-	switch {
-	case !slices.Contains(consequences[wrong.rule], c.failure.rule):
-		return false
-	case c.failure.expected:
-		// The run has stalled. If time has passed since this message, a correct heartbeat would
-		// have ended the stall, so the message is not the cause. A leader that steps down sends no heartbeat.
-		return !slices.ContainsFunc(later, func(m move) bool {
-			stepDown, _ := c.stepDownOf(m.node)
-			return m.verb == sim.Ticks && (stepDown == 0 || c.moves[stepDown-1].id != m.id)
-		})
-	}
-	return len(later) == 0 || slices.ContainsFunc(later, func(m move) bool {
-		return (m.verb == sim.Deliver || m.verb == sim.Copy) && m.origin == wrong.message.origin && wrong.message.is(m.node, m.to, m.kind)
-	})
+	return nil
 }

@@ -44,14 +44,14 @@ var switchedMistakes = map[string]verdict{
 
 	"ping-pong":           {2, quiet, near + "s.Send(p, &raft.AppendEntries{Prev", ""},
 	"heartbeat-unchecked": {2, checksPrev, near + "checks && s.Log[b.Prev.Index].Term", ""},
-	"index-panic":         {2, checksPrev, `"index-panic"`, ""},
+	"index-panic":         {2, prevInRange, `"index-panic"`, ""},
 	"next-below-one":      {2, nextInRange, "s.NextIndex[p]--", ""},
 	"always-truncate":     {2, keepsEntries, `"always-truncate"`, ""},
 	"no-backup":           {2, replicates, `"no-backup"`, ""},
 	"commit-own-last":     {2, commitsKnown, "min(b.LeaderCommit, s.last().Index)", ""},
 	"commit-on-append":    {2, leaderFirst, "max(s.CommitIndex, lastNew)", ""},
 	"match-own-last":      {2, tracksMatch, "s.MatchIndex[p] = s.last().Index", ""},
-	"match-kept":          {2, tracksMatch, near + "s.Role = raft.Leader", ""},
+	"match-kept":          {2, resetsMatch, near + "s.Role = raft.Leader", ""},
 	"stale-reply":         {2, oldAppend, `"stale-reply"`, ""},
 
 	"candidacy-unsaved": {3, saves, near + "s.CurrentTerm++", ""},
@@ -128,17 +128,17 @@ var moreMistakes = map[string]edit{
 
 	"heartbeat-returns-early": {replace("if "+comparesPrev, "if len(request.Entries) == 0 {\ns.Send(leader, &raft.AppendEntriesReply{Success: true, MatchIndex: request.Prev.Index, Round: request.Round})\nreturn\n}\nif "+comparesPrev), verdict{2, learnsCommit, "if len(request.Entries) == 0", "n"}},
 	"ignores-prev-term":       {replace(comparesPrev, "request.Prev.Index > s.last().Index"), verdict{2, checksPrev, near + "append(s.Log, entry)", ""}},
-	"ignores-conflicts":       {replace("!s.matches(entry.ID())", "entry.Index > s.last().Index"), verdict{2, reportsMatch, "if entry.Index >", ""}},
+	"ignores-conflicts":       {replace("!s.matches(entry.ID())", "entry.Index > s.last().Index"), verdict{2, removesConflict, "if entry.Index >", ""}},
 	"truncates-always":        {replace("for _, entry := range", "s.Log = s.Log[:request.Prev.Index+1]\nfor _, entry := range"), verdict{2, keepsEntries, "s.Log[:request.Prev.Index+1]", ""}},
 	"reports-log-end":         {replace("MatchIndex: verified", "MatchIndex: s.last().Index"), verdict{2, reportsMatch, "MatchIndex: s.last().Index", ""}},
 	"next-past-end":           {replace("s.MatchIndex[peer] + 1", "s.MatchIndex[peer]+2"), verdict{2, nextInRange, "s.MatchIndex[peer]+2", "n1"}},
 	"next-begins-at-zero":     {replace("s.NextIndex[peer] = s.last().Index + 1", "s.NextIndex[peer] = 0"), verdict{2, nextInRange, "s.NextIndex[peer] = 0", ""}},
 	"next-not-set":            {replace("s.NextIndex[peer] = s.last().Index + 1", ""), verdict{2, nextInRange, near + "s.Role = raft.Leader", ""}},
 	"match-past-end":          {replace("reply.MatchIndex)", "reply.MatchIndex+1)"), verdict{2, tracksMatch, "reply.MatchIndex+1", ""}},
-	"match-wraps":             {replace("s.MatchIndex[peer] = 0", "s.MatchIndex[peer] = s.CommitIndex - 1"), verdict{2, tracksMatch, "s.CommitIndex - 1", ""}},
+	"match-wraps":             {replace("s.MatchIndex[peer] = 0", "s.MatchIndex[peer] = s.CommitIndex - 1"), verdict{2, resetsMatch, "s.CommitIndex - 1", ""}},
 	"commits-on-minority":     {replace("copies >= s.majority()", "copies >= s.majority()-1"), verdict{2, commitsStored, near + "copies >= s.majority()-1", ""}},
 	"commits-on-all":          {replace("copies >= s.majority()", "copies > s.majority()"), verdict{2, commits, near + "copies > s.majority()", ""}},
-	"rejects-without-prev":    {replace("RejectedPrev: request.Prev.Index, ", ""), verdict{2, replicates, "", ""}},
+	"rejects-without-prev":    {replace("RejectedPrev: request.Prev.Index, ", ""), verdict{2, reportsPrev, near + "s.Send(leader", ""}},
 
 	"entries-unsaved": {replace("}\n\ts.Save()", "}"), verdict{3, saves, near + "append(s.Log, entry)", ""}},
 
@@ -190,8 +190,10 @@ func TestMistakesAreFoundAtTheirLine(t *testing.T) {
 	level.CI(t)
 	edits, verdicts := maps.Clone(reportedMistakes), maps.Clone(switchedMistakes)
 	maps.Copy(edits, misleadingMistakes)
+	maps.Copy(edits, neighbours)
 	if level.Pick(false, false, true) {
 		maps.Copy(edits, moreMistakes)
+		maps.Copy(edits, moreNeighbours)
 	}
 	for name, e := range edits {
 		verdicts[name] = e.verdict
@@ -204,7 +206,8 @@ func TestMistakesAreFoundAtTheirLine(t *testing.T) {
 	}
 }
 
-// addCheckQuorum expects the same of each server if it also has CheckQuorum. That doubles the time, so it is for the night.
+// addCheckQuorum expects the same of each server if it also has CheckQuorum.
+// That doubles the time, so it is for the night.
 func addCheckQuorum[V any](servers map[string]V) {
 	if level.Pick(false, false, true) {
 		for name, want := range maps.Clone(servers) {
@@ -230,9 +233,12 @@ func checkWithProbes(t *testing.T, dir, program string, mistakes []string) (repo
 }
 
 func (want verdict) check(t *testing.T, r Report, dir string) {
-	f := r.Failure
-	if f == nil || r.Passed+1 != want.stage || f.Rule != want.rule.text || len(f.Steps) > 30 || f.Link == "" {
-		t.Fatalf("want stage %d and the rule %q within 30 steps: %s", want.stage, want.rule.text, show(r))
+	f, steps := r.Failure, 30
+	if strings.HasSuffix(t.Name(), "+CheckQuorum") { // the run may include the heartbeats before a step-down
+		steps = 40
+	}
+	if f == nil || r.Passed+1 != want.stage || f.Rule != want.rule.text || len(f.Steps) > steps || f.Link == "" {
+		t.Fatalf("want stage %d and the rule %q within %d steps: %s", want.stage, want.rule.text, steps, show(r))
 	}
 	faulty, code := f.faultyStep(), ""
 	line := f.Steps[faulty-1].Line

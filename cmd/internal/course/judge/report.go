@@ -70,7 +70,7 @@ func explain(c *cluster, stage int, source string, replay func(func())) *Failure
 	if g, _ := sim.GuaranteeOf(r.protects); g != nil {
 		f.Summary, f.Guarantee = fmt.Sprintf("Your server puts the guarantee %q at risk.", g.Title), g.Name
 	}
-	if v := c.failure.violation; v != nil {
+	if v := c.failure.violation; v != nil && !isEarlyCommit(v) {
 		if g, _ := sim.GuaranteeOf(v.Rule); g != nil {
 			f.Summary, f.Guarantee = "Your server "+sim.Consequence(v.Rule)+".", g.Name
 		}
@@ -139,7 +139,7 @@ func (f *Failure) addRun(c *cluster, stage int, m mistake) {
 		return // it is too long for the lab
 	}
 	outcome := f.Detail
-	if last := run.Steps[len(run.Steps)-1]; len(last.Violations)+len(last.Risks) > 0 && (c.failure.violation != nil || c.failure.rule == leaderFirst) {
+	if last := run.Steps[len(run.Steps)-1]; len(last.Violations)+len(last.Risks) > 0 && c.failure.violation != nil {
 		outcome = f.Summary // the simulator has found it, so the lab adds the detail
 	}
 	var more []string
