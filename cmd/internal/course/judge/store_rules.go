@@ -13,7 +13,7 @@ import (
 var (
 	proposes       = &rule{7, "", "Request puts its command into the log, unchanged: it calls Propose with the encoded command."}
 	applies        = &rule{7, "", "Apply goes through the entries after LastApplied, up to CommitIndex, and moves LastApplied along. Entries without a command count, too."}
-	appliesInOrder = &rule{7, "State Machine Safety", "Every server applies the committed entries, and no others, each once and in order. Values has the effects of those up to LastApplied."}
+	appliesInOrder = &rule{7, "State Machine Safety", "Every server applies the committed entries, and no others, each once and in order."}
 	executesOnce   = &rule{7, "State Machine Safety", "When it applies a command, every server compares its Serial with the highest one that it has executed for the session. Only a command with a higher Serial is executed."}
 	matchesEntry   = &rule{7, "", "Reply only when the command is committed and applied. Remember the index and the term of its entry: another leader may put another entry at that index."}
 	returnsResult  = &rule{7, "", "The result of a command is the value that its key had before the command."}
@@ -21,6 +21,13 @@ var (
 	failsSurely    = &rule{7, "", "Fail a request only when a committed entry rules out its own. Another server may have the entry and commit it, even if you have stepped down or your copy was overwritten."}
 	answersClients = &rule{7, "", "A leader replies to a request when it applies the request's entry. That includes a retry, which gets the recorded result under its own id. Several requests can be open at once, so remember each until its entry is applied."}
 	linearizable   = &rule{7, "", "Each write and each read must appear to take effect at one moment between its first request and its answer."}
+
+	executes = &rule{7, "State Machine Safety", "Values has the effects of the commands up to LastApplied, " +
+		"each once and in order. A command takes effect if its Serial is higher than all earlier ones of its own " +
+		"session. It then deletes its Key, or appends its Suffix to the value."}
+	keepsValues = &rule{9, "State Machine Safety", "Compact puts all of Values into Snapshot.Data, and Apply " +
+		"replaces Values by them, so that no old key remains. The check cannot read Data, so the mistake may be in " +
+		"either method."}
 
 	compacts       = &rule{9, "State Machine Safety", "Compact saves a Snapshot of the state machine as it is. Its Last is the entry at LastApplied, which can be behind CommitIndex."}
 	savesSnapshot  = &rule{9, "Durability", "If a method changes Snapshot, call Save after the change. Only Save compacts the log."}
@@ -95,7 +102,7 @@ func (s step) checkInstall() *failure {
 	case holds(before.Log, last) && len(now.Log) < len(before.Log):
 		removed := before.Log[len(now.Log)].ID()
 		f := keepsSuffix.broken("%s has the snapshot's last entry %s, but removes its entry %s", now.ID, last, removed)
-		return s.here(f, changes(func(s step) any { return holds(s.now.Log, removed) }))
+		return s.here(f, changes(hasEntry(removed)))
 	case !holds(now.Log, now.Snapshot.Last) && int(last.Index) < len(now.Log):
 		return s.here(discardsLog.broken("%s saves a snapshot up to %s, but keeps its own entry %s", now.ID, last, now.Log[last.Index].ID()), changes(snapshotLast))
 	case reply == nil || reply.MatchIndex == 0:
@@ -160,11 +167,13 @@ func (s step) checkMachine() *failure {
 				return s.skippedCopy(e, detail)
 			}
 		}
-		if s.move.kind == installSnapshot || 0 < snapshot && snapshot < from && m.Values[key] == r.committed[snapshot].values[key] && r.committed[from].values[key] == want[key] {
+		switch {
+		case restoring:
+			broken, detail = keepsValues, detail+s.origin(snapshot)
+		case s.move.kind == installSnapshot || 0 < snapshot && snapshot < from && m.Values[key] == r.committed[snapshot].values[key] && r.committed[from].values[key] == want[key]:
 			broken = restores // it has gone back to a snapshot
-		}
-		if restoring {
-			detail += s.origin(snapshot)
+		default:
+			broken = executes
 		}
 		return s.here(broken.broken("%s", detail), changes(valueOf(key), values))
 	}

@@ -125,8 +125,8 @@ var storeMistakes = map[string]storeVerdict{
 	"fail-on-overwrite":    {6, failsSurely},    // allengeorge/libraft#5
 
 	"stale-snapshot-restored":   {7, restores},      // databendlabs/openraft#543
-	"restore-merges":            {7, restores},      // jgroups-extras/jgroups-raft#301
-	"state-not-restored":        {7, restores},      // NodeDB-Lab/nodedb#162
+	"restore-merges":            {7, keepsValues},   // jgroups-extras/jgroups-raft#301
+	"state-not-restored":        {7, keepsValues},   // NodeDB-Lab/nodedb#162
 	"older-snapshot-saved":      {7, snapshotGrows}, // hashicorp/raft#248
 	"labeled-with-current-term": {7, compacts},      // microsoft/CCF#2648
 	"labeled-with-commit":       {7, compacts},      // docs/course/pitfalls.md, 58
@@ -140,6 +140,8 @@ var storeMistakes = map[string]storeVerdict{
 	"late-copy-executed":         {6, executesOnce},
 	"retry-gets-current-value":   {6, repeatsResult},
 	"covered-request-failed":     {7, coveredUnknown},
+	"serial-must-follow":         {6, executes},
+	"values-not-in-snapshot":     {7, keepsValues},
 	"compacted-entry-sent":       {7, stops},
 	"snapshot-unsaved":           {7, savesSnapshot},
 	"snapshot-keeps-timer":       {7, hearsSnapshot},
