@@ -113,10 +113,22 @@ func TestCommandsTestRealStores(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			command := exec.Command("sh", "-e", "-c", c.script, repository)
-			command.Dir = t.TempDir()
-			out, _ := command.CombinedOutput()
-			t.Logf("%s", out)
+			// Without compare-and-set, the bug of NATS shows only if the random faults hit the right node in time.
+			maxRuns := 1
+			if strings.Contains(c.script, "NO_CAS") {
+				maxRuns = 3
+			}
+			var command *exec.Cmd
+			var out []byte
+			for range maxRuns {
+				command = exec.Command("sh", "-e", "-c", c.script, repository)
+				command.Dir = t.TempDir()
+				out, err = command.CombinedOutput()
+				t.Logf("%s", out)
+				if err != nil {
+					break
+				}
+			}
 			// go run exits with 1 after any failure, and prints the code of the program.
 			if command.ProcessState.ExitCode() != c.code || strings.Contains(string(out), "\nexit status 2\n") || !regexp.MustCompile(c.want).Match(out) {
 				t.Errorf("%v, want exit code %d and %q", command.ProcessState, c.code, c.want)
