@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log"
 	"log/slog"
+	"maps"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -229,12 +230,15 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
 
+	// If all nodes were stopped to start over, new ones may run before this one is gone. They must not
+	// learn of the old cluster from its table.
+	g.port.noIncoming.Store(true)
+
 	// First tell each node directly that this is not a crash; see leave.go.
 	g.view.recordLeave()
 	unreached := g.join(ctx, g.view.aliveMembers())
-	// If all nodes were stopped to start over, new ones may run before this one is gone. They must not
-	// learn of the old cluster from its table.
-	g.port.onlyPackets.Store(true)
+	g.port.noOutgoing.Store(true)
+	maps.DeleteFunc(unreached, func(_ string, err error) bool { return errors.Is(err, errNoAnswer) }) // it leaves, too
 
 	deadline, _ := ctx.Deadline()
 	// memberlist takes 0 for "without limit".

@@ -38,10 +38,11 @@ type transport struct {
 	places chan struct{}
 	// encrypted is the size of the encrypted messages of all open connections, in bytes.
 	encrypted atomic.Int64
-	// onlyPackets ends the exchanges of tables: no further connection is opened or served.
-	onlyPackets atomic.Bool
-	end         context.CancelFunc
-	wg          sync.WaitGroup
+	// noIncoming and noOutgoing end the exchanges of tables, which need connections. Packets still pass.
+	noIncoming, noOutgoing atomic.Bool
+
+	end context.CancelFunc
+	wg  sync.WaitGroup
 }
 
 // maxStreams limits the incoming connections. Further ones wait in the kernel's queue.
@@ -95,7 +96,7 @@ func (t *transport) receiveStreams(end <-chan struct{}) {
 		select {
 		case c := <-t.Transport.StreamCh():
 			s := t.newStream(c, true)
-			if t.onlyPackets.Load() {
+			if t.noIncoming.Load() {
 				s.Close()
 				continue
 			}
@@ -131,7 +132,7 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 	if _, err := netip.ParseAddrPort(addr); err != nil {
 		return nil, err
 	}
-	if t.onlyPackets.Load() {
+	if t.noOutgoing.Load() {
 		return nil, net.ErrClosed
 	}
 	c, err := t.Transport.DialTimeout(addr, timeout)

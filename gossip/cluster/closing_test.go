@@ -22,9 +22,11 @@ func TestResetIncludesWaitingNode(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		all := ids(1, 2, 3)
 		m.found(all, all...)
+		m.install(ids(4), 0, all...)
 		m.loseDisk(3)
-		m.start(3)
+		m.start(3, 4)
 		m.expectWaiting(ids(3), idInUse)
+		m.split(4) // so node 3 also waits for an answer of node 4
 		m.resetAtOnce(all...)
 		m.expect("", all...)
 	})
