@@ -232,12 +232,12 @@ func (g *Gossip) Leave(ctx context.Context) error {
 
 	// If all nodes were stopped to start over, new ones may run before this one is gone. They must not
 	// learn of the old cluster from its table.
-	g.port.noIncoming.Store(true)
+	others := g.view.aliveMembers()
+	g.port.endExchanges(others)
 
 	// First tell each node directly that this is not a crash; see leave.go.
 	g.view.recordLeave()
-	unreached := g.join(ctx, g.view.aliveMembers())
-	g.port.noOutgoing.Store(true)
+	unreached := g.join(ctx, others)
 	maps.DeleteFunc(unreached, func(_ string, err error) bool { return errors.Is(err, errNoAnswer) }) // it leaves, too
 
 	deadline, _ := ctx.Deadline()

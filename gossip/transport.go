@@ -38,8 +38,9 @@ type transport struct {
 	places chan struct{}
 	// encrypted is the size of the encrypted messages of all open connections, in bytes.
 	encrypted atomic.Int64
-	// noIncoming and noOutgoing end the exchanges of tables, which need connections. Packets still pass.
-	noIncoming, noOutgoing atomic.Bool
+	// ending is set by endExchanges. lastCalls has a key for each address that may still be dialled.
+	ending    atomic.Bool
+	lastCalls sync.Map
 
 	end context.CancelFunc
 	wg  sync.WaitGroup
@@ -96,7 +97,7 @@ func (t *transport) receiveStreams(end <-chan struct{}) {
 		select {
 		case c := <-t.Transport.StreamCh():
 			s := t.newStream(c, true)
-			if t.noIncoming.Load() {
+			if t.ending.Load() {
 				s.Close()
 				continue
 			}
@@ -109,6 +110,15 @@ func (t *transport) receiveStreams(end <-chan struct{}) {
 		case <-end:
 			return
 		}
+	}
+}
+
+// endExchanges refuses all further connections, apart from one outgoing one to each of the given addresses.
+// Packets still pass.
+func (t *transport) endExchanges(lastCalls []string) {
+	t.ending.Store(true)
+	for _, addr := range lastCalls {
+		t.lastCalls.Store(addr, true)
 	}
 }
 
@@ -132,7 +142,7 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 	if _, err := netip.ParseAddrPort(addr); err != nil {
 		return nil, err
 	}
-	if t.noOutgoing.Load() {
+	if _, allowed := t.lastCalls.LoadAndDelete(addr); t.ending.Load() && !allowed {
 		return nil, net.ErrClosed
 	}
 	c, err := t.Transport.DialTimeout(addr, timeout)
