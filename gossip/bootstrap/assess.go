@@ -70,8 +70,8 @@ func assessGossip(self Server, expect int, members []gossip.Member, conflicts []
 		}
 	}
 	if cluster != (gossip.UUID{}) {
-		a.state = statef("this node has seen cluster %s, so it creates no other; start, recover or restore that cluster. %s",
-			cluster, startover.Advice(members))
+		a.state = statef("this node has seen cluster %s, so it creates no other; "+
+			"start, recover or restore that cluster. %s", cluster, startover.Advice(members))
 	}
 	for _, c := range conflicts {
 		if c.Kind == gossip.ConflictID || c.Kind == gossip.ConflictInstance {

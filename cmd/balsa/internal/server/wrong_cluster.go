@@ -71,6 +71,7 @@ func (s *server) wrongClusterError(caller string) error {
 	}
 	return fmt.Errorf("this node is probably in the wrong cluster: it found no data in %s and created a new cluster, "+
 		"but %s of another cluster called it as a member. Start it with its old --data-dir. If that is lost, start it with %s. "+
-		"If the new cluster is intended, delete the file %s, and start that cluster again with its own --cluster-name, "+
+		"If the new cluster is intended, delete the file %s, "+
+		"and start that cluster again with its own --cluster-name, "+
 		"on addresses that the other cluster and its clients do not use", filepath.Dir(file), caller, newDirectory, file)
 }
