@@ -16,7 +16,8 @@ func TestReleasesOpenTodaysDirectory(t *testing.T) {
 	forEachRelease(t, withTodaysFormats, func(t *testing.T, r release) {
 		n := startCluster(t, "", 1)[0]
 		var c contents
-		for prefix, stop := range map[string]func(){"killed/": func() { n.Kill() }, "stopped/": func() { n.Terminate() }} {
+		stops := map[string]func(){"killed/": func() { n.Kill() }, "stopped/": func() { n.Terminate() }}
+		for prefix, stop := range stops {
 			c.write(t, n, prefix)
 			for _, program := range []string{r.program(t), ""} {
 				stop()

@@ -47,7 +47,8 @@ func TestOldNodeNeedsNoMoreThanYoungOne(t *testing.T) {
 		for _, name := range slices.Sorted(maps.Keys(old)) {
 			t.Logf("%-28s %10d young %10d old", name, young[name], old[name])
 			if old[name] > young[name]*3/2 {
-				t.Errorf("%s: %d after %d rounds, and %d after ten times as many", name, young[name], youngRounds, old[name])
+				t.Errorf("%s: %d after %d rounds, and %d after ten times as many",
+					name, young[name], youngRounds, old[name])
 			}
 		}
 	})

@@ -31,7 +31,8 @@ var planted = map[string]struct {
 	"a state machine that mixes up commands": {
 		simulation.Bugs{WrongCommandAt: 2},
 		// If it loses the command that opens a session, the next write in it fails.
-		"have different states|not linearizable|could not count to|session expired or unknown|too early|after the end of its lifetime|" + otherClients,
+		"have different states|not linearizable|could not count to|session expired or unknown|" +
+			"too early|after the end of its lifetime|" + otherClients,
 	},
 	"retries with a new serial number": {simulation.Bugs{Renumbers: true}, "could not count to"},
 	"transactions without comparisons": {simulation.Bugs{ComparesNothing: true}, "the transactions: not linearizable"},

@@ -62,7 +62,8 @@ func TestTablesOfOldConfigurationsAreRemoved(t *testing.T) {
 			next = end
 			synctest.Wait()
 		}
-		levels, err := s.db.SSTables(pebble.WithKeyRangeFilter([]byte{configurationPrefix}, prefixEnd(configurationPrefix)))
+		configurations := pebble.WithKeyRangeFilter([]byte{configurationPrefix}, prefixEnd(configurationPrefix))
+		levels, err := s.db.SSTables(configurations)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -114,7 +114,8 @@ func TestNewestGoIncludesTheReleaseCandidate(t *testing.T) {
 			tested = append(tested, m[1])
 		}
 		if got := strings.Join(tested, ", "); got != test.want || (err != nil) != test.fails {
-			t.Errorf("%s: tested %q, %v; want %q, failure: %t\n%s", test.variables, got, err, test.want, test.fails, out)
+			t.Errorf("%s: tested %q, %v; want %q, failure: %t\n%s",
+				test.variables, got, err, test.want, test.fails, out)
 		}
 		if strings.Contains(out, "swiss does not allow") != (test.want == both) {
 			t.Errorf("%s: want a notice about swiss only with the tag:\n%s", test.variables, out)

@@ -55,8 +55,10 @@ var caseMistakes = map[string]struct {
 	"entries-sent-once": {2, replicates, withMap("sent", "map[raft.NodeID]raft.Index", "s.NextIndex[peer]--", "s.NextIndex[peer]--\ns.sent[peer] = 0",
 		"if reply.Success {", "if reply.Success {\nif reply.MatchIndex > s.MatchIndex[peer] {\ns.sent[peer] = 0\n}",
 		choosesNext, choosesNext+"\nentries := s.Log[next:]\nif s.sent[peer] == s.last().Index {\nentries = nil\n}\ns.sent[peer] = s.last().Index", "s.Log[next:],", "entries,")},
-	"duplicate-unanswered": {2, answersAppend, replace("for _, entry := range", "if n := len(request.Entries); n > 0 && s.matches(request.Entries[n-1].ID()) {\nreturn\n}\nfor _, entry := range")},
-	"counts-old-replies":   {2, oldAppend, replace("if m.Term < s.CurrentTerm", "if _, isReply := m.Body.(*raft.AppendEntriesReply); !isReply && m.Term < s.CurrentTerm")},
+	"duplicate-unanswered": {2, answersAppend, replace("for _, entry := range",
+		"if n := len(request.Entries); n > 0 && s.matches(request.Entries[n-1].ID()) {\nreturn\n}\n"+
+			"for _, entry := range")},
+	"counts-old-replies": {2, oldAppend, replace("if m.Term < s.CurrentTerm", "if _, isReply := m.Body.(*raft.AppendEntriesReply); !isReply && m.Term < s.CurrentTerm")},
 
 	"saves-first-entry": {3, saves, replace(savesEntries, "}", "s.Log = append(s.Log, entry)", "s.Log = append(s.Log, entry)\nif entry.Index == request.Prev.Index+1 {\ns.Save()\n}")},
 
@@ -99,7 +101,9 @@ var designs = map[string][]string{
 		backsUp, "if rejectedPrev > s.MatchIndex[peer] {", "s.NextIndex[peer]--", "s.NextIndex[peer] = s.MatchIndex[peer] + 1"),
 	"never-refuses": replace(refusesOld, "", rejectsOld, "", "s.Send(candidate,", "if !canVote || !upToDate {\nreturn\n}\ns.Send(candidate,", notesRound, "if reply.Success {\n"+notesRound+"\n}"),
 	"checks-quorum": withMap("silent", "map[raft.NodeID]int", notesRound, notesRound+"\ns.silent[peer] = 0",
-		onHeartbeat, "HeartbeatTimeout() {\nheard := 1\nfor _, peer := range s.Peers {\nif s.silent[peer]++; s.silent[peer] < 6 {\nheard++\n}\n}\nif heard < s.majority() {\ns.Role = raft.Follower\nreturn\n}\ns.broadcast()"),
+		onHeartbeat, "HeartbeatTimeout() {\nheard := 1\nfor _, peer := range s.Peers {\n"+
+			"if s.silent[peer]++; s.silent[peer] < 6 {\nheard++\n}\n}\n"+
+			"if heard < s.majority() {\ns.Role = raft.Follower\nreturn\n}\ns.broadcast()"),
 }
 
 func TestCasesTellMistakesFromDesigns(t *testing.T) {

@@ -28,8 +28,10 @@ var afterWrongLog = []*rule{
 
 // consequences maps the rule of a cause to the rules that can seem broken later as a result.
 var consequences = map[*rule][]*rule{
-	sendsTerm:     {campaigns, grantsVote, wins, heartbeats, needsMajority, leaderSends, oneVote, saves, quiet, replicates, commits, learnsCommit},
-	sendsOwnLog:   {quiet, replicates, commits, learnsCommit, answersReads, nextInRange, unknownInReplication, appendsOnce, reportsMatch, commitsKnown},
+	sendsTerm: {campaigns, grantsVote, wins, heartbeats, needsMajority, leaderSends, oneVote, saves,
+		quiet, replicates, commits, learnsCommit},
+	sendsOwnLog: {quiet, replicates, commits, learnsCommit, answersReads, nextInRange,
+		unknownInReplication, appendsOnce, reportsMatch, commitsKnown},
 	nextInRange:   {quiet, replicates, commits, learnsCommit, answersReads},
 	sendsFromNext: {learnsCommit},
 	sendsCommit:   {learnsCommit},
@@ -97,6 +99,7 @@ func (c *cluster) isExplainedBy(wrong cause) bool {
 		})
 	}
 	return len(later) == 0 || wrong.message != nil && slices.ContainsFunc(later, func(m move) bool {
-		return (m.verb == sim.Deliver || m.verb == sim.Copy) && m.origin == wrong.message.origin && wrong.message.is(m.node, m.to, m.kind)
+		return (m.verb == sim.Deliver || m.verb == sim.Copy) && m.origin == wrong.message.origin &&
+			wrong.message.is(m.node, m.to, m.kind)
 	})
 }

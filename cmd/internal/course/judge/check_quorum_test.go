@@ -73,7 +73,8 @@ func TestEarlyStepDownIsNamed(t *testing.T) {
 		},
 	} {
 		r := check(create, 0)
-		if f := r.Failure; f == nil || f.Rule != keepsLeading.text || !strings.Contains(f.Detail, want) || f.Cause != 0 {
+		f := r.Failure
+		if f == nil || f.Rule != keepsLeading.text || !strings.Contains(f.Detail, want) || f.Cause != 0 {
 			t.Errorf("want %q in the last step: %s", want, show(r))
 		}
 	}

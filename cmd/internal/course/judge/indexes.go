@@ -27,9 +27,11 @@ func (s step) checkMatchIndex() *failure {
 		switch {
 		case match == s.before.MatchIndex[id] && s.before.Role == raft.Leader:
 		case match > lastOf(l).Index:
-			return broken.broken("%s leads with MatchIndex[%s]=%s, but its own log ends at %d", l.ID, id, showIndex(match), lastOf(l).Index)
+			return broken.broken("%s leads with MatchIndex[%s]=%s, but its own log ends at %d",
+				l.ID, id, showIndex(match), lastOf(l).Index)
 		case follower != nil && follower.CurrentTerm <= l.CurrentTerm && match > common(l.Log, follower.Log):
-			return broken.broken("%s leads with MatchIndex[%s]=%d, but their logs are equal only up to entry %d", l.ID, id, match, common(l.Log, follower.Log))
+			return broken.broken("%s leads with MatchIndex[%s]=%d, but their logs are equal only up to entry %d",
+				l.ID, id, match, common(l.Log, follower.Log))
 		}
 	}
 	return nil

@@ -51,10 +51,13 @@ var Stages = []Stage{
 
 // laterHints are the rules that the first hint of their stage does not cover, by the index of the hint that does.
 var laterHints = [][]*rule{
-	1: {adoptsTerm, forgetsVote, oldTerm, termGrows, oneVote, checksPrev, keepsEntries, reportsMatch, restriction, sendsLastLog, executesOnce, repeatsResult, sendsSnapshot,
+	1: {adoptsTerm, forgetsVote, oldTerm, termGrows, oneVote, checksPrev, keepsEntries, reportsMatch,
+		restriction, sendsLastLog, executesOnce, repeatsResult, sendsSnapshot,
 		prevInRange, acceptsPrev, removesConflict, appendsUnchanged, keepsLog, answersAppend, reportsPrev,
 		commitsKnown, leaderFirst, commitsIfAccepted},
-	2: {needsMajority, candidateCounts, wins, tracksMatch, nextInRange, commitsStored, commits, ownTerm, freshReads, countsServers, needsNewRound, readsAtCommit, remembersReads, repeatsRound, matchesEntry, failsSurely, keepsSuffix, discardsLog, installs},
+	2: {needsMajority, candidateCounts, wins, tracksMatch, nextInRange, commitsStored, commits, ownTerm,
+		freshReads, countsServers, needsNewRound, readsAtCommit, remembersReads, repeatsRound,
+		matchesEntry, failsSurely, keepsSuffix, discardsLog, installs},
 	3: {resetsTimer, keepsTimer},
 }
 

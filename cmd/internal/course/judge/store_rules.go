@@ -13,7 +13,8 @@ import (
 var (
 	proposes       = &rule{7, "", "Request puts its command into the log, unchanged: it calls Propose with the encoded command."}
 	applies        = &rule{7, "", "Apply goes through the entries after LastApplied, up to CommitIndex, and moves LastApplied along. Entries without a command count, too."}
-	appliesInOrder = &rule{7, "State Machine Safety", "Every server applies the committed entries, and no others, each once and in order."}
+	appliesInOrder = &rule{7, "State Machine Safety", "Every server applies the committed entries, and no others, " +
+		"each once and in order."}
 	executesOnce   = &rule{7, "State Machine Safety", "When it applies a command, every server compares its Serial with the highest one that it has executed for the session. Only a command with a higher Serial is executed."}
 	matchesEntry   = &rule{7, "", "Reply only when the command is committed and applied. Remember the index and the term of its entry: another leader may put another entry at that index."}
 	returnsResult  = &rule{7, "", "The result of a command is the value that its key had before the command."}
@@ -170,7 +171,8 @@ func (s step) checkMachine() *failure {
 		switch {
 		case restoring:
 			broken, detail = keepsValues, detail+s.origin(snapshot)
-		case s.move.kind == installSnapshot || 0 < snapshot && snapshot < from && m.Values[key] == r.committed[snapshot].values[key] && r.committed[from].values[key] == want[key]:
+		case s.move.kind == installSnapshot || 0 < snapshot && snapshot < from &&
+			m.Values[key] == r.committed[snapshot].values[key] && r.committed[from].values[key] == want[key]:
 			broken = restores // it has gone back to a snapshot
 		default:
 			broken = executes

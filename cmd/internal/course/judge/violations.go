@@ -39,7 +39,8 @@ func violated(v sim.Violation) *failure {
 		r = saves
 	}
 	detail, _, _ := strings.Cut(v.Detail, "\n")
-	detail = quorum.ReplaceAllString(notDurable.ReplaceAllString(detail, "$1 sends its $3 in term $2, but its saved $4"), "a majority$1")
+	detail = notDurable.ReplaceAllString(detail, "$1 sends its $3 in term $2, but its saved $4")
+	detail = quorum.ReplaceAllString(detail, "a majority$1")
 	return &failure{rule: r, detail: detail, violation: &v}
 }
 

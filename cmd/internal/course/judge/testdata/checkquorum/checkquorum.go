@@ -68,7 +68,8 @@ func (s *server) HeartbeatTimeout() {
 			heard++
 		}
 	}
-	if checks := !s.design.Periodic || s.heartbeats%s.design.Heartbeats == 0; checks && 2*heard <= len(s.state.Peers)+1 {
+	checks := !s.design.Periodic || s.heartbeats%s.design.Heartbeats == 0
+	if checks && 2*heard <= len(s.state.Peers)+1 {
 		s.state.Role = raft.Follower
 		return
 	}
