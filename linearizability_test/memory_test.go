@@ -81,6 +81,7 @@ var usualValues = memoryTable{budget: 128, workloads: []workload{
 	{name: "200 waiters for a lock", run: (*memoryRun).locks},
 	{name: "too many connections", run: func(m *memoryRun) { m.stall(4000, "GET /api/read/none", "", 0) }},
 	{name: "too many active connections", run: func(m *memoryRun) { m.write(3000, 128) }},
+	{name: "a follower that catches up", run: (*memoryRun).lateFollower},
 	{name: "snapshot", run: (*memoryRun).snapshot},
 	{name: "slow backup", run: func(m *memoryRun) { m.stall(2, "GET /api/backup", "", 0) }},
 	{name: "keys that expire", margin: nodesUseCgo, run: (*memoryRun).expiringKeys},
@@ -431,6 +432,20 @@ func (m *memoryRun) locks() {
 		_, err = session.Lock(ctx, []byte("lock"), nil)
 		return errors.Join(err, session.Close(ctx))
 	})
+}
+
+// lateFollower lets a follower miss some writes. It then receives entries faster than it can apply them.
+func (m *memoryRun) lateFollower() {
+	leader := m.waitForLeader()
+	follower := m.nodes[0]
+	if follower == leader {
+		follower = m.nodes[1]
+	}
+	write := func(ctx context.Context, n int) error { return m.putAll(ctx, fmt.Sprint("many/", n), 128) }
+	follower.pause()
+	m.each(4, 500, write)
+	follower.resume()
+	m.each(4, 1000, write)
 }
 
 // snapshot adds a node to a cluster with a million keys.

@@ -50,7 +50,7 @@ type Config struct {
 	// not applied: because no quorum has them, or its own disk lacks them, or its state
 	// machine is slow. Above it, proposals fail with ErrBusy. The entries that stay in
 	// memory for other reasons count, too, so CacheBytes is added to the limit. A follower
-	// keeps as much in memory, and has further entries applied from its disk. Default 64 MiB.
+	// uses as much memory, and has further entries applied from its disk. Default 64 MiB.
 	MaxUnappliedBytes int
 	// MaxApplyBytes limits the size of the entries in one Apply. Default 4 MiB.
 	MaxApplyBytes int

@@ -24,6 +24,7 @@ func tailMemory(entries, bytes int) int { return bytes + max(entries-uncountedEn
 func (c *Core) trimLog() {
 	c.log.trim(min(c.lastApplied, c.log.durable), c.cfg.CacheBytes)
 	if c.role != Leader {
-		c.log.trim(c.log.durable, max(c.cfg.MaxUnappliedBytes+c.cfg.CacheBytes, minBacklog))
+		// Only half, because removed entries can take as much memory again: see removeFromMemory.
+		c.log.trim(c.log.durable, max(c.cfg.MaxUnappliedBytes/2+c.cfg.CacheBytes, minBacklog))
 	}
 }

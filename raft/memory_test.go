@@ -32,6 +32,21 @@ func TestCacheCountsStructuresOfShortEntries(t *testing.T) {
 	}
 }
 
+func TestFollowersLimitIncludesRemovedEntries(t *testing.T) {
+	s := newServer(t, 2, 3, 1)
+	s.cfg.MaxUnappliedBytes = 8 << 20
+	s.cfg.CacheBytes = 1 << 20
+	peak := 0
+	for range 300 {
+		s.receiveEntries(1, make([]byte, 100<<10))
+		s.Written(s.TakeOutput().Write.ID)
+		peak = max(peak, s.log.tailBytes+s.log.removedBytes)
+	}
+	if limit := s.cfg.MaxUnappliedBytes + 2*s.cfg.CacheBytes; peak > limit || peak < limit/2 {
+		t.Errorf("up to %d bytes were in memory, want nearly %d", peak, limit)
+	}
+}
+
 func TestFollowerWithSlowStateMachineKeepsFewEntries(t *testing.T) {
 	s := newServer(t, 2, 3, 1)
 	s.cfg.MaxUnappliedBytes, s.cfg.CacheBytes = 1<<20, 1<<20
