@@ -80,8 +80,8 @@ var usualValues = memoryTable{budget: 128, workloads: []workload{
 	{name: "headers with a long field", margin: true, run: func(m *memoryRun) { m.headers(cookie(31 << 10)) }},
 	{name: "200 waiters for a lock", run: (*memoryRun).locks},
 	{name: "too many connections", run: func(m *memoryRun) { m.stall(4000, "GET /api/read/none", "", 0) }},
-	{name: "too many active connections", run: func(m *memoryRun) { m.write(3000, 128) }},
-	{name: "a follower that catches up", run: (*memoryRun).lateFollower},
+	{name: "too many active connections", margin: nodesUseCgo, run: (*memoryRun).manyWriters},
+	{name: "a follower that catches up", run: func(m *memoryRun) { m.lateFollower(0) }},
 	{name: "snapshot", run: (*memoryRun).snapshot},
 	{name: "slow backup", run: func(m *memoryRun) { m.stall(2, "GET /api/backup", "", 0) }},
 	{name: "keys that expire", margin: nodesUseCgo, run: (*memoryRun).expiringKeys},
@@ -93,6 +93,13 @@ var largestOrdinaryHeaders = memoryTable{budget: 128, workloads: []workload{
 	{name: "lists", run: (*memoryRun).lists},
 	{name: "headers with a field of 11 KiB", margin: true, run: func(m *memoryRun) { m.headers(cookie(11 << 10)) }},
 	{name: "headers that announce trailers", margin: true, run: (*memoryRun).trailers},
+}}
+
+// The connections take about 35 MiB, and the entries and batches of a follower that catches up as much again.
+var twoLoads = memoryTable{budget: 128, workloads: []workload{
+	{name: "64 writers of 4 KiB", run: func(m *memoryRun) { m.write(64, 4<<10) }},
+	{name: "lists", run: (*memoryRun).lists},
+	{name: "a late follower with idle clients", margin: true, run: func(m *memoryRun) { m.lateFollower(1100) }},
 }}
 
 const largeValue = 8 << 20
@@ -142,6 +149,12 @@ func TestLargestOrdinaryHeadersExceedMemoryOnlySlightly(t *testing.T) {
 	level.Night(t)
 	level.Alone(t)
 	testMemory(t, largestOrdinaryHeaders)
+}
+
+func TestLateFollowerWithIdleClientsExceedsMemoryOnlySlightly(t *testing.T) {
+	level.Night(t)
+	level.Alone(t)
+	testMemory(t, twoLoads)
 }
 
 // selected returns the workloads that the level and the flags ask for.
@@ -434,14 +447,24 @@ func (m *memoryRun) locks() {
 	})
 }
 
-// lateFollower lets a follower miss some writes. It then receives entries faster than it can apply them.
-func (m *memoryRun) lateFollower() {
+// manyWriters has more writers than a node has connections. It then closes them, because they would add a
+// second kind of load to the next workloads: see twoLoads.
+func (m *memoryRun) manyWriters() {
+	m.write(3000, 128)
+	m.single.Close()
+	m.single = m.newClient(true)
+}
+
+// lateFollower lets a follower with some idle connections miss writes. It then receives entries faster than it
+// can apply them.
+func (m *memoryRun) lateFollower(connections int) {
 	leader := m.waitForLeader()
 	follower := m.nodes[0]
 	if follower == leader {
 		follower = m.nodes[1]
 	}
 	write := func(ctx context.Context, n int) error { return m.putAll(ctx, fmt.Sprint("many/", n), 128) }
+	defer m.sendTo(follower, connections, m.head("GET /api/read/none")+"\r\n")()
 	follower.pause()
 	m.each(4, 500, write)
 	follower.resume()
@@ -509,7 +532,11 @@ func (m *memoryRun) open(clients int, request, body string, length int) (closeAl
 
 // send does the same with any text.
 func (m *memoryRun) send(clients int, text string) (closeAll func()) {
-	address, data := m.waitForLeader().API, []byte(text)
+	return m.sendTo(m.waitForLeader(), clients, text)
+}
+
+func (m *memoryRun) sendTo(node *process, clients int, text string) (closeAll func()) {
+	address, data := node.API, []byte(text)
 	conns := make([]net.Conn, clients)
 	m.each(16, clients, func(_ context.Context, n int) (err error) {
 		if conns[n], err = net.Dial("tcp", address); err != nil {
