@@ -55,7 +55,8 @@ function why(view) {
 function messages(view, at) {
   const chain = why(view)
   return (view.messages ?? []).filter(m => m.from !== m.to).map(m => {
-    const from = [x(view, at, m.sent), at.middle(m.from)], to = [m.arrived ? x(view, at, m.arrived) : at.now, at.middle(m.to)]
+    const from = [x(view, at, m.sent), at.middle(m.from)]
+    const to = [m.arrived ? x(view, at, m.arrived) : at.now, at.middle(m.to)]
     if (m.sent < view.start) { // it began outside the picture
       const part = (view.start - m.sent) / (Math.max(m.arrived || view.time + 1, view.start + 1) - m.sent)
       from[1] += (to[1] - from[1]) * Math.min(part, 1)
