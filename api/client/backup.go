@@ -50,7 +50,7 @@ func (c *Client) followersFirst(ctx context.Context, in *cluster) []int {
 	var followers, others, silent []int
 	for at := range c.nodes {
 		var status wire.ClusterStatus
-		answer, err := c.attempt(ctx, at, r)
+		answer, err := c.attempt(ctx, at, r, c.nodes[at].newConnection(r.lane))
 		switch {
 		case err != nil || json.Unmarshal(answer.body, &status) != nil:
 			silent = append(silent, at)

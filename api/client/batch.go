@@ -89,7 +89,7 @@ type batch struct {
 func (c *Client) attemptTogether(ctx context.Context, at int, r request) (*answer, *Error) {
 	n := c.nodes[at]
 	if r.key == nil || len(r.key)+len(r.body) > maxBatched || c.withoutBatches || n.withoutBatches.Load() {
-		return c.attempt(ctx, at, r)
+		return c.attempt(ctx, at, r, n.newConnection(r.lane))
 	}
 	q := &n.reads
 	if r.writes {
@@ -115,7 +115,7 @@ func (c *Client) attemptTogether(ctx context.Context, at int, r request) (*answe
 			conn.lane = urgentLane
 			q.inFlight.Store(conn)
 		}
-		if result.answer, result.err = c.attemptOn(ctx, at, r, conn); isServed(result.err) {
+		if result.answer, result.err = c.attempt(ctx, at, r, conn); isServed(result.err) {
 			q.served.mark()
 		}
 		// A gateway without a backend rejects single operations, too. That must not end batching for good.
@@ -284,7 +284,7 @@ func (q *queue) take(n *node) (*operation, *batch) {
 func (q *queue) newBatch(n *node) *batch {
 	first := q.waiting[0].request
 	b := &batch{request: request{method: http.MethodPost, path: "/api/batch", contentType: "application/json",
-		writes: first.writes, cluster: first.cluster, staysAtNode: first.staysAtNode}}
+		writes: first.writes, cluster: first.cluster, staysAtNode: first.staysAtNode, forLeader: true}}
 	b.conn = n.newConnection(urgentLane)
 	body := []byte(`{"operations":[`)
 	for i, o := range q.waiting[:min(len(q.waiting), wire.MaxBatchOperations)] {
@@ -343,37 +343,27 @@ func (c *Client) sendBatch(at int, q *queue, b *batch) (served bool) {
 	defer b.cancel()
 	ctx, cancel := c.untilClosed(b.ctx)
 	defer cancel(nil)
-	results := c.withSecondCopy(ctx, b.request, b.conn, func(ctx context.Context, conn *connection) []operationResult {
-		return c.exchangeBatch(ctx, at, q, b, conn)
-	})
-	for i, o := range b.operations {
-		if !served && !results[i].batchRejected && isServed(results[i].err) {
-			served = true
-			q.served.mark() // before delivering the result, because its receiver reads the credit at once
-		}
-		o.result <- results[i]
-	}
-	return served
-}
-
-// exchangeBatch sends a batch once, and returns the results of its operations.
-func (c *Client) exchangeBatch(ctx context.Context, at int, q *queue, b *batch, conn *connection) []operationResult {
-	answer, err := c.exchange(ctx, at, b.request, conn)
+	answer, err := c.exchange(ctx, at, b.request, b.conn)
 	q.leaveWith(err)
 	var decoded []wire.BatchResult
 	if err == nil {
 		decoded, err = decodeResults(answer, b.operations)
 	}
-	results := make([]operationResult, len(b.operations))
 	for i, o := range b.operations {
+		var result operationResult
 		if err != nil {
-			results[i] = o.failed(err)
-			continue
+			result = o.failed(err)
+		} else {
+			result = o.resultOf(answer, &decoded[i])
+			c.reconnectAfter(result.err, b.conn, b.conn.began)
 		}
-		results[i] = o.resultOf(answer, &decoded[i])
-		c.reconnectAfter(results[i].err, conn, conn.began)
+		if !served && !result.batchRejected && isServed(result.err) {
+			served = true
+			q.served.mark() // before delivering the result, because its receiver reads the credit at once
+		}
+		o.result <- result
 	}
-	return results
+	return served
 }
 
 // decodeResults returns one valid result for each operation.

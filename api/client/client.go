@@ -58,16 +58,15 @@
 // client with Config.WithoutSessions. Such a write is retried only if it is certain
 // that no earlier attempt took effect.
 //
-// If a node is silent for 400 ms and another one leads, the client repeats the operation there.
-// It does not repeat an operation only because the leader is slow, until half of the time is up. While
-// the silence lasts, it asks the other nodes less often, down to about once in 0.6 s. A watch asks later
-// if this process is short of CPU time.
+// Copies would make a slow cluster slower still. So the client measures how long its attempts take, including those
+// that time out, and gives up an attempt only after waiting four times that long. If that allows it, the client tries
+// another node at half time, or goes to the leader when a follower has been silent for 400 ms. A new leader is followed
+// after 400 ms however slow the cluster is, unless the client's queries for the leader are slow, too.
+// A new client has measured nothing, so it may repeat its first operation.
 //
-// An address may be that of a load balancer. If a node behind it cannot serve, the client continues on
-// new connections. But with only one address, the client cannot ask who leads, so a frozen node costs
-// each operation half of its time limit, which is 5 s by default. The client then sends one more copy on
-// a new connection, while the first continues. There is no such copy of a request of 64 KiB or more, or
-// of a write without a session, so those time out. If you can, give the client the addresses of all nodes.
+// An address may be that of a load balancer. If a node behind it cannot serve, the client continues on new connections.
+// But with only one address, a frozen node costs the operations in progress their whole time limit, because the client
+// cannot ask who leads. If you can, give it the addresses of all nodes.
 //
 // # Proxies
 //
@@ -170,6 +169,7 @@ type Client struct {
 	withoutSessions bool
 	withoutBatches  bool
 	sessions        sessionPool
+	latency         atomic.Pointer[latency]
 	// lastWorking is the index in nodes of the node that worked last, and leader that
 	// of the node to send requests to that need the leader.
 	lastWorking, leader atomic.Int64
@@ -196,6 +196,7 @@ func New(config Config) (*Client, error) {
 	c := &Client{timeout: config.Timeout, withoutSessions: config.WithoutSessions, withoutBatches: config.WithoutBatches}
 	c.first, c.onlyFirst = clusterWithID(strings.ToLower(config.ClusterID)), config.ClusterID != ""
 	c.current.Store(c.first)
+	c.latency.Store(new(latency))
 	for _, address := range config.Addresses {
 		if address = strings.TrimSpace(address); address == "" {
 			continue

@@ -109,10 +109,8 @@ func TestOperationsLeaveNodeBehindBalancer(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b, c := startBalancer(t)
 				b.fail(neverAnswer)
-				if name == "watch" {
-					_ = operation(t.Context(), c) // it gets no second copy
-					b.dials.Store(0)
-				}
+				_ = operation(t.Context(), c) // with one address, the frozen node gets all the time
+				b.dials.Store(0)
 				if err := operation(t.Context(), c); err != nil {
 					t.Errorf("with a frozen node: %v", err)
 				}

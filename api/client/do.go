@@ -55,8 +55,8 @@ type request struct {
 	once bool
 	// skip is the number of nodes after the preferred one that the first attempt skips.
 	skip int
-	// copies is the number of nodes that the caller tries at the same time, if it does so.
-	copies int
+	// patient lets an attempt use all the time that is left: see attemptDeadline.
+	patient bool
 	// answerSize is the likely length of a long response. To grow the buffer would take as long as to
 	// receive it.
 	answerSize int
@@ -149,16 +149,13 @@ func (c *Client) send(ctx context.Context, r request) (*answer, error) {
 	inTime := func() bool { return ctx.Err() == nil && !c.isClosed() && r.deadline.left() > 0 }
 	for attempt := 1; ; attempt++ {
 		at := (int(preferred.Load()) + r.skip) % len(c.nodes)
-		r.skip = 0
-		planned := c.attemptDeadline(r)
-		answer, err := c.attemptTogether(ctx, at, r)
+		answer, err := c.attemptInTime(ctx, at, r, attempt > 1)
 		if err == nil {
 			return answer, nil
 		}
+		r.skip = err.skip
 		if attempt <= len(c.nodes) { // otherwise, a transfer that always breaks would be retried forever
-			// An upload may have made the attempt longer than planned. The next node must not get less time for that.
-			overrun := time.Since(planned.at)
-			r.deadline = r.deadline.postponed(max(err.credit, overrun))
+			r.deadline = r.deadline.postponed(err.credit)
 		}
 		if err.retryable || err.Kind == ErrOutcomeUnknown {
 			r.followed = c.moveOn(at, err, r.followed)
@@ -195,7 +192,7 @@ func (c *Client) send(ctx context.Context, r request) (*answer, error) {
 			return nil, err.afterLostAttempt()
 		case !err.retryable:
 			return nil, err
-		case !inTime() || reason != nil && r.deadline.left() < least:
+		case !inTime() || r.deadline.left() < err.needs || reason != nil && r.deadline.left() < least:
 			// A timeout alone does not explain why the operation failed. Prefer an
 			// earlier error that does. For the same reason, a last attempt for which hardly
 			// any time is left is not worth it: it could only turn a write that certainly
@@ -206,20 +203,11 @@ func (c *Client) send(ctx context.Context, r request) (*answer, error) {
 }
 
 // attempt sends r to one node, in a request of its own. r must have a deadline.
-func (c *Client) attempt(ctx context.Context, at int, r request) (*answer, *Error) {
-	return c.attemptOn(ctx, at, r, c.nodes[at].newConnection(r.lane))
-}
-
-// attemptOn is like attempt, for a caller that follows the progress in conn.
-func (c *Client) attemptOn(ctx context.Context, at int, r request, conn *connection) (*answer, *Error) {
+func (c *Client) attempt(ctx context.Context, at int, r request, conn *connection) (*answer, *Error) {
 	ctx, cancel := c.untilClosed(ctx)
 	defer cancel(nil)
 	r.deadline = c.attemptDeadline(r)
-	result := c.withSecondCopy(ctx, r, conn, func(ctx context.Context, conn *connection) []operationResult {
-		answer, err := c.exchange(ctx, at, r, conn)
-		return []operationResult{{answer: answer, err: err}}
-	})[0]
-	return result.answer, result.err
+	return c.exchange(ctx, at, r, conn)
 }
 
 // exchange sends r once, and reads the response until r's deadline. It fills in conn before it sends
@@ -241,7 +229,11 @@ func (c *Client) exchange(ctx context.Context, at int, r request, conn *connecti
 	var httpRequest *http.Request
 	setTimeout := func() { // runs again on GotConn, when the wait and the round-trip time are known
 		left := r.deadline.postponed(conn.credit() + r.deadline.uploadTime(len(r.body))).left()
-		left -= reserve(left, conn.node.dialer.roundTrip())
+		if kept := reserve(left, conn.node.dialer.roundTrip()); c.isOverdue(left / 2) {
+			left -= kept
+		} else { // a slow cluster may need nearly all of the time
+			left -= min(kept, left/20)
+		}
 		httpRequest.Header.Set(wire.HeaderTimeout, strconv.FormatInt(max(1, left.Milliseconds()), 10))
 	}
 	httpRequest, err := c.newRequest(conn.trace(ctx, r, setTimeout), r, base)
@@ -281,7 +273,7 @@ func (c *Client) exchange(ctx context.Context, at int, r request, conn *connecti
 	if response.StatusCode != http.StatusOK && response.StatusCode != http.StatusAccepted {
 		return nil, responseError(r, base, got.problem())
 	}
-	c.learnLeader(int64(at), got.header)
+	c.learnLeader(int64(at), r, got.header)
 	return got, nil
 }
 
@@ -364,11 +356,12 @@ func (c *Client) pause(ctx context.Context, pause time.Duration, d deadline) {
 
 // sleep waits for about the given time, or until ctx ends. The jitter spreads the
 // retries of clients that failed at the same moment.
-func sleep(ctx context.Context, pause time.Duration) {
-	timer := time.NewTimer(pause/2 + rand.N(pause))
-	defer timer.Stop()
+func sleep(ctx context.Context, pause time.Duration) { wait(ctx, pause/2+rand.N(pause)) }
+
+// wait is like sleep, without the jitter.
+func wait(ctx context.Context, d time.Duration) {
 	select {
-	case <-timer.C:
+	case <-time.After(d):
 	case <-ctx.Done():
 	}
 }

@@ -57,11 +57,19 @@ type Error struct {
 	found string
 	// credit is the time from the attempt's start to its last progress: see progress.go.
 	credit time.Duration
+	// After a timeout, needs is the least time for another attempt, and skip is as in request.
+	needs time.Duration
+	skip  int
 }
 
 // isServed reports whether an attempt has got its result, which may be a rejection.
 func isServed(err *Error) bool {
 	return err == nil || err.Kind != ErrUnavailable && err.Kind != ErrOutcomeUnknown
+}
+
+// isNodeTimeout reports whether a node has stopped waiting for the cluster.
+func (e *Error) isNodeTimeout() bool {
+	return e.Problem != nil && (e.Problem.Type == wire.OutcomeUnknown || e.Problem.Type == wire.NoQuorum)
 }
 
 // isFromProxy reports whether err is a response that does not come from a node. A gateway without a backend may
@@ -151,16 +159,10 @@ func (e *Error) causeContradictsKind() bool {
 	return slices.ContainsFunc(others, func(kind error) bool { return errors.Is(e.Cause, kind) })
 }
 
-// isResult reports whether e is the result of the operation itself. In a session, every copy of a write gets
-// the same one. Any other rejection applies only to one copy.
-func (e *Error) isResult() bool {
-	return e.Kind == ErrNotFound || e.Kind == ErrConflict || e.Kind == ErrSessionEnded
-}
-
 // afterLostAttempt returns the error of the operation if an earlier copy of the request
 // got no response, so that it may have taken effect, and this one failed with e.
 func (e *Error) afterLostAttempt() *Error {
-	if e.isResult() {
+	if e.Kind == ErrNotFound || e.Kind == ErrConflict || e.Kind == ErrSessionEnded { // every copy gets the same result
 		return e
 	}
 	unknown := *e

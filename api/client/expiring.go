@@ -92,11 +92,7 @@ func (s *Session) run(sent time.Time) {
 	expiry := time.AfterFunc(time.Until(s.deadline(sent)), func() { s.end(ErrSessionEnded) })
 	defer expiry.Stop()
 	for {
-		wait := time.NewTimer(time.Until(sent.Add(s.ttl.renewAfter())))
-		select {
-		case <-wait.C:
-		case <-s.ctx.Done():
-			wait.Stop()
+		if wait(s.ctx, time.Until(sent.Add(s.ttl.renewAfter()))); s.ctx.Err() != nil {
 			return
 		}
 		began, err := s.renew(s.deadline(sent))
@@ -141,9 +137,8 @@ func (s *Session) renew(deadline time.Time) (time.Time, error) {
 		}
 		r := s.request(http.MethodPut)
 		r.skip, r.staysAtNode, r.lane = n, true, urgentLane
-		if n > 0 { // the first must leave a frozen node in time, because the retries of the others go there, too
-			r.copies = overlappingRenewals
-		}
+		// The first must leave a frozen node in time, because the retries of the others go there, too.
+		r.patient = n > 0 && len(s.client.nodes) <= overlappingRenewals
 		sending.Go(func() {
 			sent := time.Now()
 			_, err := s.client.do(ctx, r)

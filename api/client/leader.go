@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"math"
 	"net/http"
 	"strconv"
@@ -16,6 +17,8 @@ type node struct {
 	// yet. unknownID also means unknown, but the client has already chosen the node as
 	// the leader.
 	id atomic.Uint64
+	// leaderID is the leader that this node has last named, or 0.
+	leaderID atomic.Uint64
 	// reads and writes wait separately, because reads take less time.
 	reads, writes queue
 	// withoutBatches is set when the node has rejected a batch.
@@ -35,16 +38,21 @@ const unknownID = math.MaxUint64
 // The response contains the ID of the leader, while the client has only addresses,
 // perhaps of proxies. If no known node has this ID, the next request goes to a node whose
 // ID is still unknown.
-func (c *Client) learnLeader(at int64, header http.Header) {
+func (c *Client) learnLeader(at int64, r request, header http.Header) {
 	id, _ := strconv.ParseUint(header.Get(wire.HeaderNode), 10, 64)
 	c.nodes[at].id.Store(id)
 	leader, _ := strconv.ParseUint(header.Get(wire.HeaderLeader), 10, 64)
+	if r.forLeader {
+		c.nodes[at].leaderID.Store(cmp.Or(leader, id))
+	}
 	if leader == 0 || leader == id {
 		return
 	}
 	for i, n := range c.nodes {
 		if n.id.Load() == leader {
-			c.leader.CompareAndSwap(at, int64(i))
+			if c.latency.Load().timedOutAt != n { // perhaps only this client cannot reach it
+				c.leader.CompareAndSwap(at, int64(i))
+			}
 			return
 		}
 	}

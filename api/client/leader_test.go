@@ -19,7 +19,7 @@ func TestConcurrentResponsesDoNotHideLeader(t *testing.T) {
 		at int64
 		id string
 	}{{0, "1"}, {0, "1"}, {1, "2"}} {
-		c.learnLeader(response.at, http.Header{wire.HeaderNode: {response.id}, wire.HeaderLeader: {"3"}})
+		c.learnLeader(response.at, request{}, http.Header{wire.HeaderNode: {response.id}, wire.HeaderLeader: {"3"}})
 	}
 	if at := c.leader.Load(); at != 2 {
 		t.Errorf("writes go to the node at position %d, want 2, which leads", at)

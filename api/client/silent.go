@@ -15,7 +15,7 @@ import (
 
 // A node that does not respond is suspended, cut off, or waits for its disk. Or the whole cluster is
 // slow, and a second copy of the request would only make it slower. A timeout cannot tell these apart,
-// but the other nodes can: the client leaves a silent node as soon as another one says that it leads.
+// but the other nodes can: the client leaves a silent node when another one says that it leads.
 
 // otherLeader is the cause of an attempt that the client has ended for that reason.
 type otherLeader struct {
@@ -37,6 +37,8 @@ func (c *Client) leaveIfSilent(ctx context.Context, at int, r request, conn *con
 	ask := func(other int) {
 		if conn.lane == streamLane {
 			awaitSpareCPU(ctx)
+		} else if c.nodes[other].role.slow.Load() {
+			wait(ctx, c.latency.Load().took)
 		}
 		if reason := c.awaitReasonToLeave(ctx, other, r, conn); ctx.Err() == nil {
 			leave(reason)
@@ -65,9 +67,7 @@ func awaitSpareCPU(ctx context.Context) {
 	began := time.Now()
 	runtime.Gosched()
 	if lag := time.Since(began); lag >= severeLag {
-		ctx, cancel := context.WithTimeout(ctx, min(20*lag, silence))
-		defer cancel()
-		<-ctx.Done()
+		wait(ctx, min(20*lag, silence))
 	}
 }
 
@@ -79,12 +79,15 @@ type role struct {
 	// next is completed when the node next reports that it leads. Requests sleep until then: if
 	// thousands polled, they would leave no CPU time for their responses.
 	next atomic.Pointer[lead]
+	// slow is set if the last query was slow. Queries then probably share a bottleneck with the operations, and would
+	// take their capacity. So only an operation that is later than usual asks.
+	slow atomic.Bool
 }
 
-// lead is a node's report that it leads. term is valid when reported is closed.
+// lead is a node's report that it leads. id and term are valid when reported is closed.
 type lead struct {
 	reported chan struct{}
-	term     uint64
+	id, term uint64
 }
 
 func newLead() *lead { return &lead{reported: make(chan struct{})} }
@@ -95,7 +98,7 @@ func newRole() *role {
 	return r
 }
 
-// awaitReasonToLeave asks the node at index other until it leads in a later term than r.followed, or responds
+// awaitReasonToLeave asks the node at index other until it is a leader that r should follow, or responds
 // while the handshake of conn is overdue. It returns nil if ctx ends first.
 //
 // It asks less and less often. An election is soon over, so a longer silence usually means that the cluster is slow,
@@ -109,7 +112,8 @@ func (c *Client) awaitReasonToLeave(ctx context.Context, other int, r request, c
 	for next := role.next.Load(); ctx.Err() == nil; {
 		select {
 		case <-next.reported:
-			if next.term > r.followed {
+			// If the silent node knows this leader, it may be waiting for it.
+			if next.term > r.followed && (next.id != conn.node.leaderID.Load() || c.isOverdue(time.Since(conn.began))) {
 				return &otherLeader{other, next.term}
 			}
 			next = role.next.Load()
@@ -153,11 +157,17 @@ func (c *Client) askRole(waiting context.Context, at int, in *cluster, l lane) {
 		}
 	})()
 	r := request{method: http.MethodGet, path: "/api/cluster", deadline: movableDeadline(c.timeout), cluster: in,
-		lane: urgentLane, staysAtNode: true, copies: len(c.nodes)}
-	answer, err := c.attempt(ctx, at, r)
+		lane: urgentLane, staysAtNode: true, patient: true}
+	conn := c.nodes[at].newConnection(r.lane)
+	answer, err := c.attempt(ctx, at, r, conn)
+	conn.node.role.slow.Store(time.Since(conn.began) >= slowRequest)
 	var status wire.ClusterStatus
-	if err == nil && json.Unmarshal(answer.body, &status) == nil && status.LeaderID == status.NodeID {
-		next := c.nodes[at].role.next.Swap(newLead())
+	if err != nil || json.Unmarshal(answer.body, &status) != nil {
+		return
+	}
+	if conn.node.leaderID.Store(status.LeaderID); status.LeaderID == status.NodeID {
+		next := conn.node.role.next.Swap(newLead())
+		next.id = status.NodeID
 		next.term = status.Term
 		close(next.reported)
 	}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -166,6 +167,69 @@ func TestSessionIsRenewedBeforeWorkMustStop(t *testing.T) {
 					}
 				}
 			})
+		})
+	}
+}
+
+// timedPut returns how long a successful write takes.
+func timedPut(t *testing.T, c *client.Client) time.Duration {
+	t.Helper()
+	began := time.Now()
+	if _, err := c.Put(t.Context(), []byte("k"), nil); err != nil {
+		t.Errorf("after %v: %v", time.Since(began), err)
+	}
+	return time.Since(began)
+}
+
+func TestNewLeaderIsFollowedWhileClusterIsSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, c := startThree(t, client.Config{})
+		for _, delay := range []time.Duration{4 * time.Second, 7 * time.Second} { // the second lasts beyond half time
+			n.delay.Store(int64(delay / 2))
+			timedPut(t, c)
+			n.delay.Store(int64(delay))
+			n.writes.Store(0)
+			if timedPut(t, c); n.writes.Load() != 1 {
+				t.Errorf("%d copies of a write that takes %v", n.writes.Load(), delay)
+			}
+		}
+		n.silent.Store(1)
+		time.AfterFunc(600*time.Millisecond, func() { n.leader.Store(3) })
+		if took := timedPut(t, c); took > 8*time.Second {
+			t.Errorf("a write of 7 s took %v", took)
+		}
+	})
+}
+
+// The leader keeps its followers, so only a timeout makes the client leave it.
+func TestClientRecoversIfOnlyItCannotReachLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &slowCluster{bottleneck: slowLeader, value: []byte("v")}
+		c := openClient(t, client.Config{Addresses: threeAddresses, WithoutBatches: true})
+		c.SetTransport(s)
+		timedPut(t, c)
+		s.queue.add(3 * time.Second)
+		timedPut(t, c)
+		s.silent.Store(2)
+		_, _ = c.Put(t.Context(), []byte("k"), nil) // after a slow write, this one waits until its time is up
+		for range 10 {
+			timedPut(t, c)
+			time.Sleep(3 * time.Second)
+		}
+	})
+}
+
+// Without a majority, there is no leader to follow.
+func TestStaleReadFindsOnlyNodeThatResponds(t *testing.T) {
+	for alive := range 5 {
+		synctest.Test(t, func(t *testing.T) {
+			store := apitest.NewStore(t)
+			put(t, store, "k", "v")
+			nodes := slices.Repeat([]http.HandlerFunc{neverAnswer}, 5)
+			nodes[alive] = serveStore(store)
+			if _, err := virtualClient(t, nodes...).GetStale(t.Context(), []byte("k")); err != nil {
+				t.Errorf("node %d responds: %v", alive+1, err)
+			}
 		})
 	}
 }

@@ -69,6 +69,11 @@ func serveStore(store *apitest.Store) http.HandlerFunc {
 
 func neverAnswer(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
 
+func freeze(w http.ResponseWriter, r *http.Request) {
+	_, _ = io.Copy(io.Discard, r.Body) // otherwise, the server does not notice that the client has left
+	neverAnswer(w, r)
+}
+
 // noLeaderOnce returns a handler that reports after the given time that there is no leader, and
 // does not answer any later request.
 func noLeaderOnce(after time.Duration) http.HandlerFunc {
@@ -191,6 +196,54 @@ func TestCancelledRetryKeepsReason(t *testing.T) {
 		_, err := virtualClient(t, answerProblem(wire.NoLeader)).Get(ctx, []byte("k"))
 		if e, ok := errors.AsType[*client.Error](err); !ok || e.Problem == nil || !errors.Is(err, context.Canceled) || !errors.Is(err, client.ErrUnavailable) {
 			t.Errorf("%v, want the problem and %v", err, context.Canceled)
+		}
+	})
+}
+
+// timeOutAfter returns a node that waits for the cluster in vain, as long as it and the client allow.
+func timeOutAfter(limit time.Duration, requests *atomic.Int64) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		requests.Add(1)
+		milliseconds, _ := strconv.Atoi(r.Header.Get(wire.HeaderTimeout))
+		time.Sleep(min(limit, time.Duration(milliseconds)*time.Millisecond))
+		answerProblem(wire.NoQuorum)(w, r)
+	}
+}
+
+func TestNodeTimeoutIsRetriedOnlyWithEnoughTime(t *testing.T) {
+	for deadline, want := range map[time.Duration][]int64{ // the attempts of two reads in a row
+		time.Second:      {1, 1},
+		5 * time.Second:  {1, 1},
+		7 * time.Second:  {2, 1},
+		10 * time.Second: {2, 2},
+		20 * time.Second: {4, 4},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var requests atomic.Int64
+			c := virtualClient(t, timeOutAfter(5*time.Second, &requests))
+			for i := range want {
+				ctx, cancel := context.WithTimeout(t.Context(), deadline)
+				_, err := c.Get(ctx, []byte("k"))
+				cancel()
+				if got := requests.Swap(0); got != want[i] || !errors.Is(err, client.ErrUnavailable) {
+					t.Errorf("read %d with a deadline of %v: %v after %d attempts, want %d", i+1, deadline, err, got, want[i])
+				}
+			}
+		})
+	}
+}
+
+// The node must not give up a read that would finish shortly before the client's deadline.
+func TestSlowClusterGetsNearlyAllTheTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &slowCluster{bottleneck: slowLeader, value: []byte("v")}
+		c := openClient(t, client.Config{Addresses: threeAddresses[1:2], Timeout: time.Second, WithoutBatches: true})
+		c.SetTransport(s)
+		for _, latency := range []time.Duration{600 * time.Millisecond, 900 * time.Millisecond} {
+			s.queue.add(latency)
+			if _, err := c.Get(t.Context(), []byte("k")); err != nil {
+				t.Errorf("with a latency of %v: %v", latency, err)
+			}
 		}
 	})
 }

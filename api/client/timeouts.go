@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"time"
 
 	"balsa/api/wire"
@@ -76,12 +77,56 @@ const slowUpload = 64 << 10
 // how fast the kernel accepts it, and kernels and proxies can buffer megabytes.
 func uploadTime(size int) time.Duration { return time.Duration(size/slowUpload) * time.Second }
 
-// attemptDeadline returns the deadline of one attempt. If there are several nodes, an
-// attempt may use half of the time that is left, so that a node that never responds
-// leaves time for the others. A write without a session may use all of it, because it
-// could not be retried anyway. So may a request whose copies try the other nodes.
+// A slow cluster looks like a failed node, but a copy of the request makes it slower still. Once every operation is
+// sent twice, none may finish in time, even after the cause has gone. So, like TCP, the client measures how long its
+// attempts take, and follows one rule: unless there is a new leader, it gives up an attempt only after waiting four
+// times that long. An attempt that times out is measured too, so the next one waits longer.
+func (c *Client) isOverdue(wait time.Duration) bool { return wait >= 4*c.latency.Load().took }
+
+// latency describes the slowest recent attempt. A quicker one replaces it only after as much time again has passed,
+// so that quick reads in between do not hide slow writes.
+type latency struct {
+	took       time.Duration
+	until      time.Time
+	timedOutAt *node // or nil
+}
+
+// attemptInTime makes one attempt under that rule, and measures it.
+func (c *Client) attemptInTime(ctx context.Context, at int, r request, isRetry bool) (*answer, *Error) {
+	if r.lane == urgentLane { // renewals keep their own schedule
+		return c.attemptTogether(ctx, at, r)
+	}
+	r.patient = !c.isOverdue(r.deadline.left() / 2)
+	usual, began, planned := c.latency.Load().took, time.Now(), c.attemptDeadline(r)
+	answer, err := c.attemptTogether(ctx, at, r)
+	measured := latency{took: time.Since(began)}
+	measured.until = time.Now().Add(measured.took)
+	if !isServed(err) {
+		// An upload may have made the attempt longer than planned. The next node must not get less time for that.
+		err.credit = max(err.credit, -planned.left())
+		if err.isNodeTimeout() { // a copy that has much less time than this attempt could only add load
+			err.needs = max(2*reserve(planned.at.Sub(began), 0), min(usual, measured.took-err.credit)*3/4)
+		} else if planned.left() > 0 {
+			return nil, err // a refusal or a broken connection says nothing about the latency
+		}
+		measured.timedOutAt = c.nodes[at]
+		// The next attempt may be the last, so skip the nodes that have not even answered a query meanwhile.
+		for err.skip+2 < len(c.nodes) && c.nodes[(at+1+err.skip)%len(c.nodes)].served.credit(began) == 0 {
+			err.skip++
+		}
+	}
+	// A successful retry replaces the timeouts before it. Waiting for a revision is slow by design.
+	if r.lane != waitingLane && (isRetry && isServed(err) || measured.until.After(c.latency.Load().until)) {
+		c.latency.Store(new(measured))
+	}
+	return answer, err
+}
+
+// attemptDeadline returns the deadline of one attempt. If there are several nodes, an attempt may use half of the time
+// that is left, so that a node that never responds leaves time for the others. A write without a session may use all
+// of it, because it could not be retried anyway.
 func (c *Client) attemptDeadline(r request) deadline {
-	if !r.repeatable() || len(c.nodes) <= max(1, r.copies) {
+	if r.patient || !r.repeatable() || len(c.nodes) == 1 {
 		return r.deadline
 	}
 	const least = 250 * time.Millisecond
