@@ -59,7 +59,7 @@ func startSolved(t *testing.T, rule string) folder {
 // Package compat does the same for one exercise, with the programs of the releases.
 func TestSolutionsOfReleasesAreCarriedOver(t *testing.T) {
 	level.CI(t)
-	releases := []string{"ce76c38", "fe347baa", "e68a2cf2", "8c431278", "16fe39fd", "98f9eeec", "d5ad7eba"}
+	releases := []string{"ce76c38", "fe347baa", "e68a2cf2", "8c431278", "16fe39fd", "98f9eeec", "d5ad7eba", "ff462dbd"}
 	releases = level.Pick(nil, []string{releases[0], releases[len(releases)-1]}, releases)
 	for _, e := range exercises {
 		f := startSolved(t, e.Rule)

@@ -23,6 +23,7 @@ var releases = []release{
 	{commit: "16fe39fd18e5a84502d1a9db2d34831d2d8b30ba"},
 	{commit: "98f9eeecc9b7ae27f6ab05f9a7a47b2148b755ec"},
 	{commit: "d5ad7eba7018f20c429ec10ffea260bf881a09fc"},
+	{commit: "ff462dbd8b18c446bd1311b8f68321aa173a07f4"},
 }
 
 // withVersion2 is the release that knows state version 2, and whose locks have no queue.
