@@ -13,6 +13,7 @@ import (
 // Any process can open a connection, and with a long message in the handshake or a long header make it
 // need 130 KiB of memory. So the server has places for only maxAnonymous connections whose clients have not
 // been authenticated yet. Further ones wait until a client has been, or has used up its time for that.
+// A connection that is idle after a response, such as a health check's, keeps its place only until another needs it.
 //
 // If a host opens connections faster than that, only its own ones have to wait: other hosts get the
 // same number of places. To close connections at once, without a wait, would be simpler, but many
@@ -68,6 +69,8 @@ type anonymousConn struct {
 	// since is when it got its place. released is set when it needs none anymore.
 	since    time.Time
 	released bool
+	// idle is set between a response and the next request.
+	idle bool
 	// early was received during the wait for a place, and has not been read yet.
 	early []byte
 }
@@ -102,11 +105,13 @@ func (p *places) add(conn net.Conn) *anonymousConn {
 	return c
 }
 
-// makePlace closes an anonymous connection in favor of a host: the oldest, if its time is over, or one
+// makePlace closes an anonymous connection in favor of a host: an idle one, the oldest if its time is over, or one
 // of the host with the most places. It returns false if this host has as many.
 func (p *places) makePlace(h *host) bool {
 	victim := p.anonymous[0]
-	if p.timeLeft() > 0 {
+	if i := slices.IndexFunc(p.anonymous, func(c *anonymousConn) bool { return c.idle }); i >= 0 {
+		victim = p.anonymous[i]
+	} else if p.timeLeft() > 0 {
 		victim = slices.MaxFunc(p.anonymous, byPlaces)
 		if victim.host.places <= h.places+1 {
 			return false
@@ -199,6 +204,19 @@ func (p *places) authenticate(c *anonymousConn) {
 	p.authenticated = time.Now()
 	p.authentications++
 	p.giveToWaiting(p.authentications%newestShare == 0)
+}
+
+// setIdle records whether a connection is between two requests. If it is, and another connection waits, that one
+// gets its place.
+func (p *places) setIdle(c *anonymousConn, idle bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	c.idle = idle
+	if idle && !c.released && len(p.waiting) > 0 {
+		p.remove(c)
+		c.Conn.Close()
+		p.giveToWaiting(false)
+	}
 }
 
 // awaitPlace returns when the connection has a place, or is closed. It must be called before Read.

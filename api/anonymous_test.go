@@ -1,9 +1,11 @@
 package api_test
 
 import (
+	"bufio"
 	"crypto/tls"
 	"io"
 	"net"
+	"net/http"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -79,6 +81,72 @@ func TestSlowClientKeepsPlaceWhileOthersAreAuthenticated(t *testing.T) {
 		if _, _ = io.Copy(io.Discard, silent); time.Since(began) != 5*time.Second {
 			t.Errorf("a silent connection has kept its place for %v", time.Since(began))
 		}
+	})
+}
+
+// checkHealth makes a request that needs no authentication, and leaves the connection open.
+func (n *burstNode) checkHealth(conn net.Conn) *virtualConn {
+	n.t.Helper()
+	secure := tls.Client(conn, n.client)
+	c := &virtualConn{Conn: secure, t: n.t, reader: bufio.NewReader(secure)}
+	c.get("/healthz")
+	synctest.Wait()
+	return c
+}
+
+// expectHandshakes checks the number of connections that have got a place, without letting time pass.
+func (n *burstNode) expectHandshakes(want int64) {
+	n.t.Helper()
+	if synctest.Wait(); n.handshakes.Load() != want {
+		n.t.Errorf("%d handshakes, want %d", n.handshakes.Load(), want)
+	}
+}
+
+func TestNewClientTakesPlaceOfIdleConnection(t *testing.T) {
+	withBurstNode(t, api.Limits{}, func(t *testing.T, n *burstNode) {
+		n.addClient(500 * time.Millisecond) // it is the oldest, but has had no response
+		n.addSilent(allPlaces - 3)
+		older := n.checkHealth(n.connect())
+		newer := n.checkHealth(n.connect())
+		n.addClient(0)
+		n.expectHandshakes(4)
+		if !older.isClosed() {
+			t.Error("the node has more anonymous connections than places")
+		}
+		getWithToken(t, newer, n.token) // no other connection has needed its place
+	})
+}
+
+func TestWaitingClientTakesPlaceOfConnectionThatBecomesIdle(t *testing.T) {
+	withBurstNode(t, api.Limits{}, func(_ *testing.T, n *burstNode) {
+		check := n.addSilent(allPlaces)
+		n.addClient(0)
+		n.expectHandshakes(0)
+		n.checkHealth(check)
+		n.expectHandshakes(2)
+	})
+}
+
+func TestConnectionKeepsPlaceDuringSecondRequest(t *testing.T) {
+	withBurstNode(t, api.Limits{}, func(t *testing.T, n *burstNode) {
+		check := n.checkHealth(n.connect())
+		n.addSilent(allPlaces - 1)
+		check.begin("GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n")
+		synctest.Wait()
+		n.addClient(0)
+		n.expectHandshakes(1)
+		if got := check.reply(); got.status != http.StatusOK {
+			t.Errorf("status %d", got.status)
+		}
+	})
+}
+
+func TestIdleAuthenticatedConnectionStaysOpenWhileOthersWait(t *testing.T) {
+	withBurstNode(t, api.Limits{}, func(t *testing.T, n *burstNode) {
+		client := tls.Client(n.addSilent(2*allPlaces), n.client)
+		getWithToken(t, client, n.token)
+		synctest.Wait()
+		getWithToken(t, client, n.token)
 	})
 }
 

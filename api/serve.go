@@ -88,6 +88,9 @@ func Serve(ctx context.Context, listener net.Listener, secure func() *tls.Config
 		ConnState: func(conn net.Conn, state http.ConnState) {
 			headerConnOf(conn).stateChanged(state)
 			open.stateChanged(conn, state)
+			if c := secureConnOf(headerConnOf(conn).Conn); c != nil {
+				c.places.setIdle(c.anonymousConn, state == http.StateIdle)
+			}
 			if state == http.StateClosed {
 				handshakes.explain(headerConnOf(conn).Conn)
 			}
