@@ -222,10 +222,11 @@ func New(config Config) (*Client, error) {
 		idle = config.Connections
 	}
 	c.open, c.stop = context.WithCancelCause(context.Background())
+	tcp := &net.Dialer{Timeout: connectTimeout}
 	c.http = &http.Client{
 		Transport: &http.Transport{
 			Proxy:               http.ProxyFromEnvironment,
-			DialContext:         paced((&net.Dialer{Timeout: connectTimeout}).DialContext),
+			DialContext:         paced(net.DefaultResolver.LookupIPAddr, tcp.DialContext),
 			TLSClientConfig:     config.TLS.Clone(), // net/http changes it
 			TLSHandshakeTimeout: handshakeTimeout,
 			MaxIdleConnsPerHost: idle,

@@ -31,9 +31,10 @@ type connection struct {
 	ended <-chan struct{}
 	// slot is the dialer slot that this request's dial has taken, if any.
 	slot atomic.Pointer[slot]
-	// inHandshake is set during that dial's TLS handshake.
+	// lookingUp has the host name during that dial's lookup, and inHandshake is set during its TLS handshake.
+	lookingUp   atomic.Pointer[string]
 	inHandshake atomic.Bool
-	// leaveHandshake, if it is set, ends the request when that takes too long.
+	// leaveHandshake, if it is set, ends the request when the dial or the handshake takes too long.
 	leaveHandshake context.CancelCauseFunc
 }
 

@@ -1,10 +1,12 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -82,7 +84,10 @@ func (c *Client) sendAdmitted(at int, r request, httpRequest *http.Request, conn
 	if failure := d.failure.Load(); failure != earlier {
 		return nil, *failure
 	}
-	c.limitHandshake(r, conn, leave)
+	// Without another address, or as a write that cannot be repeated, a request asks no other node whether to leave.
+	if len(c.nodes) == 1 || r.staysAtNode && r.writes {
+		conn.leaveHandshake = leave
+	}
 	defer c.leaveIfSilent(ctx, at, r, conn, leave)()
 	response, err := c.http.Do(httpRequest)
 	if err == nil {
@@ -92,6 +97,9 @@ func (c *Client) sendAdmitted(at int, r request, httpRequest *http.Request, conn
 		return response, nil
 	}
 	err = cause(ctx, err)
+	if host := conn.lookingUp.Load(); host != nil && err == context.DeadlineExceeded && !conn.established.Load() {
+		err = &net.DNSError{Name: *host, Err: "no answer from the name server", IsTimeout: true, UnwrapErr: err}
+	}
 	if _, left := err.(*otherLeader); left {
 		d.failure.Store(new(err))
 	}
@@ -103,12 +111,13 @@ func (c *Client) sendAdmitted(at int, r request, httpRequest *http.Request, conn
 func (conn *connection) admitNext() { <-conn.node.dialer.admitted[conn.lane] }
 
 type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
+type lookupFunc = func(ctx context.Context, host string) ([]net.IPAddr, error)
 
 var errDialNotNeeded = errors.New("the request no longer needs a connection")
 
-// paced returns a function that calls dial when a slot is free. Its context must come from
-// [connection.trace].
-func paced(dial dialFunc) dialFunc {
+// paced returns a function that connects when a slot is free. Its context must come from [connection.trace].
+// It looks up the host itself, because net.Dialer has one timeout for the lookup and all addresses together.
+func paced(lookup lookupFunc, dial dialFunc) dialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn := ctx.Value(connectionKey{}).(*connection)
 		d := conn.node.dialer
@@ -117,7 +126,23 @@ func paced(dial dialFunc) dialFunc {
 			return nil, err
 		}
 		began := time.Now()
-		opened, err := dial(ctx, network, address)
+		// If the request leaves, the dial continues, and a retry gets its connection. A backup has no retry.
+		if conn.lane != streamLane {
+			defer time.AfterFunc(dialWait, func() { conn.stopWaiting(context.DeadlineExceeded) }).Stop()
+		}
+		host, port, _ := net.SplitHostPort(address)
+		conn.lookingUp.Store(&host)
+		ips, err := lookup(ctx, cmp.Or(host, "127.0.0.1"))
+		conn.lookingUp.Store(nil)
+		// Try IPv4 first, because broken IPv6 is common, and would cost each connection a timeout.
+		slices.SortStableFunc(ips, func(a, b net.IPAddr) int { return len(b.IP.To4()) - len(a.IP.To4()) })
+		var opened net.Conn
+		for _, ip := range ips {
+			began = time.Now()
+			if opened, err = dial(ctx, network, net.JoinHostPort(ip.String(), port)); err == nil {
+				break
+			}
+		}
 		if err != nil {
 			if ctx.Err() == nil && conn.node.served.credit(began) == 0 {
 				d.failure.Store(&err)

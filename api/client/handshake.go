@@ -1,7 +1,6 @@
 package client
 
 import (
-	"context"
 	"errors"
 	"time"
 )
@@ -22,22 +21,18 @@ func (conn *connection) waitsForHandshake() bool {
 	return conn.wanted.Load() != nil && conn.inHandshake.Load()
 }
 
-// limitHandshake makes a request leave its handshake after connectTimeout if it has no other way past a frozen node:
-// if there is only one address, or if it is a write that cannot be repeated, and therefore asks no other node.
-func (c *Client) limitHandshake(r request, conn *connection, leave context.CancelCauseFunc) {
-	if len(c.nodes) == 1 || r.staysAtNode && r.writes {
-		conn.leaveHandshake = leave
-	}
-}
-
 func (conn *connection) beginHandshake() {
 	conn.inHandshake.Store(true)
-	if conn.leaveHandshake != nil {
-		time.AfterFunc(connectTimeout, func() {
-			if conn.waitsForHandshake() {
-				conn.leaveHandshake(errSlowHandshake)
-			}
-		})
+	time.AfterFunc(connectTimeout, func() {
+		if conn.inHandshake.Load() {
+			conn.stopWaiting(errSlowHandshake)
+		}
+	})
+}
+
+func (conn *connection) stopWaiting(cause error) {
+	if conn.leaveHandshake != nil && conn.wanted.Load() != nil {
+		conn.leaveHandshake(cause)
 	}
 }
 

@@ -32,6 +32,8 @@ type network struct {
 	refused   string
 	// silent is an address whose dials hang.
 	silent string
+	// hosts, if it is set, replaces the addresses: see withHosts.
+	hosts []string
 	// handler, if it is set, replaces the API.
 	handler http.HandlerFunc
 
@@ -69,14 +71,17 @@ func (n *network) start(t *testing.T) *client.Client {
 		serving.Wait()
 		time.Sleep(time.Minute) // lets dials finish that have outlived their requests
 	})
-	if n.addresses == 0 {
+	for i, host := range n.hosts {
+		n.config.Addresses = append(n.config.Addresses, fmt.Sprintf("%s:%d", host, i+1))
+	}
+	if n.addresses == 0 && n.hosts == nil {
 		n.addresses = 3
 	}
 	for i := range n.addresses {
 		n.config.Addresses = append(n.config.Addresses, fmt.Sprintf("127.0.0.1:%d", i+1))
 	}
 	c := openClient(t, n.config)
-	c.SetDial(t, func(_ context.Context, _, address string) (net.Conn, error) {
+	dial := func(_ context.Context, _, address string) (net.Conn, error) {
 		number := n.dials.Add(1)
 		time.Sleep(n.roundTrip)
 		if address == n.silent {
@@ -87,7 +92,12 @@ func (n *network) start(t *testing.T) *client.Client {
 		}
 		conn, server := net.Pipe()
 		return slowConn{conn, n.perByte}, listener.Offer(numberedConn{server, int(number)})
-	})
+	}
+	if n.hosts == nil {
+		c.SetDial(t, dial)
+	} else {
+		useHosts(t, c, dial)
+	}
 	return c
 }
 

@@ -41,9 +41,11 @@ const (
 	responseTimeout = 400 * time.Millisecond
 	// askInterval is the least time until it asks them again.
 	askInterval = 150 * time.Millisecond
-	// connectTimeout limits the time to connect. It is also how long a request waits for the TLS handshake before it
-	// may leave the node: see handshake.go.
+	// connectTimeout limits the time to connect to one IP address. It is also how long a request waits for the TLS
+	// handshake before it may leave the node: see handshake.go.
 	connectTimeout = 2 * time.Second
+	// dialWait is how long it waits for a whole dial, with the lookup: enough to get past one silent address.
+	dialWait = connectTimeout + 200*time.Millisecond
 	// handshakeTimeout limits the handshake itself.
 	handshakeTimeout = 10 * time.Second
 	// silence is how long a node may send nothing during a watch. A node that runs sends a mark, or
