@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -122,6 +123,7 @@ var advice = map[string]struct{ command, text string }{
 // withAdvice adds the next step to an error of the client.
 func (c *connection) withAdvice(err error) error {
 	e, ok := errors.AsType[*client.Error](err)
+	lookup, unresolved := errors.AsType[*net.DNSError](err)
 	switch {
 	case !ok:
 		return err
@@ -149,6 +151,11 @@ func (c *connection) withAdvice(err error) error {
 			known.Cause = errors.New("this client does not know the CA of the node")
 			return c.withoutCA(&known)
 		}
+	case unresolved && lookup.IsTimeout:
+		return fmt.Errorf("%w; check this machine's name servers, raise --%s, or use IP addresses in --%s",
+			err, timeoutFlag, endpointsFlag)
+	case unresolved:
+		return fmt.Errorf("%w; check the host names in --%s, and this machine's name servers", err, endpointsFlag)
 	case errors.Is(err, client.ErrUnavailable) && c.wasAnswered(err), errors.Is(err, client.ErrOutcomeUnknown) && errors.Is(err, context.DeadlineExceeded):
 		next := "run " + c.command("status") + " to check the nodes, and " + checkNetwork
 		if c.timeoutIsSet() {

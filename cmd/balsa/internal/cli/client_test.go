@@ -2,6 +2,7 @@ package cli
 
 import (
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -31,6 +32,19 @@ func TestDemoIsSuggestedOnlyWithoutEndpoints(t *testing.T) {
 		c := connection{endpoints: test.endpoints}
 		if err := c.withAdvice(down); !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%v: %v; want %q", test.endpoints, err, test.want)
+		}
+	}
+}
+
+func TestFailedLookupDoesNotBlameFirewall(t *testing.T) {
+	for want, cause := range map[string]*net.DNSError{
+		"raise --timeout":      {IsTimeout: true},
+		"check the host names": {IsNotFound: true},
+	} {
+		c := connection{endpoints: []string{"db1:8080"}}
+		text := c.withAdvice(&client.Error{Kind: client.ErrUnavailable, Cause: cause}).Error()
+		if !strings.Contains(text, want) || strings.Contains(text, "firewall") {
+			t.Errorf("%s; want %q, and no firewall", text, want)
 		}
 	}
 }
