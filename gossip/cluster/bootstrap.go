@@ -123,6 +123,24 @@ func (s *Server) bootstrap(plan bootstrap.Plan) error {
 	return s.join()
 }
 
+// askFounder asks the node that has announced addr. If that host name does not resolve in time, for example because
+// the first name server is down, it uses the IP address from gossip, as all other connections do.
+func (s *Server) askFounder(ctx context.Context, addr string, question [16]byte) ([]byte, error) {
+	answer, err := s.Transport.AskBootstrap(ctx, addr, question)
+	if !isUnresolved(err) {
+		return answer, err
+	}
+	for _, m := range s.Gossip.Members() {
+		if addrs := s.Gossip.Addresses(m.ID, m.InstanceID); len(addrs) > 1 && addrs[0] == addr {
+			// Behind NAT, another node may listen there, and a sizeAnswer does not name its sender.
+			if _, peer, _ := s.Transport.AskAdmission(ctx, addrs[1]); peer.Instance == raft.InstanceID(m.InstanceID) {
+				return s.Transport.AskBootstrap(ctx, addrs[1], question)
+			}
+		}
+	}
+	return nil, err
+}
+
 // startCoordinator starts the coordinator, which bootstraps a cluster together with other
 // servers. If this server already belongs to a cluster, the coordinator only answers the
 // requests of servers that are bootstrapping.
@@ -135,7 +153,7 @@ func (s *Server) startCoordinator() error {
 		ClusterID:  gossip.UUID(identity.ClusterID),
 		View:       s.Gossip,
 		Ask: func(ctx context.Context, addr string, plan gossip.UUID) ([]byte, error) {
-			return s.Transport.AskBootstrap(ctx, addr, plan)
+			return s.askFounder(ctx, addr, plan)
 		},
 		Bootstrap: func(ctx context.Context, plan bootstrap.Plan) error {
 			if err := s.bootstrapWithOthers(ctx, plan); err != nil {

@@ -51,7 +51,7 @@ func (s *Server) askSize(ctx context.Context, other bootstrap.Server) (a sizeAns
 	ctx, cancel := context.WithTimeout(ctx, admissionTimeout)
 	defer cancel()
 	addrs := s.AddressesOf(raft.Member{ID: raft.NodeID(other.ID), Instance: raft.InstanceID(other.InstanceID), Address: other.RPCAddr})
-	answer, err := s.Transport.AskBootstrap(ctx, addrs[0], sizeQuestion)
+	answer, err := s.askFounder(ctx, addrs[0], sizeQuestion)
 	if _, invalid := binary.Decode(answer, binary.LittleEndian, &a); invalid != nil || a.Question != sizeQuestion {
 		a = sizeAnswer{Size: -1}
 	}

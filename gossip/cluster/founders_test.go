@@ -55,6 +55,51 @@ func TestFoundersWithoutImportGetItFromTheOthers(t *testing.T) {
 	}
 }
 
+// startByName starts a founder that announces a host name, and whose lookups all time out. redirect returns the
+// address that a dial to an IP address reaches.
+func (f *founders) startByName(i int, initial string, redirect func(addr string) string) {
+	cfg := inMemory(f.configs[i])
+	cfg.Seeds = f.seeds
+	cfg.Gossip.RPCAddr = fmt.Sprint("node", i+1, rpcPort)
+	dial := cfg.RPC.Dial
+	cfg.RPC.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+		if strings.HasPrefix(addr, "node") {
+			<-ctx.Done()
+			return nil, &net.DNSError{Err: "i/o timeout", IsTimeout: true}
+		}
+		return dial(ctx, redirect(addr))
+	}
+	f.running[i] = startAsGiven(f.t, cfg, &text{b: []byte(initial)})
+	f.seeds = append(f.seeds, f.running[i].server.Gossip.Self().GossipAddr)
+}
+
+func TestFoundersBootstrapDespiteSlowLookups(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		f := newFounders(t)
+		for i, state := range []string{"", "imported", ""} {
+			f.startByName(i, state, func(addr string) string { return addr })
+		}
+		time.Sleep(time.Minute) // each new connection first waits for a lookup
+		f.expect("imported")
+	})
+}
+
+func TestFounderIsNotMistakenForNodeAtItsGossipHost(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		f := newFounders(t)
+		stranger := newFounders(t)
+		stranger.start(2, "")
+		for i := range 2 {
+			f.startByName(i, "", func(string) string { return stranger.running[2].server.cfg.Gossip.RPCAddr })
+		}
+		time.Sleep(time.Minute)
+		second, _ := f.running[1].server.planAlone()
+		if answer, err := f.running[0].server.askSize(t.Context(), second.Servers[0]); !isUnresolved(err) {
+			t.Errorf("got %+v, %v; want the error of the lookup", answer, err)
+		}
+	})
+}
+
 func TestFounderWithoutSnapshotDoesNotUseAnotherInitialState(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		f := newFounders(t)
