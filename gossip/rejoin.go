@@ -91,7 +91,8 @@ func (g *Gossip) callSeed(ctx context.Context, seed string, skip func(addr strin
 }
 
 // CallSeeds exchanges tables with all seeds now, and returns those that it could not reach.
-// Afterwards, [Gossip.Members] and [Gossip.Conflicts] reflect the others.
+// Afterwards, [Gossip.Members] and [Gossip.Conflicts] reflect the others. Each lookup and each exchange has its
+// own timeout, so ctx needs no deadline. A short one would take a seed with a slow lookup for a missing one.
 func (g *Gossip) CallSeeds(ctx context.Context) (unreached []string) {
 	unreached = slices.Clone(g.config.Seeds)
 	g.turn <- struct{}{} // waits for open, during which Self already reports the address

@@ -31,8 +31,6 @@ func (c *Coordinator) askSeeds(ctx context.Context) {
 	if !ok {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
 	if unreached := view.CallSeeds(ctx); len(unreached) > 0 {
 		c.config.Logger.Info("bootstrap: some seeds do not answer, so this node cannot tell whether they belong to a cluster", "seeds", unreached)
 	}

@@ -10,14 +10,15 @@ import (
 	"balsa/gossip"
 )
 
-// slowSeeds is a view whose seeds answer after three seconds. It sees a cluster at the given time.
+// slowSeeds is a view whose seeds answer after six seconds, as with a slow lookup. It sees a cluster at
+// the given time.
 type slowSeeds struct {
 	*fakeView
 	clusterAt time.Time
 }
 
 func (slowSeeds) CallSeeds(ctx context.Context) []string {
-	_ = sleep(ctx, 3*time.Second)
+	_ = sleep(ctx, 6*time.Second)
 	return nil
 }
 
@@ -28,9 +29,11 @@ func (v slowSeeds) SeenCluster() gossip.UUID {
 	return gossip.UUID{0xc1}
 }
 
-// Node 1 asks its seeds for three seconds, and then waits two more for node 2 to agree.
+// Node 1 asks its seeds for six seconds, and then waits two more for node 2 to agree.
 func TestClusterThatAppearsStopsThePlan(t *testing.T) {
-	for clusterAfter, want := range map[time.Duration]answerCode{2 * time.Second: answerNo, 4 * time.Second: answerNo, time.Hour: answerBootstrapped} {
+	for clusterAfter, want := range map[time.Duration]answerCode{
+		2 * time.Second: answerNo, 7500 * time.Millisecond: answerNo, time.Hour: answerBootstrapped,
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
 			first, second := w.add(1, 2), w.add(2, 2)

@@ -87,9 +87,7 @@ func (s *Server) askSeeds(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
-	asking, cancel := context.WithTimeout(ctx, seedWait)
-	defer cancel()
-	s.Gossip.CallSeeds(asking) // gossip logs the seeds that it cannot reach
+	s.Gossip.CallSeeds(ctx) // gossip logs the seeds that it cannot reach
 	return ctx.Err()
 }
 

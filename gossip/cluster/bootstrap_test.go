@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -167,6 +168,29 @@ func TestSilentSeedOnlyDelaysFounders(t *testing.T) {
 			m.expect("", founders...)
 		})
 	}
+}
+
+// slowNames resolves every name to this IP address, after the first name server has timed out.
+type slowNames string
+
+func (n slowNames) LookupNetIP(ctx context.Context, _, _ string) ([]netip.Addr, error) {
+	select {
+	case <-time.After(6 * time.Second):
+		return []netip.Addr{netip.MustParseAddr(string(n))}, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func TestSingleFounderWaitsForSlowLookupOfSeed(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.found(ids(1))
+		m.install(ids(2), 1)
+		m.configs[2].Seeds = []string{"seed" + gossipPort}
+		m.configs[2].Gossip.Resolver = slowNames(ipOf(1))
+		m.start(2)
+		m.expect("data", 2)
+	})
 }
 
 func TestInterruptedFounderCreatesNoCluster(t *testing.T) {

@@ -87,6 +87,17 @@ func TestSecondRestoreStops(t *testing.T) {
 	})
 }
 
+func TestSecondRestoreWaitsForSlowLookupOfSeed(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		file := start(t, filled(t), new(text)).backup()
+		first := restored(t, testConfig(t, 1), file)
+		cfg := testConfig(t, 2)
+		cfg.Seeds = []string{"seed" + gossipPort}
+		cfg.Gossip.Resolver = slowNames(hostOf(first.server.Gossip.Self().GossipAddr))
+		wantError(t, restored(t, cfg, file).failure(), "Restore on one node only")
+	})
+}
+
 func TestSurvivorContinuesWithItsWholeLog(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		all := startCluster(t, 2, nil)
