@@ -284,7 +284,7 @@ func (q *queue) take(n *node) (*operation, *batch) {
 func (q *queue) newBatch(n *node) *batch {
 	first := q.waiting[0].request
 	b := &batch{request: request{method: http.MethodPost, path: "/api/batch", contentType: "application/json",
-		writes: first.writes, cluster: first.cluster, staysAtNode: first.staysAtNode, forLeader: true}}
+		writes: first.writes, cluster: first.cluster, staysAtNode: first.staysAtNode, patient: first.patient}}
 	b.conn = n.newConnection(urgentLane)
 	body := []byte(`{"operations":[`)
 	for i, o := range q.waiting[:min(len(q.waiting), wire.MaxBatchOperations)] {

@@ -44,25 +44,22 @@
 //
 // # Retries
 //
-// The client retries an operation, on another node if there is one, until it succeeds,
-// the cluster rejects it, or the time is up.
+// The client retries an operation, on another node if there is one, until it succeeds, the cluster rejects it, or too
+// little time is left.
 //
-// Retries of writes are safe even if an earlier attempt got no response and may have
-// happened. The client sends writes in sessions of the cluster: each request of a
-// session takes effect only once, and each copy gets the original response. The outcome
-// is unknown only if the time is up before a response arrives, or in the rare case that
-// the session has expired in the meantime. The client opens sessions on demand, at most one for
-// each concurrent write. [Client.Close] closes the idle ones, and the cluster expires those that remain.
+// Retries of writes are safe even if an earlier attempt got no response and may have happened. The client sends writes
+// in sessions of the cluster: each request of a session takes effect only once, and each copy gets the original
+// response. The outcome is unknown only if the time runs out, or in the rare case that the session has expired in the
+// meantime. The client opens sessions on demand, at most one for each concurrent write. [Client.Close] closes the idle
+// ones, and the cluster expires those that remain.
 //
-// There are no sessions for membership changes and leadership transfers, nor for a
-// client with Config.WithoutSessions. Such a write is retried only if it is certain
-// that no earlier attempt took effect.
+// There are no sessions for membership changes and leadership transfers, nor for a client with Config.WithoutSessions.
+// Such a write is retried only if it is certain that no earlier attempt took effect.
 //
 // Copies would make a slow cluster slower still. So the client measures how long its attempts take, including those
 // that time out, and gives up an attempt only after waiting four times that long. If that allows it, the client tries
 // another node at half time, or goes to the leader when a follower has been silent for 400 ms. A new leader is followed
 // after 400 ms however slow the cluster is, unless the client's queries for the leader are slow, too.
-// A new client has measured nothing, so it may repeat its first operation.
 //
 // An address may be that of a load balancer. If a node behind it cannot serve, the client continues on new connections.
 // But with only one address, a frozen node costs the operations in progress their whole time limit, because the client
@@ -396,10 +393,9 @@ func (c *Client) Metrics(ctx context.Context) ([]byte, error) {
 }
 
 // requestJSON sends a request and parses the JSON response, like decodeJSON.
-func requestJSON[T any](ctx context.Context, c *Client, r request, isValid func(T) bool) (T, error) {
+func requestJSON[T any](ctx context.Context, c *Client, r request, isValid func(T) bool) (none T, _ error) {
 	answer, err := c.do(ctx, r)
 	if err != nil {
-		var none T
 		return none, err
 	}
 	return decodeJSON(answer, isValid)

@@ -252,3 +252,36 @@ func TestClientContinuesInRestoredCluster(t *testing.T) {
 		}
 	})
 }
+
+// After an outage, the client waits long for each node. It must still get through all addresses.
+func TestRestoredClusterIsFoundBesideFrozenNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const old = "5b0c2c3e-8f0e-4c53-9f65-5c7c7a3c1a11"
+		hash := sha256.Sum256([]byte(old))
+		restored := fmt.Sprintf("00000000-0000-0000-0000-%x", hash[:6])
+		var id atomic.Value
+		id.Store(old)
+		node := func(survives bool) http.HandlerFunc {
+			return func(w http.ResponseWriter, r *http.Request) {
+				id, wanted := id.Load().(string), r.Header.Get(wire.HeaderCluster)
+				w.Header().Set(wire.HeaderCluster, id)
+				switch {
+				case id == "" || id == restored && !survives:
+					neverAnswer(w, r)
+				case wanted != "" && wanted != id:
+					answerProblem(wire.OtherCluster)(w, r)
+				default:
+					fmt.Fprint(w, `{"node_id":1}`)
+				}
+			}
+		}
+		c := virtualClient(t, node(false), node(false), node(true))
+		for _, next := range []string{old, "", restored, restored, restored} {
+			id.Store(next)
+			_, _ = c.Status(t.Context())
+		}
+		if _, err := c.Status(t.Context()); err != nil || c.ClusterID() != restored {
+			t.Errorf("%v in cluster %s", err, c.ClusterID())
+		}
+	})
+}

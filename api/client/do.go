@@ -53,10 +53,10 @@ type request struct {
 	staysAtNode bool
 	// once is set if the caller has a better way than another attempt.
 	once bool
-	// skip is the number of nodes after the preferred one that the first attempt skips.
+	// skip is the number of nodes after the preferred one that the next attempt skips.
 	skip int
-	// patient lets an attempt use all the time that is left: see attemptDeadline.
-	patient bool
+	// patient lets an attempt use all the time that is left. triesAll leaves time for every node, however slow it is.
+	patient, triesAll bool
 	// answerSize is the likely length of a long response. To grow the buffer would take as long as to
 	// receive it.
 	answerSize int
@@ -154,6 +154,7 @@ func (c *Client) send(ctx context.Context, r request) (*answer, error) {
 			return answer, nil
 		}
 		r.skip = err.skip
+		r.triesAll = r.triesAll || err.Kind == ErrOtherCluster // for isReplaced
 		if attempt <= len(c.nodes) { // otherwise, a transfer that always breaks would be retried forever
 			r.deadline = r.deadline.postponed(err.credit)
 		}
@@ -229,12 +230,11 @@ func (c *Client) exchange(ctx context.Context, at int, r request, conn *connecti
 	var httpRequest *http.Request
 	setTimeout := func() { // runs again on GotConn, when the wait and the round-trip time are known
 		left := r.deadline.postponed(conn.credit() + r.deadline.uploadTime(len(r.body))).left()
-		if kept := reserve(left, conn.node.dialer.roundTrip()); c.isOverdue(left / 2) {
-			left -= kept
-		} else { // a slow cluster may need nearly all of the time
-			left -= min(kept, left/20)
+		kept := reserve(left, conn.node.dialer.roundTrip())
+		if !c.isOverdue(left / 2) {
+			kept = min(kept, left/20) // a slow cluster may need nearly all of the time
 		}
-		httpRequest.Header.Set(wire.HeaderTimeout, strconv.FormatInt(max(1, left.Milliseconds()), 10))
+		httpRequest.Header.Set(wire.HeaderTimeout, strconv.FormatInt(max(1, (left-kept).Milliseconds()), 10))
 	}
 	httpRequest, err := c.newRequest(conn.trace(ctx, r, setTimeout), r, base)
 	if err != nil {

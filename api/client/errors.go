@@ -67,11 +67,6 @@ func isServed(err *Error) bool {
 	return err == nil || err.Kind != ErrUnavailable && err.Kind != ErrOutcomeUnknown
 }
 
-// isNodeTimeout reports whether a node has stopped waiting for the cluster.
-func (e *Error) isNodeTimeout() bool {
-	return e.Problem != nil && (e.Problem.Type == wire.OutcomeUnknown || e.Problem.Type == wire.NoQuorum)
-}
-
 // isFromProxy reports whether err is a response that does not come from a node. A gateway without a backend may
 // answer 404, for example.
 func isFromProxy(err error) bool {

@@ -95,20 +95,12 @@ func (options ListOptions) request(in *cluster, prefix []byte) request {
 func (c *Client) All(ctx context.Context, prefix []byte, options ListOptions) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
 		in := c.clusterOfList(options)
+		pages := c.pages(ctx, in, prefix, options)
 		if options.Exact {
 			items, _, err := c.contents(ctx, in, prefix, options)
-			if err != nil {
-				yield(Item{}, err)
-				return
-			}
-			for _, item := range items {
-				if !yield(item, nil) {
-					return
-				}
-			}
-			return
+			pages = func(yield func(Page, error) bool) { yield(Page{Items: items}, err) }
 		}
-		for page, err := range c.pages(ctx, in, prefix, options) {
+		for page, err := range pages {
 			if err != nil {
 				yield(Item{}, err)
 				return

@@ -171,6 +171,8 @@ func (s *slowCluster) run(ctx context.Context, c *client.Client, step step) erro
 type overload struct {
 	clients, size   int
 	deadline, pause time.Duration
+	// commands gives each step a new client.
+	commands bool
 }
 
 // completed counts the steps that succeed within ten deadlines, from three deadlines after the load has begun or the
@@ -182,13 +184,13 @@ func (o overload) completed(t *testing.T, limit bottleneck, steps []step, addres
 		var counting, done atomic.Bool
 		var clients sync.WaitGroup
 		for range o.clients {
-			var c *client.Client
-			if len(addresses) > 0 {
-				c = openClient(t, client.Config{Addresses: addresses, WithoutBatches: true})
-				c.SetTransport(s)
-			}
 			clients.Go(func() {
+				var c *client.Client
 				for i := 0; !done.Load(); i++ {
+					if len(addresses) > 0 && (i == 0 || o.commands) {
+						c = openClient(t, client.Config{Addresses: addresses, WithoutBatches: true})
+						c.SetTransport(s)
+					}
 					ctx, cancel := context.WithTimeout(t.Context(), o.deadline)
 					if s.run(ctx, c, steps[i%len(steps)]) == nil && counting.Load() {
 						count.Add(1)
@@ -253,6 +255,7 @@ func TestSlowClusterCompletesAsMuchAsWithoutRetries(t *testing.T) {
 		})
 	}
 	overload{clients: 400, size: 2000, deadline: s}.compare(t, slowLeader, put)
+	overload{clients: 25, size: 60_000, deadline: 2 * s, commands: true}.compare(t, oneQueue, get)
 	// The queries for the leader are larger than these writes.
 	overload{clients: 400, size: 1000, deadline: 3 * s}.compare(t, oneQueue, put)
 }

@@ -84,10 +84,10 @@ type role struct {
 	slow atomic.Bool
 }
 
-// lead is a node's report that it leads. id and term are valid when reported is closed.
+// lead is a node's report that it leads. term is valid when reported is closed.
 type lead struct {
 	reported chan struct{}
-	id, term uint64
+	term     uint64
 }
 
 func newLead() *lead { return &lead{reported: make(chan struct{})} }
@@ -98,8 +98,8 @@ func newRole() *role {
 	return r
 }
 
-// awaitReasonToLeave asks the node at index other until it is a leader that r should follow, or responds
-// while the handshake of conn is overdue. It returns nil if ctx ends first.
+// awaitReasonToLeave asks the node at index other until it is a new leader, or until it has responded and r or
+// the handshake of conn is overdue. It returns nil if ctx ends first.
 //
 // It asks less and less often. An election is soon over, so a longer silence usually means that the cluster is slow,
 // and thousands of clients may be asking.
@@ -109,11 +109,16 @@ func (c *Client) awaitReasonToLeave(ctx context.Context, other int, r request, c
 	asked := make(chan struct{}, 1)
 	var pauseOver <-chan time.Time
 	checkHandshake := time.After(askInterval) // a node that leads has answered by then, and is the better choice
+	halfTime := time.After(time.Until(conn.began.Add(r.deadline.at.Sub(conn.began) / 2)))
 	for next := role.next.Load(); ctx.Err() == nil; {
 		select {
+		case <-halfTime:
+			if r.patient && c.isOverdue(time.Since(conn.began)) && c.nodes[other].served.credit(conn.began) > 0 {
+				return context.DeadlineExceeded
+			}
 		case <-next.reported:
-			// If the silent node knows this leader, it may be waiting for it.
-			if next.term > r.followed && (next.id != conn.node.leaderID.Load() || c.isOverdue(time.Since(conn.began))) {
+			isNew := c.nodes[other].leaderID.Load() != conn.node.leaderID.Load() // or conn may be waiting for it
+			if next.term > r.followed && (isNew || c.isOverdue(time.Since(conn.began))) {
 				return &otherLeader{other, next.term}
 			}
 			next = role.next.Load()
@@ -167,7 +172,6 @@ func (c *Client) askRole(waiting context.Context, at int, in *cluster, l lane) {
 	}
 	if conn.node.leaderID.Store(status.LeaderID); status.LeaderID == status.NodeID {
 		next := conn.node.role.next.Swap(newLead())
-		next.id = status.NodeID
 		next.term = status.Term
 		close(next.reported)
 	}

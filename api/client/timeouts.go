@@ -95,20 +95,22 @@ type latency struct {
 
 // attemptInTime makes one attempt under that rule, and measures it.
 func (c *Client) attemptInTime(ctx context.Context, at int, r request, isRetry bool) (*answer, *Error) {
-	if r.lane == urgentLane { // renewals keep their own schedule
+	if r.lane == urgentLane || r.triesAll { // renewals keep their own schedule
 		return c.attemptTogether(ctx, at, r)
 	}
-	r.patient = !c.isOverdue(r.deadline.left() / 2)
-	usual, began, planned := c.latency.Load().took, time.Now(), c.attemptDeadline(r)
+	// A client's first read has no measurement, so it waits until another node responds: see awaitReasonToLeave.
+	usual, half := c.latency.Load(), r.deadline.left()/2
+	r.patient = !c.isOverdue(half) || usual.until.IsZero() && !r.writes && half > 2*responseTimeout
+	began, planned := time.Now(), c.attemptDeadline(r)
 	answer, err := c.attemptTogether(ctx, at, r)
-	measured := latency{took: time.Since(began)}
-	measured.until = time.Now().Add(measured.took)
+	measured := latency{took: time.Since(began), until: time.Now().Add(time.Since(began))}
 	if !isServed(err) {
 		// An upload may have made the attempt longer than planned. The next node must not get less time for that.
 		err.credit = max(err.credit, -planned.left())
-		if err.isNodeTimeout() { // a copy that has much less time than this attempt could only add load
-			err.needs = max(2*reserve(planned.at.Sub(began), 0), min(usual, measured.took-err.credit)*3/4)
-		} else if planned.left() > 0 {
+		if p := err.Problem; p != nil && (p.Type == wire.OutcomeUnknown || p.Type == wire.NoQuorum) {
+			// The node has timed out. A copy with much less time than this attempt would only add load.
+			err.needs = max(2*reserve(planned.at.Sub(began), 0), min(usual.took, measured.took-err.credit)*3/4)
+		} else if planned.left() > 0 && err.Cause != context.DeadlineExceeded {
 			return nil, err // a refusal or a broken connection says nothing about the latency
 		}
 		measured.timedOutAt = c.nodes[at]
@@ -117,8 +119,7 @@ func (c *Client) attemptInTime(ctx context.Context, at int, r request, isRetry b
 			err.skip++
 		}
 	}
-	// A successful retry replaces the timeouts before it. Waiting for a revision is slow by design.
-	if r.lane != waitingLane && (isRetry && isServed(err) || measured.until.After(c.latency.Load().until)) {
+	if measured.until.After(c.latency.Load().until) || isRetry && isServed(err) { // a successful retry ends the backoff
 		c.latency.Store(new(measured))
 	}
 	return answer, err
