@@ -12,9 +12,9 @@ import (
 // A request ends after Config.RequestTimeout, or earlier if its client has set a shorter time. A
 // client that gave up first would not learn the reason, or whether a write happened.
 //
-// The client's time ends the context, but is not its deadline: the store repeats a write after half
-// of the time that is left. With a slow cluster and an impatient client, such copies would arrive
-// faster than the cluster completes them.
+// The client's time ends the context, but is not its deadline: a follower closes its connection to the
+// leader if a reply is long overdue. In a slow cluster, one impatient client could otherwise break that
+// connection for all others.
 
 // clientDeadline returns when the client of a request stops waiting, or zero if it has set no time.
 func clientDeadline(r *http.Request, began time.Time) (time.Time, *problem) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"reflect"
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -14,7 +15,7 @@ import (
 func TestFollowerForwardsToLeader(t *testing.T) {
 	leaderState := openMem(t)
 	leader := NewStore(leaderState, &fakeNode{answers: []answer{leads(t, leaderState)}}, nil, StoreOptions{})
-	n, w := &fakeNode{answers: []answer{notLeader(3)}}, &fakeWire{answers: []wireAnswer{executes(leader)}}
+	n, w := &fakeNode{leader: 3}, &fakeWire{answers: []wireAnswer{executes(leader)}}
 	s := storeWith(t, n, w)
 
 	r, err := s.Put(inTime(t), []byte("k"), []byte("v"))
@@ -38,32 +39,27 @@ func TestFollowerForwardsToLeader(t *testing.T) {
 func TestForwardingErrors(t *testing.T) {
 	garbled := func(context.Context, []byte) ([]byte, bool, error) { return []byte("?"), true, nil }
 	for name, c := range map[string]struct {
-		local []answer
 		wire  []wireAnswer
 		want  error // nil for success
 		tries int   // messages to other nodes
 	}{
-		"connection busy":           {wire: []wireAnswer{notSent(raft.ErrBusy)}, want: raft.ErrBusy, tries: 1},
-		"leader busy":               {wire: []wireAnswer{replies(outcome{code: outcomeBusy})}, want: raft.ErrBusy, tries: 1},
-		"leader does not know":      {wire: []wireAnswer{replies(outcome{code: outcomeUnknown})}, want: node.ErrOutcomeUnknown, tries: 1},
-		"leader is of old version":  {wire: []wireAnswer{replies(outcome{code: outcomeUnknownCommand})}, want: ErrUnknownCommand, tries: 1},
-		"reply lost":                {wire: []wireAnswer{breaks(true)}, want: node.ErrOutcomeUnknown, tries: 1},
-		"reply garbled":             {wire: []wireAnswer{garbled}, want: node.ErrOutcomeUnknown, tries: 1},
-		"never sent, then sent":     {wire: []wireAnswer{breaks(false), replies(applied(4))}, tries: 2},
-		"dropped, then applied":     {wire: []wireAnswer{replies(outcome{code: outcomeDropped}), replies(applied(4))}, tries: 2},
-		"leader stops, then a new":  {wire: []wireAnswer{replies(outcome{code: outcomeStopped}), replies(applied(4))}, tries: 2},
-		"deposed, then applied":     {wire: []wireAnswer{replies(outcome{code: outcomeNotLeader}), replies(applied(4))}, tries: 2},
-		"dropped, then reply lost":  {wire: []wireAnswer{replies(outcome{code: outcomeDropped}), breaks(true)}, want: node.ErrOutcomeUnknown, tries: 2},
-		"not sent, then leads here": {local: []answer{notLeader(2), becomes(applied(4))}, wire: []wireAnswer{breaks(false)}, tries: 1},
-		"leader never reachable":    {wire: []wireAnswer{breaks(false)}, want: raft.ErrNoLeader, tries: -1},
-		"never any leader":          {wire: []wireAnswer{replies(outcome{code: outcomeNotLeader})}, want: raft.ErrNoLeader, tries: -1},
+		"connection busy":          {wire: []wireAnswer{notSent(raft.ErrBusy)}, want: raft.ErrBusy, tries: 1},
+		"leader busy":              {wire: []wireAnswer{replies(outcome{code: outcomeBusy})}, want: raft.ErrBusy, tries: 1},
+		"leader does not know":     {wire: []wireAnswer{replies(outcome{code: outcomeUnknown})}, want: node.ErrOutcomeUnknown, tries: 1},
+		"leader is of old version": {wire: []wireAnswer{replies(outcome{code: outcomeUnknownCommand})}, want: ErrUnknownCommand, tries: 1},
+		"reply lost":               {wire: []wireAnswer{breaks(true)}, want: node.ErrOutcomeUnknown, tries: 1},
+		"reply garbled":            {wire: []wireAnswer{garbled}, want: node.ErrOutcomeUnknown, tries: 1},
+		"never sent, then sent":    {wire: []wireAnswer{breaks(false), replies(applied(4))}, tries: 2},
+		"dropped, then applied":    {wire: []wireAnswer{replies(outcome{code: outcomeDropped}), replies(applied(4))}, tries: 2},
+		"leader stops, then a new": {wire: []wireAnswer{replies(outcome{code: outcomeStopped}), replies(applied(4))}, tries: 2},
+		"deposed, then applied":    {wire: []wireAnswer{replies(outcome{code: outcomeNotLeader}), replies(applied(4))}, tries: 2},
+		"dropped, then reply lost": {wire: []wireAnswer{replies(outcome{code: outcomeDropped}), breaks(true)}, want: node.ErrOutcomeUnknown, tries: 2},
+		"leader never reachable":   {wire: []wireAnswer{breaks(false)}, want: raft.ErrNoLeader, tries: -1},
+		"never any leader":         {wire: []wireAnswer{replies(outcome{code: outcomeNotLeader})}, want: raft.ErrNoLeader, tries: -1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				n, w := &fakeNode{answers: []answer{notLeader(2)}}, &fakeWire{answers: c.wire}
-				if c.local != nil {
-					n.answers = c.local
-				}
+				n, w := &fakeNode{leader: 2}, &fakeWire{answers: c.wire}
 				r, err := storeWith(t, n, w).Put(inTime(t), []byte("k"), nil)
 				if !errors.Is(err, c.want) || (c.want == nil && r.Revision != 4) {
 					t.Errorf("%+v, %v; want %v", r, err, c.want)
@@ -84,26 +80,26 @@ func TestFollowerForwardsWithoutProposing(t *testing.T) {
 	}
 }
 
-func TestDeposedLeaderHintIsFollowed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := &fakeNode{answers: []answer{notLeader(2)}} // does not know the new leader yet
-		w := &fakeWire{answers: []wireAnswer{replies(outcome{code: outcomeNotLeader, leader: 3}), replies(applied(4))}}
-		_, err := storeWith(t, n, w).Put(inTime(t), []byte("k"), nil)
-		if err != nil || !reflect.DeepEqual(w.sentTo, []raft.NodeID{2, 3}) {
-			t.Errorf("sent to %v, error %v; want 2, then 3", w.sentTo, err)
+// Node 2 is unreachable or rejects the write, until this node learns of its successor.
+func TestWriteReachesSuccessorOfLeader(t *testing.T) {
+	for _, old := range []wireAnswer{breaks(false), replies(outcome{code: outcomeNotLeader, leader: 3})} {
+		for _, successor := range []raft.NodeID{testIdentity.Node, 3} {
+			synctest.Test(t, func(t *testing.T) {
+				w := &fakeWire{}
+				w.answers = []wireAnswer{func(ctx context.Context, command []byte) ([]byte, bool, error) {
+					if w.sentTo[len(w.sentTo)-1] == successor {
+						return replies(applied(4))(ctx, command)
+					}
+					return old(ctx, command)
+				}}
+				n := observing(becomes(applied(4)), 2, successor)
+				_, err := NewStore(openMem(t), n, w, StoreOptions{}).Put(inTime(t), []byte("k"), nil)
+				if err != nil || slices.Contains(w.sentTo, testIdentity.Node) {
+					t.Errorf("successor %v: sent to %v, error %v", successor, w.sentTo, err)
+				}
+			})
 		}
-	})
-}
-
-func TestLeaderHintToSelfIsHandledLocally(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := &fakeNode{answers: []answer{notLeader(2), becomes(applied(4))}}
-		w := &fakeWire{answers: []wireAnswer{replies(outcome{code: outcomeNotLeader, leader: 1})}}
-		_, err := storeWith(t, n, w).Put(inTime(t), []byte("k"), nil)
-		if err != nil || n.proposals != 2 || len(w.sentTo) != 1 {
-			t.Errorf("%d proposals and %d messages, error %v; want 2 and 1", n.proposals, len(w.sentTo), err)
-		}
-	})
+	}
 }
 
 func TestExecuteNeverForwards(t *testing.T) {

@@ -63,7 +63,7 @@ func TestRequestWithLostAnswerIsRetried(t *testing.T) {
 		},
 		"of another one": func(state *State, leader answer) (*fakeNode, *fakeWire) {
 			there := executes(NewStore(state, &fakeNode{answers: []answer{leader}}, nil, StoreOptions{}))
-			return &fakeNode{answers: []answer{notLeader(3)}}, &fakeWire{answers: []wireAnswer{
+			return &fakeNode{leader: 3}, &fakeWire{answers: []wireAnswer{
 				func(ctx context.Context, command []byte) ([]byte, bool, error) {
 					_, _, _ = there(ctx, command)
 					return breaks(true)(ctx, command)
@@ -111,49 +111,6 @@ func TestStoreKeepsUnknownOutcomeAfterRejection(t *testing.T) {
 			})
 		})
 	}
-}
-
-// A suspended leader accepts a command and does not respond.
-func TestRequestMovesOnFromSilentLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		silent := func(ctx context.Context, _ []byte) ([]byte, bool, error) {
-			<-ctx.Done()
-			return nil, true, ctx.Err()
-		}
-		n, w := &fakeNode{answers: []answer{notLeader(2), notLeader(3)}}, &fakeWire{answers: []wireAnswer{silent, replies(applied(4))}}
-		began := time.Now()
-		if _, err := storeWith(t, n, w).InSession(RequestID{1, 1}).Put(inTime(t), []byte("k"), nil); err != nil || w.sentTo[1] != 3 {
-			t.Errorf("sent to %v: %v", w.sentTo, err)
-		}
-		if took := time.Since(began); took > testTimeout*3/4 {
-			t.Errorf("the request took %v", took)
-		}
-	})
-}
-
-// farWire is a connection with round trips of 300 ms, to a leader that is as far from its followers.
-type farWire struct{}
-
-func (farWire) RoundTrip() time.Duration { return 300 * time.Millisecond }
-
-func (w farWire) Forward(ctx context.Context, _ raft.NodeID, command []byte) ([]byte, bool, error) {
-	select {
-	case <-time.After(2 * w.RoundTrip()):
-		return replies(applied(4))(ctx, command)
-	case <-ctx.Done():
-		return nil, true, ctx.Err()
-	}
-}
-
-func TestRequestWaitsForFarLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		s := NewStore(openMem(t), &fakeNode{answers: []answer{notLeader(2)}}, farWire{}, StoreOptions{})
-		if _, err := s.InSession(RequestID{1, 1}).Put(ctx, []byte("k"), nil); err != nil {
-			t.Error(err)
-		}
-	})
 }
 
 // A follower learns with the read index that the entry is committed. Otherwise, it would

@@ -7,8 +7,7 @@ import (
 
 const (
 	// maxWait is how long a write may wait for those before it. It is far below the usual
-	// timeout of 5 s: after half of that, clients and the store repeat a write, and each
-	// copy adds to the load.
+	// timeout of 5 s, after which a client may repeat the write and add to the load.
 	maxWait = time.Second
 	// freeBytes may always wait. About this much is on its way through the log, the
 	// network and the state at the same time.

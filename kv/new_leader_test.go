@@ -57,3 +57,102 @@ func TestOnlySafeWritesLeaveSilentLeader(t *testing.T) {
 		}
 	}
 }
+
+// observingNode is a node that learns of another leader every second, and keeps the last one.
+type observingNode struct {
+	*fakeNode
+	began   time.Time
+	leaders []raft.NodeID
+}
+
+func observing(local answer, leaders ...raft.NodeID) observingNode {
+	return observingNode{&fakeNode{answers: []answer{local}}, time.Now(), leaders}
+}
+
+func (n observingNode) Leader() raft.NodeID {
+	return n.leaders[min(int(time.Since(n.began)/time.Second), len(n.leaders)-1)]
+}
+
+// wireFunc is a forwarder whose reply depends on the receiver.
+type wireFunc func(ctx context.Context, to raft.NodeID) (outcome, error)
+
+func (f wireFunc) Forward(ctx context.Context, to raft.NodeID, _ []byte) ([]byte, bool, error) {
+	o, err := f(ctx, to)
+	return o.encode(), true, err
+}
+
+// Node 2 never answers a command that arrives in the first two seconds. During that time, node 3 names it
+// as the leader. Later commands succeed on any node.
+func TestRequestMovesOnFromSilentLeader(t *testing.T) {
+	for name, leaders := range map[string][]raft.NodeID{
+		"another node leads":               {2, 2, 4},
+		"another node leads after a while": {2, raft.None, raft.None, 4},
+		"it is lost, and returns":          {2, raft.None, 2},
+		"it is named, and replaced":        {3, 3, 4},
+		"it is named, and lost":            {3, raft.None, 4},
+		"the node that named it leads":     {3, 2, 3},
+		"only another node knew of it":     {3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := observing(notLeader(raft.None), leaders...)
+				w := wireFunc(func(ctx context.Context, to raft.NodeID) (outcome, error) {
+					switch {
+					case time.Since(n.began) >= 2*time.Second:
+						return applied(7), nil
+					case to == 3:
+						return outcome{code: outcomeNotLeader, leader: 2}, nil
+					}
+					<-ctx.Done()
+					return outcome{}, ctx.Err()
+				})
+				s := NewStore(openMem(t), n, w, StoreOptions{})
+				// The deadline is far away, so that only the change of leader can end an attempt.
+				soon, cancel := context.WithCancel(inTime(t))
+				defer cancel()
+				defer time.AfterFunc(time.Duration(len(leaders)+2)*time.Second, cancel).Stop()
+				if _, err := s.InSession(RequestID{1, 1}).Put(soon, []byte("k"), nil); err != nil {
+					t.Error(err)
+				}
+			})
+		})
+	}
+}
+
+// slowly applies a command just before the deadline of a request that uses inTime.
+func slowly(ctx context.Context) (outcome, error) {
+	select {
+	case <-time.After(testTimeout - time.Second):
+		return applied(7), nil
+	case <-ctx.Done():
+		return outcome{}, node.ErrOutcomeUnknown
+	}
+}
+
+func TestSlowLeaderGetsOneCopy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		copies := 0
+		w := wireFunc(func(ctx context.Context, _ raft.NodeID) (outcome, error) {
+			copies++
+			return slowly(ctx)
+		})
+		s := NewStore(openMem(t), &fakeNode{leader: 2}, w, StoreOptions{})
+		if _, err := s.InSession(RequestID{1, 1}).Put(inTime(t), []byte("k"), nil); err != nil || copies != 1 {
+			t.Errorf("%d copies, error %v; want one that succeeds", copies, err)
+		}
+	})
+}
+
+// A leader with slow followers steps down, and is elected again. Its log still has the command.
+func TestReelectedLeaderProposesOneCopy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := observing(func(ctx context.Context, _ []byte) (any, error) {
+			o, err := slowly(ctx)
+			return &o, err
+		}, 1, raft.None, 1)
+		s := NewStore(openMem(t), n, nil, StoreOptions{})
+		if _, err := s.InSession(RequestID{1, 1}).Put(inTime(t), []byte("k"), nil); err != nil || n.proposals != 1 {
+			t.Errorf("%d copies, error %v; want one that succeeds", n.proposals, err)
+		}
+	})
+}

@@ -56,7 +56,7 @@ type outcome struct {
 	// revision of the key, or zero if that does not exist.
 	revision raft.Index
 	// leader is the leader as known to a node that rejected the command because it does
-	// not lead, or None.
+	// not lead, or None. Only nodes of older releases use it.
 	leader raft.NodeID
 }
 

@@ -280,14 +280,16 @@ func TestWriteWaitsForNewLeader(t *testing.T) {
 // leader. The store must wait.
 func TestWriteWaitsForLeadershipTransfer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := &fakeNode{answers: []answer{notLeader(raft.None), notLeader(2)}}
-		w := &fakeWire{answers: []wireAnswer{
-			replies(outcome{code: outcomeNotLeader}), replies(outcome{code: outcomeNotLeader, leader: 1}), replies(applied(9)),
-		}}
-		n.answers = append(n.answers, notLeader(raft.None), notLeader(2), notLeader(3))
-		r, err := storeWith(t, n, w).Put(inTime(t), []byte("k"), nil)
+		n := observing(notLeader(raft.None), 2, raft.None, 3)
+		w := wireFunc(func(_ context.Context, to raft.NodeID) (outcome, error) {
+			if to == 2 {
+				return outcome{code: outcomeNotLeader}, nil
+			}
+			return applied(9), nil
+		})
+		r, err := NewStore(openMem(t), n, w, StoreOptions{}).Put(inTime(t), []byte("k"), nil)
 		if err != nil || r.Revision != 9 {
-			t.Errorf("%+v, %v after %d proposals and %v", r, err, n.proposals, w.sentTo)
+			t.Errorf("%+v, %v", r, err)
 		}
 	})
 }

@@ -1,7 +1,6 @@
 package kv
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -70,14 +69,12 @@ func (s *Store) submitAll(ctx context.Context, submissions []*submission) error 
 
 // attemptUntilDone tries the commands as long as that is safe and ctx has not ended.
 func (s *Store) attemptUntilDone(ctx context.Context, submissions []*submission) {
-	var named raft.NodeID // the leader, as reported by the node that rejected the last attempt
 	node.Retry(ctx, func() bool {
-		s.attempt(ctx, named, submissions)
+		s.attempt(ctx, submissions)
 		var again []*submission
 		for _, sub := range submissions {
 			if sub.retryable() {
 				again = append(again, sub)
-				named = sub.outcome.leader
 				sub.maybeApplied = sub.maybeApplied || sub.outcome.code == outcomeUnknown
 			}
 		}
@@ -86,19 +83,20 @@ func (s *Store) attemptUntilDone(ctx context.Context, submissions []*submission)
 	})
 }
 
-// attempt sends the commands once: to the named leader or, if that is None, to the leader that this
-// node knows.
+// attempt sends the commands once, to the leader that this node follows. It does not go by the leader that
+// another node names in a rejection, because only Raft's heartbeats show whether a leader is still there.
 //
 // A leader that is suspended or cut off, or whose disk has stalled, neither answers nor rejects a
-// command. So if a retry of all is safe, the attempt may end before the request does.
-func (s *Store) attempt(ctx context.Context, named raft.NodeID, submissions []*submission) {
-	known := s.proposer.Leader()
-	leader := cmp.Or(named, known)
+// command. So if a retry of all is safe, the attempt ends when the leader changes. It has no timeout of its
+// own: a copy would wait behind the original, in the same connection and the same log, and make a slow
+// leader slower.
+func (s *Store) attempt(ctx context.Context, submissions []*submission) {
+	leader := s.proposer.Leader()
 	if allIdempotent(submissions) {
 		var cancel context.CancelFunc
-		ctx, cancel = s.attemptContext(ctx, leader)
+		ctx, cancel = context.WithCancel(ctx)
 		defer cancel()
-		defer s.cancelWithNewLeader(ctx, cancel, known, named).Stop()
+		defer s.cancelWhenLeaderChanges(ctx, cancel, leader).Stop()
 	}
 	if leader == s.self || leader == raft.None {
 		s.propose(ctx, submissions)
@@ -111,23 +109,13 @@ func allIdempotent(submissions []*submission) bool {
 	return !slices.ContainsFunc(submissions, func(sub *submission) bool { return !sub.idempotent() })
 }
 
-// attemptContext gives another node half of the remaining time. The leader itself keeps waiting,
-// because a second copy in the same log could not be applied before the first.
-func (s *Store) attemptContext(ctx context.Context, leader raft.NodeID) (context.Context, context.CancelFunc) {
-	if leader == s.self {
-		return context.WithCancel(ctx)
-	}
-	least := 250*time.Millisecond + 2*s.roundTrip() // one round trip to the leader, and one from there to its followers
-	deadline, _ := ctx.Deadline()
-	return context.WithTimeout(ctx, max(time.Until(deadline)/2, least))
-}
-
-// cancelWithNewLeader cancels ctx when this node learns of a leader other than the given ones.
-// Most attempts end, and stop the timer, before it begins to look.
-func (s *Store) cancelWithNewLeader(ctx context.Context, cancel context.CancelFunc, known, named raft.NodeID) *time.Timer {
+// cancelWhenLeaderChanges cancels ctx when this node loses contact with the leader, or learns of another one.
+// If this node was the leader itself, it waits for another one, because its log still has the commands if it
+// is elected again. Most attempts end, and stop the timer, before it begins to look.
+func (s *Store) cancelWhenLeaderChanges(ctx context.Context, cancel func(), leader raft.NodeID) *time.Timer {
 	return time.AfterFunc(leaderCheck, func() {
 		for ctx.Err() == nil {
-			if now := s.proposer.Leader(); now != raft.None && now != known && now != named {
+			if now := s.proposer.Leader(); now != leader && (now != raft.None || leader != s.self) {
 				cancel()
 			}
 			select {
