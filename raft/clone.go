@@ -26,7 +26,7 @@ func (c *Core) Clone() *Core {
 	}
 	d.votesReceived = maps.Clone(c.votesReceived)
 	d.reads.waiting, d.reads.confirming = slices.Clone(c.reads.waiting), slices.Clone(c.reads.confirming)
-	d.forwardedReads = slices.Clone(c.forwardedReads)
+	d.forwardedReads.waiting = slices.Clone(c.forwardedReads.waiting)
 	d.out.Send = slices.Clone(c.out.Send)
 	d.out.SendAfterWrite = slices.Clone(c.out.SendAfterWrite)
 	d.out.Reads = slices.Clone(c.out.Reads)
@@ -80,8 +80,8 @@ func (c *Core) AppendState(buf []byte, rename Renaming) []byte {
 		e.node(id)
 		e.flag(c.votesReceived[id])
 	}
-	e.number(uint64(len(c.forwardedReads)))
-	for _, f := range c.forwardedReads {
+	e.number(uint64(len(c.forwardedReads.waiting)))
+	for _, f := range c.forwardedReads.waiting {
 		e.number(f.id)
 	}
 	if c.role == Leader {

@@ -42,14 +42,12 @@ func (c *Core) turn(leader NodeID) int {
 // leader would step down. So it gets an empty one, which neither accepts nor rejects
 // entries.
 //
-// The leader's replies to forwarded reads also wait behind the message. They get more time, too:
-// a follower that asked again after each election timeout would never accept a reply, because
-// each one would be for an earlier request.
+// The leader's replies to forwarded reads also wait behind the message. Their timeouts restart, too.
 func (c *Core) Receiving(from NodeID) {
 	if c.role == Follower && c.leader == from {
 		c.resetElectionTimer()
-		for i := range c.forwardedReads {
-			c.forwardedReads[i].expires = c.now + uint64(c.cfg.ElectionTicks)
+		for i := range c.forwardedReads.waiting {
+			c.forwardedReads.waiting[i].since = c.now
 		}
 		c.send(from, &AppendEntriesReply{Round: c.leaderRound, Room: c.room})
 	}

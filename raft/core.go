@@ -77,10 +77,10 @@ type Core struct {
 	// recoverTo is the last entry of the log as it was before this server's disk lost
 	// the end of it. It is zero if nothing is missing: see recovering.go.
 	recoverTo      EntryID
-	room           Room            // room.go
-	transfer       transfer        // transfer.go
-	diskCheck      diskCheck       // own_disk.go
-	forwardedReads []forwardedRead // follower_reads.go
+	room           Room           // room.go
+	transfer       transfer       // transfer.go
+	diskCheck      diskCheck      // own_disk.go
+	forwardedReads forwardedReads // follower_reads.go
 }
 
 // New returns the core of a server that starts or restarts, with the state found on its

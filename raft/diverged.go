@@ -72,7 +72,7 @@ func (g *Guard) checkCommitted(m Message) error {
 			}
 		}
 	case *ReadIndexReply:
-		for _, f := range c.forwardedReads {
+		for _, f := range c.forwardedReads.waiting {
 			if f.id == body.ID && body.Index > 0 && body.Index < f.committed {
 				return g.conflict(m, f.committed)
 			}

@@ -5,10 +5,22 @@ import "slices"
 // Reads on followers (thesis 6.4). A follower asks the leader for a read index, and then reads from
 // its own state machine. To the leader, this is a read like any other: see read.go.
 
-// forwardedRead is a read that a follower has sent to its leader.
+// forwardedReads are the reads that a follower has sent to its leader, oldest first.
+//
+// A read fails after an election timeout, because its request or the reply may be lost, and the host
+// then asks again. If the leader always took longer than that, every reply would be for a read that has
+// already failed. So each late reply doubles the timeout, until one arrives within an election timeout.
+type forwardedReads struct {
+	waiting   []forwardedRead
+	doublings int
+}
+
+// maxReadDoublings limits the timeout of a forwarded read to 32 election timeouts.
+const maxReadDoublings = 5
+
 type forwardedRead struct {
-	id      uint64
-	expires uint64 // the tick at which it fails
+	id    uint64
+	since uint64 // the tick at which its timeout began
 	// committed is the commitIndex when the read arrived. The read index cannot be lower.
 	committed Index
 }
@@ -19,7 +31,7 @@ func (c *Core) forwardRead(id uint64) {
 		c.readFailed(id)
 		return
 	}
-	c.forwardedReads = append(c.forwardedReads, forwardedRead{id, c.now + uint64(c.cfg.ElectionTicks), c.commitIndex})
+	c.forwardedReads.waiting = append(c.forwardedReads.waiting, forwardedRead{id, c.now, c.commitIndex})
 	c.send(c.leader, &ReadIndex{ID: id})
 }
 
@@ -34,12 +46,17 @@ func (c *Core) handleReadIndex(m Message, request *ReadIndex) {
 
 // handleReadIndexReply handles the leader's answer to a forwarded read.
 func (c *Core) handleReadIndexReply(m Message, reply *ReadIndexReply) {
-	i := slices.IndexFunc(c.forwardedReads, func(f forwardedRead) bool { return f.id == reply.ID })
+	reads := &c.forwardedReads
+	i := slices.IndexFunc(reads.waiting, func(f forwardedRead) bool { return f.id == reply.ID })
 	if i < 0 {
+		reads.doublings = min(reads.doublings+1, maxReadDoublings)
 		c.ignore(m, "no such read in progress")
 		return
 	}
-	c.forwardedReads = slices.Delete(c.forwardedReads, i, i+1)
+	if c.now < reads.waiting[i].since+uint64(c.cfg.ElectionTicks) {
+		reads.doublings = 0
+	}
+	reads.waiting = slices.Delete(reads.waiting, i, i+1)
 	// The read index is committed, so commitIndex can advance to it, as far as this log
 	// is known to equal the leader's. The read then need not wait for the next
 	// AppendEntries.
@@ -53,20 +70,26 @@ func (c *Core) handleReadIndexReply(m Message, reply *ReadIndexReply) {
 	c.out.Reads = append(c.out.Reads, ReadResult{ID: reply.ID, Index: reply.Index})
 }
 
+// expiryOf returns the tick at which a forwarded read fails.
+func (c *Core) expiryOf(f forwardedRead) uint64 {
+	return f.since + uint64(c.cfg.ElectionTicks)<<c.forwardedReads.doublings
+}
+
 // expireForwardedReads fails the reads that the leader has not answered in time. The
 // request or the reply was probably lost.
 func (c *Core) expireForwardedReads() {
+	waiting := c.forwardedReads.waiting
 	n := 0
-	for ; n < len(c.forwardedReads) && c.forwardedReads[n].expires <= c.now; n++ {
-		c.readFailed(c.forwardedReads[n].id)
+	for ; n < len(waiting) && c.expiryOf(waiting[n]) <= c.now; n++ {
+		c.readFailed(waiting[n].id)
 	}
-	c.forwardedReads = slices.Delete(c.forwardedReads, 0, n)
+	c.forwardedReads.waiting = slices.Delete(waiting, 0, n)
 }
 
 // failForwardedReads fails all reads that wait for the leader's answer.
 func (c *Core) failForwardedReads() {
-	for _, f := range c.forwardedReads {
+	for _, f := range c.forwardedReads.waiting {
 		c.readFailed(f.id)
 	}
-	c.forwardedReads = nil
+	c.forwardedReads = forwardedReads{}
 }

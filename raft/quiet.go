@@ -16,8 +16,8 @@ func (c *Core) QuietTicks() int {
 		}
 		next = min(c.now+uint64(c.cfg.HeartbeatTicks-c.heartbeatElapsed), c.lastContact()+uint64(2*c.cfg.ElectionTicks))
 	}
-	if len(c.forwardedReads) > 0 {
-		next = min(next, c.forwardedReads[0].expires)
+	if len(c.forwardedReads.waiting) > 0 {
+		next = min(next, c.expiryOf(c.forwardedReads.waiting[0]))
 	}
 	return int(max(next, c.now+1) - c.now - 1)
 }
