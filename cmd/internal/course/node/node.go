@@ -11,6 +11,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"io"
 	"maps"
@@ -74,6 +75,8 @@ type node struct {
 	reads     map[uint64]*request
 	lastRead  uint64
 	confirmed []*request
+	// attempts are those of executeOnce. They end when the role or the term changes.
+	attempts map[context.Context]context.CancelFunc
 }
 
 // stateMachine stands between the clients and a server: see [store] and [yourStore].
@@ -94,6 +97,7 @@ type stateMachine interface {
 // must then end the process: nothing else can stop an endless loop in the server.
 func Run(cfg Config) error {
 	n := &node{cfg: cfg, links: map[raft.NodeID]link{}, events: make(chan func(), maxEvents), reads: map[uint64]*request{}}
+	n.attempts = map[context.Context]context.CancelFunc{}
 	if n.machine = (&store{node: n, items: map[string]item{}}); cfg.Store {
 		n.machine = &yourStore{node: n, machine: course.Machine{Values: map[string]string{}}, requests: map[uint64]*request{}}
 	}
@@ -166,6 +170,7 @@ func (n *node) loop() (err error) {
 		n.outbox = nil
 		n.machine.apply()
 		n.answerReads()
+		maps.DeleteFunc(n.attempts, func(ctx context.Context, _ context.CancelFunc) bool { return ctx.Err() != nil })
 	}
 }
 
@@ -181,6 +186,9 @@ func (n *node) call(method string, do func()) {
 		n.ResetElectionTimer()
 	}
 	n.failReads()
+	for _, cancel := range n.attempts {
+		cancel()
+	}
 }
 
 func (n *node) tick() {

@@ -50,10 +50,12 @@ func (all *sessions) release(last lastCommand) {
 }
 
 // executeOnce is like execute, but also tries again after an attempt that may have had an effect.
+// An attempt has no timeout of its own, because copies would make a slow leader slower.
 func (n *node) executeOnce(ctx context.Context, c command) (r result) {
 	attempt := func(c command) result {
-		ctx, cancel := context.WithTimeout(ctx, electionTimeout)
+		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
+		n.submit(ctx, func() { n.attempts[ctx] = cancel })
 		return n.attempt(ctx, c)
 	}
 	last := n.sessions.take()
