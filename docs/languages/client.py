@@ -26,12 +26,12 @@ class Problem(Exception):
         self.type: str = json.loads(text)["type"] if ours else ""
 
 
-def send(request: Request) -> Any:
+def send(request: Request, timeout: float = 10) -> Any:
     if isinstance(data := request.data, bytes):
         request.data = BytesIO(data)  # the timeout then applies to each block, not to the whole upload
         request.add_header("Content-Length", str(len(data)))
     try:
-        response = opener.open(request, timeout=10)
+        response = opener.open(request, timeout=timeout)
     except HTTPError as error:
         response = error
     with response:
@@ -54,9 +54,10 @@ def call(method: str, path: str, body: object = None, idempotency_key: str = "",
     extra = {"Idempotency-Key": idempotency_key} if idempotency_key else {}
     deadline, compacted, warn_at = time.monotonic() + 60, 0, 0.0
     node = (current + skip) % len(NODES)
+    timeout = 10
     while True:
         try:
-            result = send(Request(NODES[node] + path, data, headers | extra, method=method))
+            result = send(Request(NODES[node] + path, data, headers | extra, method=method), timeout)
             current = node
             return result
         except (Problem, OSError, HTTPException) as error:
@@ -65,6 +66,8 @@ def call(method: str, path: str, body: object = None, idempotency_key: str = "",
                     compacted += 1  # another node may still have the changes
                 elif error.status not in (408, 429, 500, 503, 504):
                     raise
+            elif isinstance(getattr(error, "reason", error), TimeoutError):
+                timeout *= 2  # the node may only be slow, and the next attempt would then fail, too
             warn_at = warn_at or time.monotonic() + 5  # a failover takes less
             if time.monotonic() > warn_at:
                 logging.getLogger(__name__).warning("still retrying %s %s; %s: %s", method, path, NODES[node], error)

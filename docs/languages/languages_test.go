@@ -95,6 +95,11 @@ func TestPython(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	run := python(t)
+	t.Run("slow cluster", func(t *testing.T) {
+		cmd := run("testdata/slow")
+		cmd.Env = append(cmd.Env, "NODES=http://node.invalid")
+		output(t, cmd)
+	})
 	t.Run("cluster is down", func(t *testing.T) { checkWithoutNodes(t, run) })
 	t.Run("cluster", func(t *testing.T) { checkPrograms(t, startCluster(t), run) })
 }
@@ -103,6 +108,7 @@ func TestTypeScript(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	run := typeScript(t)
+	t.Run("slow cluster", func(t *testing.T) { output(t, run("testdata/slow")) })
 	t.Run("timeout", func(t *testing.T) {
 		cmd := run("testdata/timeout")
 		cmd.Args = slices.Insert(cmd.Args, 1, "--expose-gc")

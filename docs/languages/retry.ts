@@ -11,7 +11,9 @@ export async function send(request: Request, skip = 0): Promise<Response> {
   const safe = request.method === "GET" || request.headers.has("Idempotency-Key") || pathname.startsWith("/api/sessions");
   const body = request.body && (await request.arrayBuffer());
   const deadline = performance.now() + 60_000;
+  const mayRetry = () => safe && performance.now() <= deadline;
   let warnAt = 0;
+  let timeout = 10_000;
   const failed = (node: number, reason: unknown) => {
     warnAt ||= performance.now() + 5_000; // a failover takes less
     if (performance.now() < warnAt) return;
@@ -19,10 +21,12 @@ export async function send(request: Request, skip = 0): Promise<Response> {
     warnAt = 0;
   };
   for (let node = (current + skip) % nodes.length, compacted = 0; ; await sleep(100)) {
-    const last = !safe || performance.now() > deadline;
     // Within AbortSignal.any, Node.js 20 can collect an AbortSignal.timeout before it fires.
     const attempt = new AbortController();
-    const timer = setTimeout(() => attempt.abort(new DOMException("the node does not respond", "TimeoutError")), 10_000);
+    const timer = setTimeout(() => {
+      attempt.abort(new DOMException("the node does not respond", "TimeoutError"));
+      timeout *= 2; // the node or the network may only be slow, and the next attempt would then fail, too
+    }, timeout);
     try {
       const response = await fetch(nodes[node] + pathname + search, {
         method: request.method,
@@ -46,12 +50,12 @@ export async function send(request: Request, skip = 0): Promise<Response> {
       }
       failed(node, response.status);
       current = node = (node + 1) % nodes.length;
-      if (last) return response;
+      if (!mayRetry()) return response;
     } catch (error) {
       if (request.signal.aborted) throw error;
       failed(node, (error as Error).cause ?? error);
       current = node = (node + 1) % nodes.length;
-      if (last) throw error;
+      if (!mayRetry()) throw error;
     } finally {
       clearTimeout(timer);
     }
