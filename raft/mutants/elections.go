@@ -33,9 +33,10 @@ var electionMutants = []Mutant{
 		c.send(m.From, &AppendEntriesReply{})`,
 		New: `	case *AppendEntries: // rule:term.reject
 		c.handleAppendEntries(m, body)`,
-		Why:      "A server accepts AppendEntries from an older term, so a deposed leader can overwrite committed entries.",
-		Lab:      "stuck-in-a-later-term/9",
-		KilledBy: and(replayed("term.reject", "Assertion"), consequence(safety+"|Assertion", 20, "any")),
+		Why: "A server accepts AppendEntries from an older term, so a deposed leader can overwrite committed entries.",
+		Lab: "stuck-in-a-later-term/9",
+		KilledBy: and(replayed("term.reject", "Assertion"),
+			consequence(safety+"|Assertion", 20, "duplicate,leader-failure,partition")),
 	},
 	{
 		Name: "old-term-vote-request-not-answered", Rule: "vote.reject",
