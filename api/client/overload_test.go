@@ -19,6 +19,7 @@ import (
 	"balsa/api"
 	"balsa/api/client"
 	"balsa/api/wire"
+	"balsa/linearizability_test/level"
 )
 
 // slowQueue does one piece of work after another, even if nobody waits for it any more.
@@ -216,11 +217,12 @@ func (o overload) completed(t *testing.T, limit bottleneck, steps []step, addres
 
 // compare fails if the client completes less than 90 % of what plain HTTP does, with one address or with three.
 func (o overload) compare(t *testing.T, limit bottleneck, steps ...step) {
-	t.Run(fmt.Sprintf("%d clients, deadline %v, pause %v, %s", o.clients, o.deadline, o.pause, limit), func(t *testing.T) {
+	name := fmt.Sprintf("%d clients, deadline %v, pause %v, %s", o.clients, o.deadline, o.pause, limit)
+	t.Run(name, func(t *testing.T) {
 		plain := o.completed(t, limit, steps)
 		one, three := o.completed(t, limit, steps, threeAddresses[1]), o.completed(t, limit, steps, threeAddresses...)
 		if plain == 0 || min(one, three) < plain*9/10 {
-			t.Errorf("plain HTTP completes %d operations, the client %d with one address and %d with three", plain, one, three)
+			t.Errorf("plain HTTP completes %d, the client %d with one address and %d with three", plain, one, three)
 		}
 	})
 }
@@ -231,11 +233,10 @@ func TestSlowClusterCompletesAsMuchAsWithoutRetries(t *testing.T) {
 	loads := []overload{
 		{clients: 40, size: 30_000, deadline: 2 * s},
 		{clients: 22, size: 30_000, deadline: 2 * s, pause: 3 * s},
-		// Only for puts, to save time:
-		{clients: 110, size: 30_000, deadline: 5 * s},
 		{clients: 7, size: 30_000, deadline: 2 * s, pause: 3 * s},
 		{clients: 40, size: 30_000, deadline: 2 * s, pause: 3 * s},
 		{clients: 30, size: 30_000, deadline: 2 * s, pause: 6 * s},
+		{clients: 110, size: 30_000, deadline: 5 * s},
 		{clients: 60, size: 60_000, deadline: 7 * s, pause: 10 * s}, // the nodes time out first
 	}
 	for name, steps := range map[string][]step{
@@ -245,17 +246,17 @@ func TestSlowClusterCompletesAsMuchAsWithoutRetries(t *testing.T) {
 		"small get, then put": {{method: http.MethodGet, key: "empty"}, put},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for i, load := range loads {
-				for _, limit := range []bottleneck{oneQueue, fairLink, slowLeader} {
-					if i < 2 || name == "put" {
-						load.compare(t, limit, steps...)
-					}
+			for _, load := range loads[:level.Pick(2, 4, len(loads))] {
+				for _, limit := range []bottleneck{oneQueue, fairLink, slowLeader}[:level.Pick(1, 3, 3)] {
+					load.compare(t, limit, steps...)
 				}
 			}
 		})
 	}
-	overload{clients: 400, size: 2000, deadline: s}.compare(t, slowLeader, put)
+	overload{clients: 100, size: 8000, deadline: s}.compare(t, slowLeader, put)
+	loads[0].compare(t, fairLink, step{method: http.MethodGet, key: "empty"}, put)
+	loads[0].compare(t, slowLeader, get)
 	overload{clients: 25, size: 60_000, deadline: 2 * s, commands: true}.compare(t, oneQueue, get)
-	// The queries for the leader are larger than these writes.
-	overload{clients: 400, size: 1000, deadline: 3 * s}.compare(t, oneQueue, put)
+	// The queries for the leader are about as large as these writes.
+	overload{clients: 130, size: 4000, deadline: 2 * s}.compare(t, oneQueue, put)
 }

@@ -233,3 +233,28 @@ func TestStaleReadFindsOnlyNodeThatResponds(t *testing.T) {
 		})
 	}
 }
+
+// A firewall forgets the idle connections of a client that reads rarely. Each read must still get a second attempt.
+func TestSuccessfulRetryEndsBackoff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := apitest.NewStore(t)
+		put(t, store, "k", "v")
+		var lose atomic.Bool
+		serve := serveStore(store)
+		node := func(w http.ResponseWriter, r *http.Request) {
+			if lose.Swap(false) {
+				neverAnswer(w, r)
+			} else {
+				serve(w, r)
+			}
+		}
+		c := virtualClient(t, node, node, node)
+		for i := range 3 {
+			lose.Store(true)
+			if _, err := c.Get(t.Context(), []byte("k")); err != nil {
+				t.Errorf("read %d: %v", i+1, err)
+			}
+			time.Sleep(time.Minute)
+		}
+	})
+}

@@ -226,7 +226,7 @@ func TestNodeTimeoutIsRetriedOnlyWithEnoughTime(t *testing.T) {
 				_, err := c.Get(ctx, []byte("k"))
 				cancel()
 				if got := requests.Swap(0); got != want[i] || !errors.Is(err, client.ErrUnavailable) {
-					t.Errorf("read %d with a deadline of %v: %v after %d attempts, want %d", i+1, deadline, err, got, want[i])
+					t.Errorf("deadline %v, read %d: %v after %d attempts, want %d", deadline, i, err, got, want[i])
 				}
 			}
 		})
