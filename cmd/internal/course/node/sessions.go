@@ -52,7 +52,7 @@ func (all *sessions) release(last lastCommand) {
 // executeOnce is like execute, but also tries again after an attempt that may have had an effect.
 // An attempt has no timeout of its own, because copies would make a slow leader slower.
 func (n *node) executeOnce(ctx context.Context, c command) (r result) {
-	attempt := func(c command) result {
+	attempt := func(ctx context.Context, c command) result {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		n.submit(ctx, func() { n.attempts[ctx] = cancel })
@@ -60,12 +60,14 @@ func (n *node) executeOnce(ctx context.Context, c command) (r result) {
 	}
 	last := n.sessions.take()
 	if last.succeeded && last.Session.Serial%repeatEvery == 0 {
-		attempt(last.command)
+		repeating, cancel := context.WithTimeout(ctx, electionTimeout) // the rest of the time belongs to c
+		attempt(repeating, last.command)
+		cancel()
 	}
 	c.Session = session{last.Session.ID, last.Session.Serial + 1}
 	defer func() { n.sessions.release(lastCommand{c, r.Problem == nil}) }()
 	for uncertain := false; ; time.Sleep(retryPause) {
-		r = attempt(c)
+		r = attempt(ctx, c)
 		uncertain = uncertain || r.is(wire.OutcomeUnknown)
 		switch {
 		case r.Problem == nil, r.is(wire.KeyNotFound):
