@@ -57,9 +57,10 @@
 // Such a write is retried only if it is certain that no earlier attempt took effect.
 //
 // Copies would make a slow cluster slower still. So the client measures how long its attempts take, including those
-// that time out, and gives up an attempt only after waiting four times that long. If that allows it, the client tries
-// another node at half time, or goes to the leader when a follower has been silent for 400 ms. A new leader is followed
-// after 400 ms however slow the cluster is, unless the client's queries for the leader are slow, too.
+// that time out, and gives up an attempt only after waiting four times that long. In a quick cluster, it leaves a
+// silent follower for the leader after 400 ms, and any other silent node at half time. In a slow one, such a node can
+// cost an operation its whole time limit. But the client follows a new leader however slow the cluster is. It asks
+// for one after 400 ms of silence, or, if these queries are slow too, when the operation is 400 ms later than usual.
 //
 // An address may be that of a load balancer. If a node behind it cannot serve, the client continues on new connections.
 // But with only one address, a frozen node costs the operations in progress their whole time limit, because the client
@@ -313,18 +314,12 @@ func (c *Client) get(ctx context.Context, r request, key []byte) (Item, error) {
 		return Item{Key: key, Value: valueOf(result), Revision: result.Revision, Applied: result.AppliedIndex, Session: result.Session}, nil
 	}
 	item := Item{Key: key, Value: answer.body}
-	item.Revision, err = parseETag(answer.header.Get("ETag"))
-	if err != nil {
+	var errs [3]error
+	item.Revision, errs[0] = parseETag(answer.header.Get("ETag"))
+	item.Applied, errs[1] = strconv.ParseUint(answer.header.Get(wire.HeaderAppliedIndex), 10, 64)
+	item.Session, errs[2] = strconv.ParseUint(cmp.Or(answer.header.Get(wire.HeaderSession), "0"), 10, 64)
+	if err := cmp.Or(errs[:]...); err != nil {
 		return Item{}, answer.malformed(err)
-	}
-	item.Applied, err = strconv.ParseUint(answer.header.Get(wire.HeaderAppliedIndex), 10, 64)
-	if err != nil {
-		return Item{}, answer.malformed(err)
-	}
-	if session := answer.header.Get(wire.HeaderSession); session != "" {
-		if item.Session, err = strconv.ParseUint(session, 10, 64); err != nil {
-			return Item{}, answer.malformed(err)
-		}
 	}
 	return item, nil
 }

@@ -126,7 +126,7 @@ func paced(lookup lookupFunc, dial dialFunc) dialFunc {
 			return nil, err
 		}
 		began := time.Now()
-		// If the request leaves, the dial continues, and a retry gets its connection. A backup has no retry.
+		// If the request leaves, the dial continues, and a retry gets its connection. Streams never leave.
 		if conn.lane != streamLane {
 			defer time.AfterFunc(dialWait, func() { conn.stopWaiting(context.DeadlineExceeded) }).Stop()
 		}
@@ -137,13 +137,13 @@ func paced(lookup lookupFunc, dial dialFunc) dialFunc {
 		// Try IPv4 first, because broken IPv6 is common, and would cost each connection a timeout.
 		slices.SortStableFunc(ips, func(a, b net.IPAddr) int { return len(b.IP.To4()) - len(a.IP.To4()) })
 		var opened net.Conn
-		for _, ip := range ips {
+		for i := 0; i < len(ips) && opened == nil; i++ {
+			var failed error
 			began = time.Now()
-			if opened, err = dial(ctx, network, net.JoinHostPort(ip.String(), port)); err == nil {
-				break
-			}
+			opened, failed = dial(ctx, network, net.JoinHostPort(ips[i].String(), port))
+			err = cmp.Or(err, failed) // the last one may only mean that this machine has no IPv6
 		}
-		if err != nil {
+		if opened == nil {
 			if ctx.Err() == nil && conn.node.served.credit(began) == 0 {
 				d.failure.Store(&err)
 			}

@@ -46,16 +46,15 @@ type request struct {
 	// cluster is the cluster that the request is meant for. For do, nil means the current one,
 	// and for send that of all sessions with a lifetime: the first.
 	cluster *cluster
-	// followed is the term of the last leader for which the request has left a silent node. It
-	// does so once per term, because two addresses can lead to the same slow node. With staysAtNode,
-	// it never does.
+	// followed is the term of the last leader for which the request has left a silent node. It does so once per term,
+	// because two addresses can lead to the same slow node. With staysAtNode, it never does.
 	followed    uint64
 	staysAtNode bool
 	// once is set if the caller has a better way than another attempt.
 	once bool
-	// skip is the number of nodes after the preferred one that the next attempt skips.
+	// skip is the number of nodes after the preferred one that the first attempt skips.
 	skip int
-	// patient lets an attempt use all the time that is left. triesAll leaves time for every node, however slow it is.
+	// patient lets an attempt use all the time that is left. triesAll exempts r from [Client.isOverdue].
 	patient, triesAll bool
 	// answerSize is the likely length of a long response. To grow the buffer would take as long as to
 	// receive it.
@@ -153,8 +152,8 @@ func (c *Client) send(ctx context.Context, r request) (*answer, error) {
 		if err == nil {
 			return answer, nil
 		}
-		r.skip = err.skip
 		r.triesAll = r.triesAll || err.Kind == ErrOtherCluster // for isReplaced
+		r.skip = 0
 		if attempt <= len(c.nodes) { // otherwise, a transfer that always breaks would be retried forever
 			r.deadline = r.deadline.postponed(err.credit)
 		}
@@ -232,7 +231,7 @@ func (c *Client) exchange(ctx context.Context, at int, r request, conn *connecti
 		left := r.deadline.postponed(conn.credit() + r.deadline.uploadTime(len(r.body))).left()
 		kept := reserve(left, conn.node.dialer.roundTrip())
 		if !c.isOverdue(left / 2) {
-			kept = min(kept, left/20) // a slow cluster may need nearly all of the time
+			kept = min(kept, left/20+conn.node.dialer.roundTrip()) // a slow cluster may need nearly all of the time
 		}
 		httpRequest.Header.Set(wire.HeaderTimeout, strconv.FormatInt(max(1, (left-kept).Milliseconds()), 10))
 	}
@@ -259,6 +258,10 @@ func (c *Client) exchange(ctx context.Context, at int, r request, conn *connecti
 		conn.progress.mark()
 		conn.buffered.Store(false)
 		response.Body = progressReader{response.Body, &conn.progress}
+	}
+	if r.patient && c.isOverdue(r.deadline.left()/2) { // leaveIfSilent has ended, but the node can still freeze
+		halfTime := c.attemptDeadline(request{deadline: r.deadline, writes: !r.repeatable()})
+		defer halfTime.afterFunc(credit, func() { leave(context.DeadlineExceeded) })()
 	}
 	var body bytes.Buffer
 	body.Grow(max(r.answerSize, int(min(response.ContentLength, largeBody))) + bytes.MinRead) // usually, that is enough

@@ -57,7 +57,7 @@ type Error struct {
 	found string
 	// credit is the time from the attempt's start to its last progress: see progress.go.
 	credit time.Duration
-	// After a timeout, needs is the least time for another attempt, and skip is as in request.
+	// After a timeout, needs is the least time for another attempt, and skip the number of nodes to pass over.
 	needs time.Duration
 	skip  int
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -58,6 +59,7 @@ func TestWriteReachesNodeByName(t *testing.T) {
 		"first machine is off":         withHosts(byDefault, "off", "up"),
 		"it has many addresses":        withHosts(byDefault, "off+off+off6", "up"),
 		"two machines are off":         withHosts(byDefault, "off+off6", "off+off6", "up"),
+		"first and last are off":       withHosts(byDefault, "off+off6", "up", "up", "up", "off+off6"),
 		"only its lookup is very slow": withHosts(byDefault, "slow+off", "up"),
 	} {
 		n.run(t, name, func(t *testing.T, c *client.Client) {
@@ -105,4 +107,21 @@ func TestSlowResponseOutlastsLimitOfDial(t *testing.T) {
 			t.Errorf("%v after %d dials", err, n.dials.Load())
 		}
 	})
+}
+
+// localhost has an IPv6 address even on a machine without IPv6.
+func TestDialReportsErrorOfFirstAddress(t *testing.T) {
+	c := openClient(t, client.Config{Addresses: []string{"localhost:1"}})
+	lookup := func(context.Context, string) ([]net.IPAddr, error) {
+		return []net.IPAddr{{IP: net.IPv6loopback}, {IP: net.IPv4(127, 0, 0, 1)}}, nil
+	}
+	c.SetLookupAndDial(t, lookup, func(_ context.Context, _, address string) (net.Conn, error) {
+		if strings.HasPrefix(address, "[") {
+			return nil, syscall.ENETUNREACH
+		}
+		return nil, syscall.ECONNREFUSED
+	})
+	if err := c.Backup(t.Context(), func(io.Reader) error { return nil }); !errors.Is(err, syscall.ECONNREFUSED) {
+		t.Error(err)
+	}
 }

@@ -117,7 +117,8 @@ func (c *Client) awaitReasonToLeave(ctx context.Context, other int, r request, c
 				return context.DeadlineExceeded
 			}
 		case <-next.reported:
-			isNew := c.nodes[other].leaderID.Load() != conn.node.leaderID.Load() // or conn may be waiting for it
+			// If the silent node has named this leader, it may only be waiting for it.
+			isNew := c.nodes[other].leaderID.Load() != conn.node.leaderID.Load()
 			if next.term > r.followed && (isNew || c.isOverdue(time.Since(conn.began))) {
 				return &otherLeader{other, next.term}
 			}
@@ -165,7 +166,7 @@ func (c *Client) askRole(waiting context.Context, at int, in *cluster, l lane) {
 		lane: urgentLane, staysAtNode: true, patient: true}
 	conn := c.nodes[at].newConnection(r.lane)
 	answer, err := c.attempt(ctx, at, r, conn)
-	conn.node.role.slow.Store(time.Since(conn.began) >= slowRequest)
+	conn.node.role.slow.Store(err == nil && time.Since(conn.began) >= slowRequest+3*conn.node.dialer.roundTrip())
 	var status wire.ClusterStatus
 	if err != nil || json.Unmarshal(answer.body, &status) != nil {
 		return
@@ -177,13 +178,12 @@ func (c *Client) askRole(waiting context.Context, at int, in *cluster, l lane) {
 	}
 }
 
-// instead returns the node to use after the one at index at has failed: the leader, if the client
-// has left the node for it, or else the next.
+// instead returns the node to use after the one at index at has failed: the leader that err names, or a later node.
 func (c *Client) instead(at int, err *Error) int {
 	if leader, ok := err.Cause.(*otherLeader); ok {
 		return leader.at
 	}
-	return (at + 1) % len(c.nodes)
+	return (at + 1 + err.skip) % len(c.nodes)
 }
 
 // moveOn switches all operations that prefer a node which has failed to another one. It returns

@@ -43,9 +43,12 @@ type threeNodes struct {
 	store *apitest.Store
 	// leader leads, in a term of the same number. silent never responds. Both are IDs, from 1.
 	leader, silent atomic.Int64
+	allSilent      atomic.Bool
 	// delay is the time that each write takes.
 	delay  atomic.Int64
 	writes atomic.Int64
+	// lastWriteAt is the ID of the node that has received the last write.
+	lastWriteAt atomic.Int64
 }
 
 func startThree(t *testing.T, config client.Config) (*threeNodes, *client.Client) {
@@ -58,13 +61,14 @@ func startThree(t *testing.T, config client.Config) (*threeNodes, *client.Client
 	node := func(id int64) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			switch leader := n.leader.Load(); {
-			case id == n.silent.Load():
+			case id == n.silent.Load() || n.allSilent.Load():
 				_, _ = io.Copy(io.Discard, r.Body) // otherwise, the server does not notice that the client has left
 				neverAnswer(w, r)
 			case r.URL.Path == "/api/cluster":
 				fmt.Fprintf(w, `{"node_id":%d,"leader_id":%d,"term":%[2]d}`, id, leader)
 			case r.Method == http.MethodPut:
 				n.writes.Add(1)
+				n.lastWriteAt.Store(id)
 				select {
 				case <-time.After(time.Duration(n.delay.Load())):
 					serve(w, r)
@@ -255,6 +259,54 @@ func TestSuccessfulRetryEndsBackoff(t *testing.T) {
 				t.Errorf("read %d: %v", i+1, err)
 			}
 			time.Sleep(time.Minute)
+		}
+	})
+}
+
+func TestSlowOperationIsForgotten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &slowCluster{bottleneck: slowLeader, value: []byte("v")}
+		c := openClient(t, client.Config{Addresses: threeAddresses, WithoutBatches: true})
+		c.SetTransport(s)
+		timedPut(t, c)
+		s.queue.add(3 * time.Second)
+		timedPut(t, c)
+		time.Sleep(2 * time.Minute)
+		s.silent.Store(2)
+		timedPut(t, c)
+	})
+}
+
+// A query that got no response during an outage must not count as a slow one.
+func TestNewLeaderIsFollowedSoonAfterOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, c := startThree(t, client.Config{})
+		timedPut(t, c)
+		n.allSilent.Store(true)
+		for range 3 {
+			_, _ = c.Put(t.Context(), []byte("k"), nil)
+		}
+		n.allSilent.Store(false)
+		timedPut(t, c)
+		n.silent.Store(n.lastWriteAt.Load())
+		n.leader.Store(n.silent.Load()%3 + 1)
+		if took := timedPut(t, c); took > time.Second {
+			t.Errorf("the write took %v", took)
+		}
+	})
+}
+
+func TestFirstReadLeavesNodeThatFreezesWithinResponse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := apitest.NewStore(t)
+		put(t, store, "k", "v")
+		freezing := func(w http.ResponseWriter, r *http.Request) {
+			_ = http.NewResponseController(w).Flush()
+			neverAnswer(w, r)
+		}
+		c := pipedClient(t, client.Config{}, freezing, serveStore(store))
+		if _, err := c.Get(t.Context(), []byte("k")); err != nil {
+			t.Error(err)
 		}
 	})
 }

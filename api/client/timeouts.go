@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"balsa/api/wire"
@@ -79,18 +80,18 @@ const slowUpload = 64 << 10
 // how fast the kernel accepts it, and kernels and proxies can buffer megabytes.
 func uploadTime(size int) time.Duration { return time.Duration(size/slowUpload) * time.Second }
 
-// A slow cluster looks like a failed node, but a copy of the request makes it slower still. Once every operation is
-// sent twice, none may finish in time, even after the cause has gone. So, like TCP, the client measures how long its
-// attempts take, and follows one rule: unless there is a new leader, it gives up an attempt only after waiting four
-// times that long. An attempt that times out is measured too, so the next one waits longer.
+// isOverdue is the rule for sending an unanswered operation again. A slow cluster looks like a failed node, but a copy
+// makes it slower still. Once every operation is sent twice, none may finish in time, even after the cause has gone.
+// So, like TCP, the client measures how long its attempts take, including those that time out. Unless there is a new
+// leader, it gives up an attempt only after waiting four times that long.
 func (c *Client) isOverdue(wait time.Duration) bool { return wait >= 4*c.latency.Load().took }
 
-// latency describes the slowest recent attempt. A quicker one replaces it only after as much time again has passed,
-// so that quick reads in between do not hide slow writes.
+// latency describes the slowest recent attempt. A minute after until, the client forgets it.
 type latency struct {
-	took       time.Duration
+	took time.Duration
+	// until is the attempt's end plus took. Quick reads before then must not hide a slow write.
 	until      time.Time
-	timedOutAt *node // or nil
+	timedOutAt *node // nil if the node has served the attempt
 }
 
 // attemptInTime makes one attempt under that rule, and measures it.
@@ -98,7 +99,10 @@ func (c *Client) attemptInTime(ctx context.Context, at int, r request, isRetry b
 	if r.lane == urgentLane || r.triesAll { // renewals keep their own schedule
 		return c.attemptTogether(ctx, at, r)
 	}
-	// A client's first read has no measurement, so it waits until another node responds: see awaitReasonToLeave.
+	if time.Since(c.latency.Load().until) > time.Minute {
+		c.latency.Store(new(latency))
+	}
+	// Without a measurement, a read leaves at half time only if another node has responded: see awaitReasonToLeave.
 	usual, half := c.latency.Load(), r.deadline.left()/2
 	r.patient = !c.isOverdue(half) || usual.until.IsZero() && !r.writes && half > 2*responseTimeout
 	began, planned := time.Now(), c.attemptDeadline(r)
@@ -114,10 +118,9 @@ func (c *Client) attemptInTime(ctx context.Context, at int, r request, isRetry b
 			return nil, err // a refusal or a broken connection says nothing about the latency
 		}
 		measured.timedOutAt = c.nodes[at]
-		// The next attempt may be the last, so skip the nodes that have not even answered a query meanwhile.
-		for err.skip+2 < len(c.nodes) && c.nodes[(at+1+err.skip)%len(c.nodes)].served.credit(began) == 0 {
-			err.skip++
-		}
+		// The next attempt may be the last, so prefer a node that has responded meanwhile, if only to a query.
+		others := slices.Concat(c.nodes[at+1:], c.nodes[:at])
+		err.skip = max(0, slices.IndexFunc(others, func(n *node) bool { return n.served.credit(began) > 0 }))
 	}
 	if measured.until.After(c.latency.Load().until) || isRetry && isServed(err) { // a successful retry ends the backoff
 		c.latency.Store(new(measured))
@@ -125,9 +128,8 @@ func (c *Client) attemptInTime(ctx context.Context, at int, r request, isRetry b
 	return answer, err
 }
 
-// attemptDeadline returns the deadline of one attempt. If there are several nodes, an attempt may use half of the time
-// that is left, so that a node that never responds leaves time for the others. A write without a session may use all
-// of it, because it could not be retried anyway.
+// attemptDeadline returns the deadline of one attempt. Unless r is patient, it is at half time, so that a node that
+// never responds leaves time for the others. A write without a session could not use that time.
 func (c *Client) attemptDeadline(r request) deadline {
 	if r.patient || !r.repeatable() || len(c.nodes) == 1 {
 		return r.deadline
