@@ -13,9 +13,11 @@
 package disk
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -79,7 +81,8 @@ func (d *Disk) Close() error { return d.healthChecks.Close() }
 
 func newDisk(files vfs.FS, dataDir string, log *slog.Logger) *Disk {
 	d := &Disk{FS: files, dir: dataDir, log: log, checkDue: make(chan struct{}, 1)}
-	d.guard.dirs = map[string]*guardedDir{filepath.Clean(dataDir): newGuardedDir()}
+	d.guard.stat = os.Stat
+	d.guard.dirs = map[string]*guardedDir{filepath.Clean(dataDir): d.guard.newDir(dataDir)}
 	d.held = d.countReserve()
 	return d
 }
@@ -200,10 +203,11 @@ func (d *Disk) release() bool {
 	return true
 }
 
-// retry calls write, and repeats it with space from the reserve if there is none left.
+// retry calls write, and repeats it with space from the reserve if there is none left, on the disk or
+// within a quota of the file system.
 func (d *Disk) retry(write func() error) error {
 	err := write()
-	for vfs.IsNoSpaceError(err) && d.release() {
+	for (vfs.IsNoSpaceError(err) || errors.Is(err, syscall.EDQUOT)) && d.release() {
 		err = write()
 	}
 	return err

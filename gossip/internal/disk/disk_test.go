@@ -119,6 +119,25 @@ func TestReserveIsUsedWhenDiskIsFull(t *testing.T) {
 	}
 }
 
+// The quota is not visible in the free space, as on btrfs.
+func TestReserveIsUsedWhenQuotaOfFileSystemIsReached(t *testing.T) {
+	files := &smallDisk{MemFS: vfs.NewMem()}
+	files.free.Store(900 << 20)
+	d := open(t, files)
+	check(t, d, raft.RoomForAll)
+	limit, held := files.free.Load(), d.held
+	d.FS = errorfs.Wrap(files, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpCreate && files.free.Load() <= limit {
+			return syscall.EDQUOT
+		}
+		return nil
+	}))
+	_, err := d.Create(filepath.Join(dataDir, "file"), vfs.WriteCategoryUnspecified)
+	if err != nil || d.held != held-1 {
+		t.Errorf("the error is %v, and %d of %d files are left in the reserve", err, d.held, held)
+	}
+}
+
 func TestRoomDoesNotAlternate(t *testing.T) {
 	const reserve = 100
 	room := raft.RoomForAll

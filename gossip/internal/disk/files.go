@@ -21,7 +21,7 @@ func (d *Disk) change(operation func() error, e effect) error {
 	return d.guard.byPath(func() error {
 		d.remove(e.removes)
 		d.remove(e.creates)
-		err := d.retry(operation)
+		err := d.guard.ownChange(func() error { return d.retry(operation) }, e.removes, e.creates)
 		if err != nil { // after a success, Windows may still show the removed file until it is closed
 			d.add(e.removes)
 		}
@@ -40,7 +40,7 @@ func (d *Disk) open(do func() (vfs.File, error), e effect) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return file{f, d}, nil
+	return file{f, d, e.creates}, nil
 }
 
 // Create implements [vfs.FS].
@@ -70,7 +70,7 @@ func (d *Disk) Rename(old, name string) error {
 
 // MkdirAll implements [vfs.FS].
 func (d *Disk) MkdirAll(dir string, mode os.FileMode) error {
-	return d.change(func() error { return d.FS.MkdirAll(dir, mode) }, effect{})
+	return d.change(func() error { return d.FS.MkdirAll(dir, mode) }, effect{creates: dir})
 }
 
 // Remove implements [vfs.FS].
@@ -96,6 +96,7 @@ func (d *Disk) OpenDir(name string) (dir vfs.File, err error) {
 type file struct {
 	vfs.File
 	disk *Disk
+	name string
 }
 
 // Sync implements [vfs.File].
@@ -115,7 +116,8 @@ func (f file) SyncTo(length int64) (full bool, err error) {
 // synced waits until a restart would find the synced data. It checks after the sync, because the
 // files can be deleted during it.
 func (f file) synced(err error) error {
-	f.disk.guard.wait(false)
+	g := &f.disk.guard
+	g.wait(g.isMissing(f.name, g.listed(f.name)))
 	return err
 }
 

@@ -30,7 +30,7 @@ import (
 const guardInterval = 100 * time.Millisecond
 
 // guard is the list of files. A file leaves it before a store removes it, and enters it after
-// a store has created it, so that no lock is held while the disk works.
+// a store has created it, so that mu is not held while the disk works.
 type guard struct {
 	mu sync.Mutex
 	// dirs are the data directory and those of the open stores. Each sync reads the map without
@@ -40,12 +40,8 @@ type guard struct {
 	kept, maxKept int
 	// onMissing is nil while files are listed but not checked.
 	onMissing func(path string)
-}
-
-type guardedDir struct {
-	files map[string]*guardedFile // by path
-	// checked describes the directory when it last had all files, or is nil.
-	checked fs.FileInfo
+	// stat is [os.Stat]. Tests count its calls.
+	stat func(path string) (fs.FileInfo, error)
 }
 
 type guardedFile struct {
@@ -75,50 +71,57 @@ func (d *Disk) Guard(f func(path string)) {
 // Missing returns the path of a file of the stores that was deleted, moved or replaced, or "".
 func (d *Disk) Missing() string { return d.guard.missing(true) }
 
-// missing implements [Disk.Missing]. Unless thorough is set, it skips directories whose time of
-// modification is unchanged. That misses a deletion within the resolution of that time, usually a
-// few milliseconds, after another change.
+// missing implements [Disk.Missing]. Unless thorough is set, it skips the directories that nobody but
+// the stores has changed: see guarded_dir.go.
 func (g *guard) missing(thorough bool) string {
-	g.mu.Lock()
-	dirs := g.dirs
-	g.mu.Unlock()
 	var first string
-	for path, dir := range dirs {
-		if name := g.missingIn(path, dir, thorough); name != "" && (first == "" || name < first) {
+	for _, dir := range g.allDirs() {
+		if name := g.missingIn(dir, thorough); name != "" && (first == "" || name < first) {
 			first = name
 		}
 	}
 	return first
 }
 
-func (g *guard) missingIn(path string, dir *guardedDir, thorough bool) (first string) {
-	now, err := os.Stat(path)
+func (g *guard) allDirs() map[string]*guardedDir {
 	g.mu.Lock()
-	if !thorough && err == nil && dir.checked != nil && os.SameFile(dir.checked, now) && dir.checked.ModTime().Equal(now.ModTime()) {
-		g.mu.Unlock()
+	defer g.mu.Unlock()
+	return g.dirs
+}
+
+func (g *guard) missingIn(dir *guardedDir, thorough bool) (first string) {
+	doubts, isComplete := dir.look(0)
+	if isComplete && !thorough {
 		return ""
 	}
+	g.mu.Lock()
 	files := maps.Clone(dir.files)
 	g.mu.Unlock()
 
-	maps.DeleteFunc(files, func(name string, f *guardedFile) bool { return !f.isMissing(name) })
+	maps.DeleteFunc(files, func(name string, f *guardedFile) bool { return !g.isMissing(name, f) })
 
 	g.mu.Lock()
-	defer g.mu.Unlock()
-	dir.checked = now
 	for name, f := range files {
 		if dir.files[name] == f && (first == "" || name < first) { // otherwise a store has just removed it
-			first, dir.checked = name, nil
+			first = name
 		}
 	}
+	g.mu.Unlock()
+	dir.scanned(doubts, first == "")
 	return first
 }
 
-// isMissing ignores other errors, such as those of a failing disk. The stores report these.
-func (f *guardedFile) isMissing(name string) bool {
-	now, err := os.Stat(name)
-	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || err == nil && f.info != nil && !os.SameFile(f.info, now)
+// isMissing ignores other errors, such as those of a failing disk. The stores report these. A file that
+// is not listed, whose f is nil, is never missing.
+func (g *guard) isMissing(name string, f *guardedFile) bool {
+	if f == nil {
+		return false
+	}
+	now, err := g.stat(name)
+	return isGone(err) || err == nil && f.info != nil && !os.SameFile(f.info, now)
 }
+
+func isGone(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) }
 
 // wait returns when no file is missing, and reports whether one was.
 func (g *guard) wait(thorough bool) (waited bool) {
@@ -143,7 +146,7 @@ func (g *guard) wait(thorough bool) (waited bool) {
 func (g *guard) byPath(operation func() error) error {
 	g.wait(false)
 	err := operation()
-	for err != nil && g.wait(true) {
+	for err != nil && g.wait(isGone(err)) {
 		err = operation()
 	}
 	return err
@@ -156,7 +159,7 @@ func (d *Disk) add(name string) {
 	if base == "LOCK" || strings.HasPrefix(base, "OPTIONS-") {
 		return
 	}
-	info, err := os.Stat(name)
+	info, err := d.guard.stat(name)
 	if err != nil || info.IsDir() {
 		return
 	}
@@ -186,7 +189,7 @@ func (d *Disk) add(name string) {
 // be replaced, but not deleted.
 func (d *Disk) Require(name string) {
 	name = filepath.Clean(name)
-	if _, err := os.Stat(name); err == nil {
+	if _, err := d.guard.stat(name); err == nil {
 		d.guard.mu.Lock()
 		defer d.guard.mu.Unlock()
 		d.guard.dirs[filepath.Dir(name)].files[name] = new(guardedFile)
@@ -219,6 +222,13 @@ func (g *guard) find(name string) *guardedFile {
 	return nil
 }
 
+// listed is like find, but takes any form of the path, and locks mu itself.
+func (g *guard) listed(name string) *guardedFile {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.find(filepath.Clean(name))
+}
+
 // pebbleFile matches the names of Pebble's files. Other programs leave files in its directory, too, and
 // delete them again.
 var pebbleFile = regexp.MustCompile(`^(\d+\.(log|sst|blob)|MANIFEST-\d+|marker\.[a-z-]+\.\d+\.(MANIFEST-)?\d+)$`)
@@ -237,7 +247,7 @@ func (d *Disk) Lock(name string) (io.Closer, error) {
 	}
 	d.guard.mu.Lock()
 	d.guard.dirs = maps.Clone(d.guard.dirs)
-	d.guard.dirs[dir] = newGuardedDir()
+	d.guard.dirs[dir] = d.guard.newDir(dir)
 	d.guard.mu.Unlock()
 	for _, name := range names {
 		if pebbleFile.MatchString(name) {
@@ -246,8 +256,6 @@ func (d *Disk) Lock(name string) (io.Closer, error) {
 	}
 	return directoryLock{lock, d, dir}, nil
 }
-
-func newGuardedDir() *guardedDir { return &guardedDir{files: map[string]*guardedFile{}} }
 
 type directoryLock struct {
 	io.Closer
@@ -268,12 +276,10 @@ func (l directoryLock) Close() error {
 
 // Open implements [vfs.FS]. It can read a table that is missing, if it was held open.
 func (d *Disk) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
-	d.guard.mu.Lock()
-	f := d.guard.find(filepath.Clean(name))
-	d.guard.mu.Unlock()
+	f := d.guard.listed(name)
 	for {
 		opened, err := d.FS.Open(name, opts...)
-		if f == nil || !f.isMissing(name) {
+		if !d.guard.isMissing(name, f) {
 			return opened, err
 		}
 		if err == nil {

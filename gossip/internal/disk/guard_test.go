@@ -95,7 +95,7 @@ func TestFullSyncOfRangeWaitsForMissingFiles(t *testing.T) {
 		must(t, os.Rename(dir, dir+"-aside"))
 		done := make(chan error, 1)
 		go func() {
-			_, err := file{fullSyncFile{wal.(file).File}, d}.SyncTo(0)
+			_, err := file{fullSyncFile{wal.(file).File}, d, wal.(file).name}.SyncTo(0)
 			done <- err
 		}()
 		synctest.Wait()
