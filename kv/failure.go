@@ -54,8 +54,13 @@ func describe(cause error) error {
 		return fmt.Errorf("%w: %w", ErrFailed, readError(cause))
 	}
 	remedy := "free space on the disk or replace it"
-	if errors.Is(cause, syscall.EMFILE) || errors.Is(cause, syscall.ENFILE) {
+	switch {
+	case errors.Is(cause, syscall.EMFILE) || errors.Is(cause, syscall.ENFILE):
 		remedy = "raise the limit on open files (ulimit -n)"
+	case errors.Is(cause, syscall.ENOSPC):
+		remedy = "free space on the disk, or inodes if df -i shows none"
+	case errors.Is(cause, syscall.EDQUOT):
+		remedy = "raise the quota of the file system, or free space within it"
 	}
 	return fmt.Errorf("%w (%w): %s, then restart the node", ErrFailed, cause, remedy)
 }

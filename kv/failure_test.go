@@ -420,7 +420,8 @@ func rewrite(t *testing.T, s *State, from, to string, change func([]byte) []byte
 // Fault 32.
 func TestFailureNamesRemedy(t *testing.T) {
 	for cause, remedy := range map[syscall.Errno]string{
-		syscall.ENOSPC: "free space on the disk", syscall.EIO: "replace it", syscall.EMFILE: "limit on open files", syscall.ENFILE: "limit on open files",
+		syscall.ENOSPC: "free space on the disk, or inodes", syscall.EDQUOT: "raise the quota of the file system",
+		syscall.EIO: "replace it", syscall.EMFILE: "limit on open files", syscall.ENFILE: "limit on open files",
 	} {
 		err := describe(&os.PathError{Op: "open", Path: "1.sst", Err: cause})
 		if !errors.Is(err, ErrFailed) || !strings.Contains(err.Error(), remedy) {

@@ -1,9 +1,11 @@
 package logstore
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -49,8 +51,11 @@ func checkDisk(f *failure, operation, name string, err error) error {
 		return nil
 	}
 	remedy := "check the disk, then start the node again"
-	if vfs.IsNoSpaceError(err) {
-		remedy = "free some space on the disk, then start the node again"
+	switch {
+	case vfs.IsNoSpaceError(err):
+		remedy = "free some space on the disk, or some inodes if df -i shows none, then start the node again"
+	case errors.Is(err, syscall.EDQUOT):
+		remedy = "raise the quota of the file system, or free some space within it, then start the node again"
 	}
 	f.raise(fmt.Errorf("%s %q: %w (%s)", operation, name, err, remedy))
 	return err

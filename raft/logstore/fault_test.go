@@ -144,6 +144,27 @@ func TestBackgroundFailureStopsStore(t *testing.T) {
 	}
 }
 
+func TestAdviceNamesQuotaOfFileSystem(t *testing.T) {
+	fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpCreate && strings.HasSuffix(op.Path, ".sst") {
+			return syscall.EDQUOT
+		}
+		return nil
+	}))
+	fatal := make(chan string, 10)
+	s, err := Open(testDir, Options{NodeID: 1, FS: fs, Fatal: func(message string) { fatal <- message }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	mustSave(t, s, write(commands(1, 1, 3)...))
+	if _, err := s.db.AsyncFlush(); err != nil {
+		t.Fatal(err)
+	}
+	if message := <-fatal; !strings.Contains(message, "raise the quota of the file system") {
+		t.Errorf("Fatal was called with %q", message)
+	}
+}
+
 // This test lets a flush fail after Close has begun. Pebble waits for the flush, whose
 // goroutine is blocked forever.
 func TestCloseReturnsAfterFailure(t *testing.T) {
@@ -184,8 +205,9 @@ func TestCloseReturnsAfterFailure(t *testing.T) {
 
 func TestFailureExitsWithOneLine(t *testing.T) {
 	for on, want := range map[string]string{
-		"sync":     "input/output error (check the disk, then start the node again)",
-		"rotation": "no space left on device (free some space on the disk, then start the node again)",
+		"sync": "input/output error (check the disk, then start the node again)",
+		"rotation": "no space left on device (free some space on the disk, or some inodes if df -i shows none, " +
+			"then start the node again)",
 	} {
 		t.Run(on, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "log")
