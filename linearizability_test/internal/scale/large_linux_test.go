@@ -28,7 +28,7 @@ const (
 )
 
 // BenchmarkLargeStore fills a node with random keys, adds a second node while a client writes, and deletes
-// all keys. It needs disk space for two copies of the data. It fails if a write fails or a key is lost.
+// all keys. It needs disk space for two copies of the data. It fails if a write fails or a key is missing.
 func BenchmarkLargeStore(b *testing.B) {
 	b.ReportMetric(0, "ns/op") // hides it
 	nodes := testcluster.New(b, 2)
@@ -120,8 +120,7 @@ func join(b *testing.B, c *client.Client, n *node) {
 	})
 	began := time.Now()
 	n.Start()
-	waitUpTo(time.Duration(*gigabytes)*time.Minute, func() bool { return isReady(ctx, n) == nil })
-	await(b, serves, n)
+	awaitCatchUp(b, n)
 	b.ReportMetric(time.Since(began).Seconds(), "s-join")
 	b.ReportMetric(g.Stats().LongestGap.Seconds(), "s-without-write")
 }
@@ -135,8 +134,9 @@ func deleteAll(b *testing.B, nodes []*node, keys int) {
 	if output, err := del.CombinedOutput(); err != nil || !strings.Contains(string(output), fmt.Sprint(keys)) {
 		b.Fatalf("balsa del should have deleted %d keys: %v\n%s", keys, err, output)
 	}
-	await(b, serves, nodes...)
-	b.ReportMetric(time.Since(began).Seconds(), "s-delete")
+	b.ReportMetric(time.Since(began).Seconds(), "s-delete/node1")
+	awaitCatchUp(b, nodes[1])
+	b.ReportMetric(time.Since(began).Seconds(), "s-delete/node2")
 
 	largest := func() float64 {
 		_, first := filesOf(nodes[0])
@@ -144,12 +144,18 @@ func deleteAll(b *testing.B, nodes []*node, keys int) {
 		return max(first, second)
 	}
 	began = time.Now()
-	waitUpTo(inProportion(10*time.Minute), func() bool { return largest() < max(*gigabytes/10, 0.2) })
+	waitUpTo(inProportion(3*time.Minute), func() bool { return largest() < max(*gigabytes/10, 0.2) })
 	b.ReportMetric(time.Since(began).Seconds(), "s-wait-for-space")
 	b.ReportMetric(largest(), "GB-left")
 	for i, n := range nodes {
 		b.ReportMetric(cpuTime(b, n.Pid())-before[i], fmt.Sprint("s-cpu-delete/node", n.ID))
 	}
+}
+
+// awaitCatchUp waits until a node serves a linearizable read. It allows more time than await, for each gigabyte.
+func awaitCatchUp(b *testing.B, n *node) {
+	waitUpTo(time.Duration(*gigabytes)*2*time.Minute, func() bool { return serves(b.Context(), n) == nil })
+	await(b, serves, n)
 }
 
 // waitUpTo waits until a condition holds, or the time is up.
