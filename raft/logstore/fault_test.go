@@ -151,17 +151,9 @@ func TestAdviceNamesQuotaOfFileSystem(t *testing.T) {
 		}
 		return nil
 	}))
-	fatal := make(chan string, 10)
-	s, err := Open(testDir, Options{NodeID: 1, FS: fs, Fatal: func(message string) { fatal <- message }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	mustSave(t, s, write(commands(1, 1, 3)...))
-	if _, err := s.db.AsyncFlush(); err != nil {
-		t.Fatal(err)
-	}
-	if message := <-fatal; !strings.Contains(message, "raise the quota of the file system") {
-		t.Errorf("Fatal was called with %q", message)
+	_, err := Open(testDir, Options{NodeID: 1, FS: fs, Fatal: func(string) {}})
+	if !errors.Is(err, syscall.EDQUOT) || !strings.Contains(err.Error(), "raise the quota of the file system") {
+		t.Errorf("Open returned %v", err)
 	}
 }
 
