@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"balsa/linearizability_test/level"
 )
@@ -56,6 +57,26 @@ func startSolved(t *testing.T, rule string) folder {
 	return f
 }
 
+// writeBaseOfRelease gives a folder the baseFile that a release wrote, if it wrote one.
+func writeBaseOfRelease(t *testing.T, f folder, commit string, solution []byte) {
+	t.Helper()
+	if slices.Contains([]string{"ce76c38", "fe347baa", "e68a2cf2"}, commit) { // see releasedBases
+		return
+	}
+	release := t.TempDir()
+	if err := os.CopyFS(release, fstest.MapFS{f.Mutant.File: {Data: solution}}); err != nil {
+		t.Fatal(err)
+	}
+	base, err := f.brokenSource(release, f.Mutant)
+	if err != nil { // today's mutant does not fit, so the solution must pass without the help of its base
+		base, err = f.brokenSource(root, f.Mutant)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	writeFile(t, f.path(baseFile), string(base))
+}
+
 // Package compat does the same for one exercise, with the programs of the releases.
 func TestSolutionsOfReleasesAreCarriedOver(t *testing.T) {
 	level.CI(t)
@@ -70,6 +91,7 @@ func TestSolutionsOfReleasesAreCarriedOver(t *testing.T) {
 				t.Skipf("needs the releases: Git does not find commit %s (%v)", commit, err)
 			}
 			writeFile(t, f.path(f.Mutant.File), string(windowsText(solution)))
+			writeBaseOfRelease(t, f, commit, solution)
 			if u, err := f.findUpdate(); err != nil {
 				t.Fatal(err)
 			} else if u != nil {
