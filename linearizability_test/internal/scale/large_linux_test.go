@@ -28,7 +28,7 @@ const (
 )
 
 // BenchmarkLargeStore fills a node with random keys, adds a second node while a client writes, and deletes
-// all keys. It needs disk space for two copies of the data. It fails if a write fails or a key is missing.
+// all keys. It needs free disk space of three times their size. It fails if a write fails or a key is missing.
 func BenchmarkLargeStore(b *testing.B) {
 	b.ReportMetric(0, "ns/op") // hides it
 	nodes := testcluster.New(b, 2)
