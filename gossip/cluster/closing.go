@@ -20,8 +20,13 @@ func (s *Server) BeginClose() {
 	})
 }
 
-// mayConnect reports whether this server may open a connection to a peer.
+// mayConnect reports whether this server may open a connection to a peer. While it closes, its running requests
+// need the leader. But if the connection to the leader has broken, a new node may have taken that address.
 func (s *Server) mayConnect(id raft.NodeID) bool {
+	if !s.closing.Load() {
+		return true
+	}
+	_, lost := s.lostWhileClosing.Load(id)
 	m := s.member.Load()
-	return !s.closing.Load() || m != nil && m.node.Leader() == id
+	return !lost && m != nil && m.node.Leader() == id
 }

@@ -211,6 +211,9 @@ func (s *Server) receiving(peer raft.NodeID) {
 // connectionLost tells the Raft node that the connection to a peer broke: its process may
 // have ended.
 func (s *Server) connectionLost(peer raft.NodeID) {
+	if s.closing.Load() {
+		s.lostWhileClosing.Store(peer, true)
+	}
 	if m := s.member.Load(); m != nil {
 		m.node.ConnectionLost(peer)
 	}

@@ -1,10 +1,12 @@
 package e2e
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"io"
 	"net"
+	"net/http"
 	"slices"
 	"strings"
 	"syscall"
@@ -97,6 +99,20 @@ func TestAdviceToStartOverWorks(t *testing.T) {
 	put(t, clientOf(t, nodes...), "key", "another value")
 }
 
+// beginWrite sends a write without its body of one byte. The node waits for that, even while it stops.
+func (n *node) beginWrite(t *testing.T) net.Conn {
+	t.Helper()
+	write, err := net.Dial("tcp", n.api)
+	noErrors(t, err)
+	t.Cleanup(func() { write.Close() })
+	_, err = io.WriteString(write, "PUT /api/kv/last HTTP/1.1\r\nHost: localhost\r\n"+
+		"Content-Length: 1\r\nExpect: 100-continue\r\n\r\n")
+	noErrors(t, err)
+	_, err = io.ReadFull(write, make([]byte, len("HTTP/1.1 100 Continue\r\n\r\n"))) // so the request runs
+	noErrors(t, err)
+	return write
+}
+
 // resetAtOnce stops, empties and starts each node without waiting for the others, as a tool for many machines does.
 // A write keeps the leader running after the others have stopped.
 func resetAtOnce(t *testing.T, nodes []*node) {
@@ -110,15 +126,7 @@ func resetAtOnce(t *testing.T, nodes []*node) {
 		leader = nodes[status.LeaderID-1]
 		return nil
 	})
-	// The server asks for the body once the request runs, and waits for it during its shutdown.
-	write, err := net.Dial("tcp", leader.api)
-	noErrors(t, err)
-	defer write.Close()
-	_, err = io.WriteString(write, "PUT /api/kv/last HTTP/1.1\r\nHost: localhost\r\n"+
-		"Content-Length: 1\r\nExpect: 100-continue\r\n\r\n")
-	noErrors(t, err)
-	_, err = write.Read(make([]byte, 1))
-	noErrors(t, err)
+	leader.beginWrite(t)
 
 	others := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == leader })
 	for _, n := range others {
@@ -156,4 +164,49 @@ func TestResetDoesNotStopNewFounder(t *testing.T) {
 	})
 	resetAtOnce(t, nodes)
 	nodes[0].waitForVoters(t, 3)
+}
+
+// stoppingLearner returns a single founder, and its learner that is stopping. finish sends the rest of a
+// write that the learner has not forwarded yet, and returns the status of the response.
+func stoppingLearner(t *testing.T) (founder *node, finish func() int) {
+	t.Helper()
+	founder = startNode(t, 1, t.TempDir(), "--max-voters", "1")
+	// A learner trusts a dead leader for an election timeout.
+	learner := startNode(t, 2, t.TempDir(), "--seed-gossip-addrs", founder.gossip,
+		"--election-timeout", "1m", "--stabilization-time", "2m", "--shutdown-timeout", "1m")
+	learner.ready(t)
+	write := learner.beginWrite(t)
+	learner.signal(syscall.SIGTERM)
+	learner.waitForMessage(t, "stopping")
+	return founder, func() int {
+		_, err := io.WriteString(write, "x")
+		noErrors(t, err)
+		response, err := http.ReadResponse(bufio.NewReader(write), nil)
+		noErrors(t, err)
+		noErrors(t, response.Body.Close())
+		return response.StatusCode
+	}
+}
+
+func TestStoppingLearnerDoesNotCallNewFounder(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	founder, finishWrite := stoppingLearner(t)
+	founder.kill()
+	founder.dir = t.TempDir()
+	founder.restart(t)
+	if status := finishWrite(); status != http.StatusServiceUnavailable {
+		t.Errorf("the write has status %d", status)
+	}
+	put(t, clientOf(t, founder), "key", "value")
+}
+
+func TestStoppingLearnerStillReachesItsLeader(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	founder, finishWrite := stoppingLearner(t)
+	if status := finishWrite(); status != http.StatusOK {
+		t.Fatalf("the write has status %d", status)
+	}
+	wantValue(t, clientOf(t, founder), "last", "x")
 }
