@@ -95,7 +95,6 @@ func TestSingleFounderIgnoresNodesWithOtherSettings(t *testing.T) {
 	})
 }
 
-// A store stops in this situation. A replica cannot know whether its initial state matters.
 func TestReplicasThatFoundTogetherIgnoreCalls(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		founders := ids(1, 2, 3)

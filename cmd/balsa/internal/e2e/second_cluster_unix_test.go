@@ -3,10 +3,8 @@
 package e2e
 
 import (
-	"context"
-	"fmt"
-	"slices"
-	"strings"
+	"os"
+	"path/filepath"
 	"syscall"
 	"testing"
 
@@ -14,7 +12,8 @@ import (
 )
 
 // The founders list only each other as seeds, and start faster than the survivors look for them in gossip.
-func TestFoundersStopWhenTheirOldClusterCalls(t *testing.T) {
+// It is the same when a demo starts again, and a node that was added to the last one still runs.
+func TestJointFoundersOnlyLogCallsOfAnotherCluster(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	founders, _ := startFounders(t, 3)
@@ -41,19 +40,17 @@ func TestFoundersStopWhenTheirOldClusterCalls(t *testing.T) {
 		n.signal(syscall.SIGCONT)
 	}
 
-	// The last one may lack a majority to confirm that the cluster is empty, but then it serves nothing either.
-	var stopped []*node
-	eventually(t, "a majority of the founders stops", func(context.Context) error {
-		stopped = slices.DeleteFunc(slices.Clone(founders), func(n *node) bool {
-			return !strings.Contains(n.out.String(), "probably in the wrong cluster")
-		})
-		if len(stopped) < 2 {
-			return fmt.Errorf("%d have stopped", len(stopped))
-		}
-		return nil
-	})
-	for _, n := range stopped {
-		n.exitCode()
-		n.refusal(t, "Start it with its old --data-dir")
+	for _, n := range founders {
+		n.waitForMessage(t, "has created its cluster by mistake")
 	}
+	for _, n := range founders {
+		put(t, clientOf(t, n), "key", "another value")
+	}
+
+	// In ff462dbd, joint founders have stopped and written this file.
+	n := founders[0]
+	status, err := n.status(t.Context())
+	n.kill()
+	noErrors(t, err, os.WriteFile(filepath.Join(n.dir, "wrong-cluster-"+status.ClusterID), nil, 0o600))
+	n.refusal(t, "Start it with its old --data-dir")
 }

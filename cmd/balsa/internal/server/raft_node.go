@@ -77,9 +77,7 @@ func (s *server) startMember() error {
 		autopilot: pilot, tasks: newBackground(s.background.ctx),
 	}
 	s.member.Store(m)
-	if s.startedEmpty && len(log.Configuration.Members) > 0 { // it is a founder: a node that joins has no entries yet
-		m.tasks.run(func(ctx context.Context) { s.stopIfWrongCluster(ctx, m) })
-	}
+	m.tasks.run(func(ctx context.Context) { s.stopIfWrongCluster(ctx, m) })
 	m.tasks.run(func(ctx context.Context) { s.freeSpace(ctx, state) })
 	m.tasks.run(func(ctx context.Context) { s.watchKeys(ctx, store) })
 	m.tasks.run(func(ctx context.Context) { s.raiseVersion(ctx, m) })

@@ -8,46 +8,29 @@ import (
 	"path/filepath"
 
 	"balsa/gossip"
-	"balsa/raft/node"
 	"balsa/raft/platform"
-	"balsa/rpc"
 )
 
-func (s *server) calledByOtherCluster(caller rpc.Identity) {
-	select {
-	case s.otherCluster <- caller:
-	default:
-	}
-}
-
-// stopIfWrongCluster stops a founder if it has probably created its cluster by mistake. Otherwise the node would
-// tell clients that their keys do not exist, and accept writes that the real cluster never sees. Refusing clients
-// is not enough, because other nodes would join the new cluster and serve those clients.
+// stopIfWrongCluster stops a single founder if it has probably created its cluster by mistake. Otherwise the node
+// would tell clients that their keys do not exist, and accept writes that the real cluster never sees. Refusing
+// clients is not enough, because other nodes would join the new cluster and serve those clients.
+//
+// Joint founders only log the call. They get one from any node that is left over from an earlier cluster at their
+// addresses, which is far more common than losing all of their disks.
 func (s *server) stopIfWrongCluster(ctx context.Context, m *member) {
-	var caller rpc.Identity
 	select {
-	case caller = <-s.otherCluster:
+	case <-s.otherClusterCalled:
 	case <-ctx.Done():
 		return
 	}
-	if !m.isClusterUnused(ctx) { // any process can make such a call, so it must not stop a cluster that has data
+	caller, called := s.cluster.CalledByOtherCluster()
+	if !called || m.state.HasChanged() {
 		return
 	}
 	// Stop Raft now, because Run would first let pending requests finish in the wrong cluster.
 	_ = m.node.Stop() // server.watch reports any error
 	s.fail(errors.Join(s.wrongClusterError(fmt.Sprintf("node %d", caller.Node)),
 		os.WriteFile(s.wrongClusterFile(), nil, 0o600), platform.SyncDirectory(s.cfg.DataDir)))
-}
-
-// isClusterUnused reports whether no key was ever written. It waits for a linearizable read, because the other
-// members may have data that this founder has not received. It returns false if ctx ends first.
-func (m *member) isClusterUnused(ctx context.Context) bool {
-	var err error
-	node.Retry(ctx, func() bool {
-		_, err = m.node.ReadIndex(ctx)
-		return err != nil && !m.state.HasChanged()
-	})
-	return err == nil && !m.state.HasChanged()
 }
 
 // wrongClusterFile returns the path of the file that keeps the node stopped. Without the file, a node that
