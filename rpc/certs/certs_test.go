@@ -312,7 +312,7 @@ func TestExpiryIsThatOfTheWholeChain(t *testing.T) {
 		}
 		return chain
 	}
-	if got := expiry([][]*x509.Certificate{chain(9, 3), chain(9, 5), chain(9, 4)}); !got.Equal(day(5)) {
+	if got := expiry(longestValid([][]*x509.Certificate{chain(9, 3), chain(9, 5), chain(9, 4)})); !got.Equal(day(5)) {
 		t.Errorf("the certificates expire on %v", got)
 	}
 }

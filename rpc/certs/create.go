@@ -128,9 +128,9 @@ func createOwner(dir, name string, k kind, template *x509.Certificate) (string, 
 	if err := checkMissing(base + ".crt"); err != nil {
 		return "", err
 	}
-	ca, err := tls.LoadX509KeyPair(filepath.Join(dir, caFile), filepath.Join(dir, caKeyFile))
+	ca, err := readCA(dir)
 	if err != nil {
-		return "", fmt.Errorf("cannot read the CA: %w; create it with balsa cert ca", err)
+		return "", err
 	}
 	if err := os.MkdirAll(subdir, 0o700); err != nil {
 		return "", err
@@ -155,6 +155,22 @@ func createOwner(dir, name string, k kind, template *x509.Certificate) (string, 
 	return subdir, writeCertificate(base+".crt", template, ca.Leaf, key.Public(), ca.PrivateKey)
 }
 
+// readCA reads the certificate and the key of a CA that can still sign.
+func readCA(dir string) (tls.Certificate, error) {
+	path := filepath.Join(dir, caFile)
+	ca, err := readKeyPair(path, filepath.Join(dir, caKeyFile))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return ca, fmt.Errorf("cannot read the CA: %w; create it with balsa cert ca", err)
+	case err != nil:
+		return ca, fmt.Errorf("cannot read the CA: %w", err)
+	case time.Now().After(ca.Leaf.NotAfter):
+		return ca, fmt.Errorf("the CA in %s expired on %s: to renew it, delete this file and run balsa cert ca, "+
+			"which keeps the key; then give the new file to all nodes and clients", path, inUTC(ca.Leaf.NotAfter))
+	}
+	return ca, nil
+}
+
 func checkMissing(certificate string) error {
 	if _, err := os.Stat(certificate); !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s already exists: to renew it, delete this file and repeat the command; the key stays the same", certificate)
@@ -164,7 +180,7 @@ func checkMissing(certificate string) error {
 
 // loadOrCreateKey reads a private key, or creates it if the file does not exist.
 func loadOrCreateKey(path string) (crypto.Signer, error) {
-	text, err := os.ReadFile(path)
+	text, err := readKey(path)
 	if err == nil {
 		if block, _ := pem.Decode(text); block != nil {
 			parsed, _ := x509.ParsePKCS8PrivateKey(block.Bytes)

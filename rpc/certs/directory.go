@@ -1,16 +1,15 @@
 package certs
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -35,9 +34,9 @@ type Directory struct {
 
 // certificates is the content of a directory.
 type certificates struct {
-	roots   *x509.CertPool
-	own     *tls.Certificate // nil for a client that has none
-	expires time.Time        // zero without own
+	roots *x509.CertPool
+	own   *tls.Certificate    // nil for a client that has none
+	chain []*x509.Certificate // from own to a trusted CA; nil without own
 
 	peer, server, client *tls.Config
 }
@@ -104,7 +103,7 @@ func (f Files) open(k kind) (*Directory, error) {
 // already expired or belongs to another node, the old certificates stay in use.
 func (d *Directory) Reload() error {
 	old := d.current.Load()
-	cas, err := os.ReadFile(d.files.CA)
+	cas, err := readPEM(d.files.CA)
 	if err != nil {
 		return d.explainRead(err, "balsa cert")
 	}
@@ -135,24 +134,13 @@ func (d *Directory) Reload() error {
 	return nil
 }
 
-// isCutOff reports whether the last PEM block is incomplete. crypto/x509 would skip it.
-func isCutOff(text []byte) bool {
-	for {
-		block, rest := pem.Decode(text)
-		if block == nil {
-			return bytes.Contains(text, []byte("-----BEGIN"))
-		}
-		text = rest
-	}
-}
-
 // explainRead adds the next step to the error of a file that a command creates.
 func (d *Directory) explainRead(err error, command string) error {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("%w: let the user or the group of this process read it%s", err,
 			inPod("; in a pod, set fsGroup, or csi.cert-manager.io/fs-group for that driver"))
-	case d.files.Dir == "":
+	case d.files.Dir == "" || !errors.As(err, new(*fs.PathError)):
 		return err
 	}
 	return fmt.Errorf("%w: %s creates a directory with this file", err, command)
@@ -162,14 +150,12 @@ func (d *Directory) explainRead(err error, command string) error {
 // the certificate: here the operator sees them first.
 func (d *Directory) loadOwn(c *certificates) error {
 	k, cert, key := d.kind, d.files.Cert, d.files.Key
-	own, err := tls.LoadX509KeyPair(cert, key)
+	own, err := readKeyPair(cert, key)
 	switch {
 	case d.optional && isMissing(cert) && isMissing(key):
 		return nil
-	case errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission):
-		return d.explainRead(err, "balsa cert "+string(k))
 	case err != nil:
-		return fmt.Errorf("cannot use %s with %s: %w", cert, key, err)
+		return d.explainRead(err, "balsa cert "+string(k))
 	}
 	if err := CheckPrivate(key); err != nil {
 		return err
@@ -193,7 +179,7 @@ func (d *Directory) loadOwn(c *certificates) error {
 		if err != nil {
 			return fmt.Errorf("%s: %s", cert, Explain(err))
 		}
-		c.expires = expiry(chains)
+		c.chain = longestValid(chains)
 	}
 	c.own = &own
 	return nil
@@ -214,21 +200,19 @@ func intermediates(encoded [][]byte) *x509.CertPool {
 	return pool
 }
 
-// expiry returns when the last of the chains becomes invalid. A chain is valid as long as all of
-// its certificates, including that of the CA.
-func expiry(chains [][]*x509.Certificate) (last time.Time) {
-	for _, chain := range chains {
-		first := chain[0].NotAfter
-		for _, certificate := range chain[1:] {
-			if certificate.NotAfter.Before(first) {
-				first = certificate.NotAfter
-			}
-		}
-		if first.After(last) {
-			last = first
+// longestValid returns the chain that expires last. There are several while a CA is being renewed.
+func longestValid(chains [][]*x509.Certificate) []*x509.Certificate {
+	return slices.MaxFunc(chains, func(a, b []*x509.Certificate) int { return expiry(a).Compare(expiry(b)) })
+}
+
+// expiry returns when the first certificate of a chain expires, or zero for an empty chain.
+func expiry(chain []*x509.Certificate) (first time.Time) {
+	for i, certificate := range chain {
+		if i == 0 || certificate.NotAfter.Before(first) {
+			first = certificate.NotAfter
 		}
 	}
-	return last
+	return first
 }
 
 // NodeID returns the ID of the node whose certificate [OpenNode] has read.
@@ -238,7 +222,11 @@ func (d *Directory) NodeID() uint64 {
 }
 
 // Expires returns when the current certificate of this node, or that of its CA, expires.
-func (d *Directory) Expires() time.Time { return d.current.Load().expires }
+func (d *Directory) Expires() time.Time { return expiry(d.Chain()) }
+
+// Chain returns the current certificate of this node or client, followed by its intermediate CAs and
+// the trusted CA. It returns nil for a client without a certificate. The caller must not change the chain.
+func (d *Directory) Chain() []*x509.Certificate { return d.current.Load().chain }
 
 // Peer returns the current configuration for both ends of connections between nodes. Each end
 // verifies that the other has a certificate of this cluster that names a node. The caller must

@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -20,6 +21,10 @@ func Explain(err error) string {
 		return explainInvalid(invalid)
 	}
 	if unknown, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
+		if isWeaklySigned(unknown.Cert) {
+			return fmt.Sprintf("%s is signed with %v, which is insecure: have its CA sign it with SHA-256",
+				describe(unknown.Cert), unknown.Cert.SignatureAlgorithm)
+		}
 		return fmt.Sprintf("%s comes from another CA: create it with the CA of this cluster, or add its CA to ca.crt", describe(unknown.Cert))
 	}
 	if host, ok := errors.AsType[x509.HostnameError](err); ok {
@@ -43,16 +48,30 @@ const (
 	oldTLS     = "the other side does not support TLS 1.3: update it"
 )
 
+// isWeaklySigned reports whether crypto/x509 rejects the signature that links a certificate to its CA. It
+// reports that as an unknown CA. The signature of a root does not matter.
+func isWeaklySigned(c *x509.Certificate) bool {
+	weak := []x509.SignatureAlgorithm{x509.MD5WithRSA, x509.SHA1WithRSA, x509.ECDSAWithSHA1}
+	return slices.Contains(weak, c.SignatureAlgorithm) && !bytes.Equal(c.RawIssuer, c.RawSubject)
+}
+
 func explainInvalid(invalid x509.CertificateInvalidError) string {
 	certificate, now := invalid.Cert, time.Now()
 	switch {
 	case invalid.Reason == x509.IncompatibleUsage:
 		return describe(certificate) + " does not allow this use: create one with balsa cert node for a node, and with balsa cert client for a client"
+	case invalid.Reason == x509.CANotAuthorizedForThisName:
+		return fmt.Sprintf("the name constraints of a CA reject a certificate (%.200q): "+
+			"use a CA without name constraints, because they also reject URIs such as balsa:node:1", invalid.Detail)
 	case invalid.Reason != x509.Expired:
 		return fmt.Sprintf("%s is invalid: %v; create a new one with balsa cert", describe(certificate), invalid)
 	case now.Before(certificate.NotBefore):
 		return fmt.Sprintf("%s is not valid until %s, and this machine's clock shows %s: correct the clock here, or where the certificate was created",
 			describe(certificate), inUTC(certificate.NotBefore), inUTC(now))
+	case certificate.IsCA:
+		return fmt.Sprintf("%s expired on %s, and it belongs to a CA: renew that certificate on all nodes and clients, "+
+			"or correct the clock of this machine, which shows %s",
+			describe(certificate), inUTC(certificate.NotAfter), inUTC(now))
 	}
 	return fmt.Sprintf("%s expired on %s: create a new one with balsa cert, or correct the clock of this machine, which shows %s",
 		describe(certificate), inUTC(certificate.NotAfter), inUTC(now))

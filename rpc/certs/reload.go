@@ -7,7 +7,7 @@ import (
 	"os"
 )
 
-// A Reloader calls a function when files have changed. It compares their contents: a time of
+// A Reloader calls a function when files have changed. It compares their contents and modes: a time of
 // modification misses a second change in the same moment, and a notification misses a symbolic link
 // that is swapped further up in the path, as Kubernetes does. It is not safe for concurrent use.
 type Reloader struct {
@@ -57,6 +57,7 @@ func digest(paths []string) [sha256.Size]byte {
 	for _, path := range paths {
 		var size int64
 		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() { // a pipe would block
+			fmt.Fprint(hash, info.Mode()) // Load may reject a secret that others can read
 			if file, err := os.Open(path); err == nil {
 				size, _ = io.CopyBuffer(hash, io.LimitReader(file, maxCompared), make([]byte, 1024))
 				file.Close()
