@@ -196,7 +196,8 @@ spec:
                 balsa-api,balsa-api.${POD_NAMESPACE},balsa-api.${POD_NAMESPACE}.svc,balsa-api.${POD_NAMESPACE}.svc.cluster.local"
               csi.cert-manager.io/ip-sans: 127.0.0.1,::1
               csi.cert-manager.io/key-usages: digital signature,server auth,client auth
-              csi.cert-manager.io/renew-before: 1080h # 45 of 90 days: a node warns when 30 are left
+              csi.cert-manager.io/key-algorithm: ECDSA # the default, RSA, makes each new connection slower
+              csi.cert-manager.io/renew-before: 1080h # 45 of 90 days, long before a node warns
               csi.cert-manager.io/fs-group: "65532"
   volumeClaimTemplates:
     - metadata:
@@ -269,4 +270,5 @@ spec:
                   csi.cert-manager.io/common-name: backup
                   csi.cert-manager.io/uri-sans: balsa:client:backup
                   csi.cert-manager.io/key-usages: digital signature,client auth
+                  csi.cert-manager.io/key-algorithm: ECDSA
                   csi.cert-manager.io/fs-group: "65532"

@@ -107,7 +107,7 @@ func TestSelectorsMatchOnlyNodes(t *testing.T) {
 
 func TestDriverAcceptsVolumes(t *testing.T) {
 	known := []string{csi.IssuerNameKey, csi.CommonNameKey, csi.URISANsKey, csi.DNSNamesKey, csi.IPSANsKey, csi.KeyUsagesKey,
-		csi.RenewBeforeKey, csi.FSGroupKey}
+		csi.KeyAlgorithmKey, csi.RenewBeforeKey, csi.FSGroupKey}
 	job := all[*batch.CronJob](t)[0].Spec.JobTemplate.Spec.Template
 	for _, volume := range slices.Concat(all[*apps.StatefulSet](t)[0].Spec.Template.Spec.Volumes, job.Spec.Volumes) {
 		if volume.CSI == nil {

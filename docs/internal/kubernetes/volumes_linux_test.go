@@ -65,7 +65,12 @@ func (ca *authority) issue(t *testing.T, attributes map[string]string, pod strin
 	for _, usage := range list(csi.KeyUsagesKey) {
 		usages = append(usages, certmanager.KeyUsage(usage))
 	}
-	key, err := pki.GenerateRSAPrivateKey(2048)
+	size, err := strconv.Atoi(attributes[csi.KeySizeKey])
+	check(t, err)
+	algorithm := certmanager.PrivateKeyAlgorithm(attributes[csi.KeyAlgorithmKey])
+	key, err := pki.GeneratePrivateKeyForCertificate(&certmanager.Certificate{Spec: certmanager.CertificateSpec{
+		PrivateKey: &certmanager.CertificatePrivateKey{Algorithm: algorithm, Size: size},
+	}})
 	check(t, err)
 	template.KeyUsage, template.ExtKeyUsage, err = pki.KeyUsagesForCertificateOrCertificateRequest(usages, false)
 	check(t, err)
