@@ -28,7 +28,7 @@ func Parse(text string) (time.Duration, error) {
 		return d, nil
 	}
 	if number.MatchString(text) {
-		return 0, fmt.Errorf("the unit is missing: for seconds, write %ss", text)
+		return 0, fmt.Errorf("the unit is missing: write %sms for milliseconds, or %[1]ss for seconds", text)
 	}
 	parts := withDays.FindStringSubmatch(text)
 	if parts == nil {

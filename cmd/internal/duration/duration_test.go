@@ -21,7 +21,8 @@ func TestFlagsReadWhatPeopleType(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"30": "write 30s", "": "such as", "d": "such as", "1d5": "such as", "1d-1h": "such as", "1w": "such as",
+		"30": "30s for seconds", "1000": "write 1000ms",
+		"": "such as", "d": "such as", "1d5": "such as", "1d-1h": "such as", "1w": "such as",
 		"200000d": "290 years", "106751d24h": "290 years",
 	} {
 		if err := flags.Set("wait", text); err == nil || !strings.Contains(err.Error(), want) {

@@ -38,6 +38,9 @@ func FindChoice(args []string, name string) string {
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	flags.ParseErrorsAllowlist.UnknownFlags = true
 	flags.Usage = func() {}
+	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		return pflag.NormalizedName(strings.ReplaceAll(name, "_", "-"))
+	})
 	word := flags.String(name, "", "")
 	_ = flags.Parse(args)
 	return strings.ToLower(strings.TrimSpace(*word))

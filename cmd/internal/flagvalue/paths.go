@@ -45,12 +45,33 @@ func expandPath(path string) (string, error) {
 	if unexpanded.MatchString(rest) {
 		return "", errors.New("variables and ~user are not replaced here: write the whole path")
 	}
-	if !inHome {
-		return path, nil
+	if inHome {
+		home, err := os.UserHomeDir()
+		if err != nil {
+			return "", fmt.Errorf("%w: write the whole path in place of ~", err)
+		}
+		path = filepath.Join(home, rest)
 	}
-	home, err := os.UserHomeDir()
-	if err != nil {
-		return "", fmt.Errorf("%w: write the whole path in place of ~", err)
+	if found := leftover.FindString(missingPart(path)); found != "" {
+		return "", fmt.Errorf("the path contains %#q, probably from a file of settings: "+
+			"remove that, or create the path first if it really has this name", found)
 	}
-	return filepath.Join(home, rest), nil
+	return path, nil
+}
+
+// leftover matches what a shell would have removed from a line such as DIR="/data" # comment, but Docker's
+// --env-file and similar readers keep: quotes, spaces at either end, a comment, a semicolon, a carriage return.
+var leftover = regexp.MustCompile(`^["'“”‘’=\pZ]|["'“”‘’;\pZ]$| #(\D|$)|\p{Cc}|\x{feff}`)
+
+// missingPart returns the end of a path that does not exist yet. The directories before it can have any name.
+func missingPart(path string) string {
+	for end := len(path); end > 0; end-- {
+		if end < len(path) && !os.IsPathSeparator(path[end-1]) {
+			continue
+		}
+		if _, err := os.Lstat(path[:end]); err == nil {
+			return path[end:]
+		}
+	}
+	return path
 }

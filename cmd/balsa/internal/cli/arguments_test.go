@@ -26,8 +26,8 @@ func TestFlagsMayPrecedeCommand(t *testing.T) {
 func TestTypedFormsGetAdvice(t *testing.T) {
 	for typed, want := range map[string]string{
 		"put n -5":                              "balsa put -- n -5",
-		"put k v --ttl 30":                      "write 30s",
-		"status --wait 30":                      "write 30s",
+		"put k v --ttl 30":                      "30s for seconds",
+		"status --wait 30":                      "30s for seconds",
 		"get k --token-file f":                  "--client-token-file",
 		"get k --token a\x1bb":                  "control character",
 		"get k --token a --client-token-file f": "cannot be used together",
