@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"strings"
 
@@ -100,10 +101,10 @@ func (e *usageError) Error() string {
 func (e *usageError) Unwrap() []error { return []error{errUsage, e.err} }
 
 // printError prints the error of a command.
-func printError(w io.Writer, err error, format outputFormat) {
+func printError(w io.Writer, err error, format outputFormat, logFormat string) {
 	text := oneLine(err.Error())
 	if format != outputJSON {
-		fmt.Fprintln(w, "balsa: "+text)
+		printMessage(w, logFormat, slog.LevelError, text)
 		return
 	}
 	failure := struct {

@@ -2,13 +2,16 @@ package cli
 
 import (
 	"bytes"
-	"errors"
+	"cmp"
+	"context"
 	"io"
 	"log/slog"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/lmittmann/tint"
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
@@ -57,9 +60,11 @@ const (
 	logJSON = "json"
 )
 
+const logFormatFlag = "log-format"
+
 func (s *logSettings) addFlags(flags *pflag.FlagSet) {
 	flagvalue.AddChoice(flags, &s.level, "log-level", "minimum level of messages to log", "info", "debug", "warn", "error")
-	flagvalue.AddChoice(flags, &s.format, "log-format", "format of the log, which goes to stderr", logText, logJSON)
+	flagvalue.AddChoice(flags, &s.format, logFormatFlag, "format of the log, which goes to stderr", logText, logJSON)
 	colorFlag(flags, &s.color, "log-color", "the log, and print only the time of day")
 }
 
@@ -95,6 +100,8 @@ type nodeLog struct {
 	level *slog.LevelVar
 	lines *logqueue.Queue
 	out   io.Writer
+	// format is the value of --log-format.
+	format string
 }
 
 // open returns a log that writes to out. Close its lines at the end.
@@ -106,12 +113,36 @@ func (s *logSettings) open(out io.Writer) *nodeLog {
 		slog.New(s.handler(&notice, slog.LevelWarn, color)).Warn("log lines are missing here, because nothing read the log or not fast enough", "lines", dropped)
 		return notice.Bytes()
 	})
-	return &nodeLog{slog.New(newRepeatLimiter(s.handler(lines, level, color))), level, lines, out}
+	return &nodeLog{slog.New(newRepeatLimiter(s.handler(lines, level, color))), level, lines, out, s.format}
 }
 
 // fatal ends the process. The message is the last line of the log.
 func (l *nodeLog) fatal(message string) {
 	l.lines.Close()
-	printError(logqueue.LastWords{Out: l.out}, errors.New(message), outputText)
+	printMessage(logqueue.LastWords{Out: l.out}, l.format, slog.LevelError, message)
 	os.Exit(exitError)
+}
+
+// printMessage prints a message that bypasses the log, such as the reason for an exit. It goes to the same
+// stream, so it is a line of JSON if the log's lines are.
+func printMessage(w io.Writer, logFormat string, level slog.Level, message string) {
+	if logFormat != logJSON {
+		notice(w, "%s", message)
+		return
+	}
+	slog.New(slog.NewJSONHandler(w, nil)).Log(context.Background(), level, oneLine(message))
+}
+
+// logFormatOf returns the --log-format of a command, or "" if it has no log. It also looks at the arguments and
+// the environment, because an invalid setting may have kept the command from reading them.
+func logFormatOf(cmd *cobra.Command, args []string) string {
+	f := cmd.Flags().Lookup(logFormatFlag)
+	if f == nil {
+		return ""
+	}
+	variable := strings.ToLower(strings.TrimSpace(os.Getenv(f.Annotations[variableAnnotation][0])))
+	if f.Changed {
+		variable = ""
+	}
+	return cmp.Or(flagvalue.FindChoice(args, logFormatFlag), variable, f.Value.String())
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -78,7 +79,7 @@ func (n *offlineNode) config(cmd *cobra.Command) (server.OfflineConfig, error) {
 		MinRevision: raft.Index(n.minRevision),
 		Logger:      n.log.logger(cmd.ErrOrStderr()),
 		Fatal: func(message string) {
-			notice(cmd.ErrOrStderr(), "%s", message)
+			printMessage(cmd.ErrOrStderr(), n.log.format, slog.LevelError, message)
 			os.Exit(exitError)
 		},
 	}, nil

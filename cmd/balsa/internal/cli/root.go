@@ -77,7 +77,7 @@ func Run(args []string, in io.Reader, out, errs io.Writer) int {
 	}
 	err = nameVariables(cmd, err)
 	if _, reported := errors.AsType[supervise.ExitCode](err); err != nil && !reported {
-		printError(errs, err, errorFormat(args))
+		printError(errs, err, errorFormat(args), logFormatOf(cmd, args))
 	}
 	return exitCode(err)
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
 	"os"
 	"reflect"
@@ -56,10 +57,7 @@ func fromEnvironment(cmd *cobra.Command, scope string) {
 		flags = append(flags, f)
 	})
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
-		if unknown := unknownVariables(cmd.Root()); len(unknown) > 0 {
-			notice(cmd.ErrOrStderr(), "no command uses %s (see %s --help for the variables of this command)",
-				strings.Join(unknown, ", "), cmd.CommandPath())
-		}
+		defer warnOfUnknownVariables(cmd) // once the format of the log is known
 		given := map[*pflag.Flag]bool{}
 		cmd.Flags().Visit(func(f *pflag.Flag) { given[f] = true })
 		former.merge(cmd.Flags(), given)
@@ -100,6 +98,14 @@ func nameVariables(cmd *cobra.Command, err error) error {
 		}
 	})
 	return err
+}
+
+func warnOfUnknownVariables(cmd *cobra.Command) {
+	if unknown := unknownVariables(cmd.Root()); len(unknown) > 0 {
+		message := fmt.Sprintf("no command uses %s (see %s --help for the variables of this command)",
+			strings.Join(unknown, ", "), cmd.CommandPath())
+		printMessage(cmd.ErrOrStderr(), logFormatOf(cmd, nil), slog.LevelWarn, message)
+	}
 }
 
 // unknownVariables returns the variables that look like settings, but that no command uses.
@@ -167,6 +173,9 @@ func readFile(flags *pflag.FlagSet, path string, file io.Reader, given map[*pfla
 				path, syntax.Position.Line, syntax.Message)
 		}
 		return fmt.Errorf("--config: %w", err)
+	}
+	if f := flags.Lookup(logFormatFlag); f != nil && !given[f] {
+		_ = setFromFile(f, keys[logFormatFlag]) // first, so that the error of any other key has that format
 	}
 	spelling := map[*pflag.Flag]string{}
 	for _, key := range slices.Sorted(maps.Keys(keys)) {

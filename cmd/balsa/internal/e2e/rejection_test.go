@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"encoding/json"
 	"fmt"
 	"io/fs"
 	"os"
@@ -42,20 +43,30 @@ func wantExit(t *testing.T, wantCode int, args []string, wants ...string) {
 	if code := p.exitCode(); code != wantCode {
 		t.Errorf("exit code %d, want %d", code, wantCode)
 	}
-	var last string
-	for line := range strings.Lines(p.out.String()) {
-		if strings.HasPrefix(line, "balsa: ") {
-			last = line
-		}
-	}
+	last := lastWords(t, args, p.out.String())
 	for _, want := range wants {
 		if !strings.Contains(last, want) {
 			t.Errorf("it ended with %q, which lacks %q", last, want)
 		}
 	}
-	if !strings.HasSuffix(strings.TrimSpace(p.out.String()), strings.TrimSpace(last)) {
-		t.Errorf("the reason is not the last line of\n%s", p.out)
+}
+
+// lastWords returns the reason why a command has failed. That must be its last line, in the format of its log.
+func lastWords(t *testing.T, args []string, out string) string {
+	t.Helper()
+	lines := strings.Split(strings.TrimSpace(out), "\n")
+	last := lines[len(lines)-1]
+	if !strings.Contains(strings.Join(args, " "), "--log-format json") {
+		if !strings.HasPrefix(last, "balsa: ") {
+			t.Errorf("the reason is not the last line of\n%s", out)
+		}
+		return last
 	}
+	var record struct{ Time, Level, Msg string }
+	if err := json.Unmarshal([]byte(last), &record); err != nil || record.Level != "ERROR" || record.Time == "" {
+		t.Errorf("the last line is no error in JSON (%v):\n%s", err, out)
+	}
+	return "balsa: " + record.Msg
 }
 
 // replaced returns a copy of the arguments with another value for a flag.

@@ -108,11 +108,13 @@ func (n *node) reportedDamage(t *testing.T) string {
 // refusal starts a node that must end with an error that contains the text, and returns its output.
 func (n *node) refusal(t *testing.T, text string) string {
 	t.Helper()
-	out, code := runBalsa(t, n.serve(t)...)
-	if code != exitError || !strings.Contains(out, text) {
+	args := n.serve(t)
+	out, code := runBalsa(t, args...)
+	reason := lastWords(t, args, out)
+	if code != exitError || !strings.Contains(reason, text) {
 		t.Fatalf("node %d has ended with code %d, want an error with %q: %s", n.id, code, text, out)
 	}
-	return out
+	return reason
 }
 
 // recoverAsAdvised runs balsa recover and all commands that it asks for.
