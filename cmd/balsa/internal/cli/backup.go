@@ -91,6 +91,9 @@ balsa recover, the cluster is a new one: delete the earlier backups yourself.`,
 				err = save()
 			}
 			stop()
+			if err != nil && cmd.Context().Err() != nil {
+				return fmt.Errorf("this command was interrupted before the backup was complete (%w)", err)
+			}
 			if e, ok := errors.AsType[*client.Error](err); ok && (errors.Is(e.Cause, io.EOF) || errors.Is(e.Cause, io.ErrUnexpectedEOF)) {
 				return fmt.Errorf("%w; the node has stopped, or cannot read its data: %s shows the cause", err, k.connection.command("status"))
 			}

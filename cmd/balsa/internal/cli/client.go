@@ -125,7 +125,7 @@ func (c *connection) withAdvice(err error) error {
 	e, ok := errors.AsType[*client.Error](err)
 	lookup, unresolved := errors.AsType[*net.DNSError](err)
 	switch {
-	case !ok:
+	case !ok, errors.Is(err, context.Canceled): // the user has interrupted the command, so no node is at fault
 		return err
 	case (e.Problem == nil || e.Problem.Type == "") && proxyFor(e.Address) != "":
 		return fmt.Errorf("%w; the request went through the proxy %s, which may not reach the nodes: add their hosts to $NO_PROXY",
