@@ -38,6 +38,9 @@ func withAdvice(err error) error {
 // notJoined describes what a replica is waiting for before it becomes a member.
 func (r *Replica) notJoined() error {
 	err := r.server.NotJoined()
+	if !r.server.joined.Load() {
+		err = fmt.Errorf("%w; %s", err, emptyDataDir)
+	}
 	if r.loopbackProblem != "" && !errors.Is(err, ErrIDInUse) {
 		return fmt.Errorf("%w; %s", err, r.loopbackProblem)
 	}

@@ -68,6 +68,20 @@ func TestReplicaWithReplacedDirectoryIsReadAndClosed(t *testing.T) {
 	}
 }
 
+func TestWaitingReplicaHasNothingToRescue(t *testing.T) {
+	skipIfOpenFilesStay(t)
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.install(ids(1), 3, 2)
+		m.start(1)
+		m.expectWaiting(ids(1), "mount its volume and restart it")
+		dir := m.configs[1].DataDir
+		check(t, os.Rename(dir, dir+"-hidden"))
+		m.nodes[1].awaitMissingFile()
+		wantError(t, m.nodes[1].disk.checkWritable(), "nothing to rescue: restart it")
+		check(t, os.Rename(dir+"-hidden", dir))
+	})
+}
+
 func TestCloseReplacesDeletedSnapshot(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		cfg := filled(t)

@@ -16,6 +16,9 @@ func (s *Server) setWaitingFor(what error) {
 	}
 }
 
+// emptyDataDir comes before any advice to create a cluster or to remove a member, because a restart is harmless.
+const emptyDataDir = "the data directory is empty, so if this node should have data, mount its volume and restart it"
+
 // Reasons of [Server.NotJoined].
 var (
 	// ErrNoClusterFound means that gossip has not found enough other nodes to join or to bootstrap a cluster.
