@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"balsa/cmd/balsa/internal/expiry"
 	"balsa/cmd/balsa/internal/server"
 	"balsa/raft/platform"
 	"balsa/rpc/certs"
@@ -115,12 +115,8 @@ func tokenFrom(in io.Reader) (string, error) {
 	return token, err
 }
 
-const (
-	// copyTime is how long files may be incomplete without a warning: they are replaced one by one.
-	copyTime = 5 * time.Second
-	// expiryWarning is how long before the end of its certificate a client warns, once a day.
-	expiryWarning = 30 * 24 * time.Hour
-)
+// copyTime is how long files may be incomplete without a warning: they are replaced one by one.
+const copyTime = 5 * time.Second
 
 // credentials are those of a command that runs for long. They follow the changes of their files.
 type credentials struct {
@@ -133,7 +129,7 @@ type credentials struct {
 	reloader   *certs.Reloader  // of directory
 	token      string
 	unreadable outage
-	warned     time.Time // about the end of the certificate
+	expiry     expiry.Reminder
 }
 
 // current returns the last valid credentials.
@@ -148,10 +144,9 @@ func (c *credentials) current() (*tls.Config, string) {
 	if c.directory == nil {
 		return nil, c.token
 	}
-	if expires := c.directory.Expires(); !expires.IsZero() && time.Until(expires) < expiryWarning && time.Since(c.warned) > 24*time.Hour {
-		c.warned = time.Now()
-		notice(c.notices, "the certificate in %s is valid until %s: replace it; this command reads the new one without a restart",
-			cmp.Or(c.certificates.Cert, c.certificates.Dir), expires.UTC().Format(time.DateTime+" UTC"))
+	owner, now := expiry.Owner{Name: "this client", Files: c.certificates, Chain: c.directory.Chain()}, time.Now()
+	for _, warning := range c.expiry.Due(owner.Warnings(now), now) {
+		notice(c.notices, "%s; this command reads the new file without a restart", warning)
 	}
 	return c.directory.Client(), c.token
 }

@@ -204,7 +204,7 @@ func newRemove() *cobra.Command {
 	return newMemberChange(&cobra.Command{
 		Use:        "remove ID",
 		SuggestFor: []string{"member remove", "force-leave", "operator raft remove-peer", "cluster forget"},
-		Short:      "Remove a member, for example a dead one",
+		Short:      "Remove a member, running or dead",
 		Long: `Remove a member from the cluster, whether it is running or not. A leader transfers
 leadership first.
 
@@ -214,7 +214,7 @@ its place in the same change. Without --timeout, the command waits 35 seconds fo
 The node can never rejoin with its current data directory. Once you have set that aside
 by renaming it, the node can join again, under the same ID or a new one.
 
-If the node is running, use balsa leave instead: the node then exits without an error.`,
+A running node exits once it has been removed, usually with code 7.`,
 		Example: `  balsa remove 4`,
 	}, (*memberCommand).remove, (*client.Client).RemoveMember, wire.RoleLeader, wire.RoleFollower, wire.RoleLearner)
 }
@@ -294,6 +294,9 @@ func newLeave() *cobra.Command {
 		Long: `Remove the node at the given API address from its cluster and stop it. A leader transfers
 leadership first. The node can never rejoin with its current data directory. As with balsa
 remove, a new node that is waiting for a vote takes its place.
+
+Prefer balsa remove, which names the node by its ID. If the address belongs to a load balancer
+or a proxy, this command removes whichever node answers.
 
 To stop a node temporarily, send it SIGTERM or press Ctrl-C instead: it stays a member.`,
 		Example: `  balsa leave --endpoints 127.0.0.1:3003`,

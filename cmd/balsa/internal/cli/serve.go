@@ -74,9 +74,9 @@ them to voters. It prefers an odd number of voters.
 An ID must be unique in the cluster. To reuse the ID of a node whose disk is lost, run
 balsa remove first, then start the new node with a new data directory.
 
-SIGTERM or Ctrl-C stops the node cleanly, and a second one stops it immediately. SIGHUP reloads its
-certificates, gossip keys and tokens, unless its terminal was closed: then it stops. SIGQUIT prints
-all goroutines for a bug report, and exits.
+SIGTERM or Ctrl-C stops the node cleanly, and a second one stops it immediately. SIGQUIT prints
+all goroutines for a bug report, and exits. The node reloads its certificates, gossip keys and
+tokens by itself. SIGHUP does that at once, but stops the node if its terminal has been closed.
 
 The examples keep their data in ./balsa-data, so start each new cluster in a new directory.`,
 		Example: `  Bootstrap a single-node cluster:
@@ -132,7 +132,9 @@ The examples keep their data in ./balsa-data, so start each new cluster in a new
 	flags.IntVar(&cfg.BootstrapExpect, "bootstrap-expect", 0, "bootstrap a new cluster of `N` nodes, including this one, once all of them have been discovered")
 	flags.BoolVar(&cfg.Autopilot, "autopilot", cfg.Autopilot, "while leading, add discovered nodes to the cluster, promote them to voters, and remove nodes that have left")
 	flags.IntVar(&cfg.MaxVoters, "max-voters", cfg.MaxVoters, "highest `number` of voters to which the autopilot promotes learners, must be odd; further nodes stay learners and serve reads")
-	flags.DurationVar(&cfg.StabilizationTime, "stabilization-time", cfg.StabilizationTime, "how long a learner must be caught up and healthy before the autopilot promotes it to voter")
+	flags.DurationVar(&cfg.StabilizationTime, "stabilization-time", 0,
+		"how long a learner must be caught up and healthy before the autopilot promotes it to voter "+
+			"(default 10s, or twice --election-timeout if that is longer)")
 	flags.DurationVar(&cfg.RemoveDeadAfter, "remove-dead-after", 0, "let the autopilot remove members that have been unreachable for this long; 0s means never")
 	flags.StringVar(&cfg.ClusterName, "cluster-name", cfg.ClusterName, "`name` of the cluster in gossip; nodes only discover nodes with the same name")
 	flags.StringVar(&cfg.AdvertiseRPC, "advertise-rpc-addr", "", "`address` at which other nodes reach --rpc-addr, if it differs")

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"os"
 	"os/signal"
 	"syscall"
@@ -40,7 +41,12 @@ func untilStopped(ctx context.Context) (context.Context, context.CancelFunc) {
 	return ctx, cancel
 }
 
-// untilHangup ignores SIGPIPE and SIGHUP. The returned context also ends if the terminal of
+// errHangup explains a stop that can come long after the terminal was closed: some shells send no signal to
+// a job in the background when they exit, so the first SIGHUP is one that was meant as a reload.
+var errHangup = errors.New("received SIGHUP, and the terminal in which this process was started has been closed; " +
+	"to keep it running without a terminal, use nohup or a service manager")
+
+// untilHangup ignores SIGPIPE and SIGHUP. The returned context also ends, with errHangup, if the terminal of
 // this process is closed. Any other SIGHUP calls reload: to daemons, it means "read your
 // configuration again".
 func untilHangup(ctx context.Context, reload func()) context.Context {
@@ -49,9 +55,9 @@ func untilHangup(ctx context.Context, reload func()) context.Context {
 	attached := hasTerminal() && !signal.Ignored(syscall.SIGHUP)
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP) // until the end of the process: a shell repeats the signal
-	ctx, closed := context.WithCancel(ctx)
+	ctx, closed := context.WithCancelCause(ctx)
 	go func() {
-		defer closed()
+		defer closed(errHangup)
 		for {
 			select {
 			case <-ctx.Done():

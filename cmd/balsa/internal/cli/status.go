@@ -35,8 +35,9 @@ endpoint is enough: that node asks all others.
 The exit code is 5 if no node responds, or if writes fail.
 
 Before you stop a node, for example to upgrade it, add --wait. The command then waits until all
-voters respond, are up to date and are connected to each other. If that takes too long, the exit
-code is 5, too. It waits for at least 3 seconds, so that it judges no report from before its start.`,
+voters respond, are up to date and are connected to each other, and until no node reports a file
+that it cannot reload. If that takes too long, the exit code is 5, too. It waits for at least 3
+seconds, so that it judges no report from before its start.`,
 		Example: `  balsa status
   balsa status --wait 1m`,
 		Args: noArguments,
@@ -85,12 +86,15 @@ func (c *connection) waitUntilUpToDate(cmd *cobra.Command, wait time.Duration) (
 }
 
 // checkVoters returns an error if writes fail or, if all voters must be up to date, one of them is not.
+// In that case, it also returns one if any node could not start again with its files.
 func checkVoters(o wire.Overview, all bool) error {
 	if o.Severity == wire.SeverityOutage || o.LeaderID == 0 {
 		return outageError(o.Heading)
 	}
 	for _, m := range o.Members {
 		switch {
+		case all && m.ReloadError != "":
+			return outageError(m.ReloadError)
 		case !all || m.Role == wire.RoleLearner || m.Role == wire.RoleNone: // m.Voter omits the old voters of a joint configuration
 		case m.Condition != wire.ConditionLeader && m.Condition != wire.ConditionUpToDate:
 			return outageError(fmt.Sprintf("node %d is not up to date: %s", m.ID, m.Condition))

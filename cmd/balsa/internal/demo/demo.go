@@ -157,6 +157,9 @@ func (d *demo) watch(ctx context.Context, began time.Time) error {
 			}
 			d.reportExit(ctx, p)
 		case <-ctx.Done():
+			if cause := context.Cause(ctx); cause != ctx.Err() {
+				d.out.printf("%v", cause)
+			}
 			return nil
 		}
 	}

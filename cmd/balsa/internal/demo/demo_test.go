@@ -55,6 +55,22 @@ func TestLargeDemoRaisesMaxVoters(t *testing.T) {
 	}
 }
 
+func TestDemoAllowsLongElectionTimeout(t *testing.T) {
+	for flags, wantShort := range map[string]bool{
+		"":                                      true,
+		"--log-level debug":                     true,
+		"--election-timeout 500ms":              true,
+		"--autopilot --election-timeout 0.6s":   false,
+		"--election_timeout=6s":                 false,
+		"--log-level debug --config balsa.toml": false,
+	} {
+		args := nodePlan{id: 1}.args(Config{Nodes: 3, Args: strings.Fields(flags)}, "data")
+		if slices.Contains(args, "--stabilization-time") != wantShort {
+			t.Errorf("with %q, a node starts with %q", flags, args)
+		}
+	}
+}
+
 func TestPlannedPortsStayFree(t *testing.T) {
 	var addresses []string
 	for _, p := range planOf(t, Config{Nodes: 3}) {

@@ -8,7 +8,10 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
+	"balsa/cmd/internal/duration"
+	"balsa/cmd/internal/flagvalue"
 	"balsa/gossip/autopilot"
 	"balsa/raft/platform"
 	"balsa/rpc/ports"
@@ -79,7 +82,17 @@ func explainPort(port, node int, err error) error {
 // stabilizationTime is the --stabilization-time of the nodes. It is shorter than the
 // default of 10 s, so that users of the demo do not have to wait for a node to become a
 // voter.
-const stabilizationTime = "1s"
+const stabilizationTime = time.Second
+
+// stabilizationFlags sets stabilizationTime, unless the user's arguments may set an election timeout that is too
+// long for it. The nodes then choose a time that suits that timeout.
+func stabilizationFlags(args []string) []string {
+	election, _ := duration.Parse(flagvalue.FindChoice(args, "election-timeout")) // the nodes report an error
+	if 2*election > stabilizationTime || flagvalue.FindChoice(args, "config") != "" {
+		return nil
+	}
+	return []string{"--stabilization-time", stabilizationTime.String()}
+}
 
 func nodeDir(dir string, id int) string { return filepath.Join(dir, "n"+strconv.Itoa(id)) }
 
@@ -97,9 +110,9 @@ func (p nodePlan) args(cfg Config, dir string) []string {
 	if len(p.seeds) > 0 {
 		args = append(args, "--seed-gossip-addrs", strings.Join(p.seeds, ","))
 	}
-	args = append(args, "--bootstrap-expect", strconv.Itoa(cfg.Nodes),
-		"--stabilization-time", stabilizationTime,
-		"--data-dir", nodeDir(dir, p.id))
+	args = append(args, "--bootstrap-expect", strconv.Itoa(cfg.Nodes))
+	args = append(args, stabilizationFlags(cfg.Args)...)
+	args = append(args, "--data-dir", nodeDir(dir, p.id))
 	if cfg.Nodes > autopilot.DefaultMaxVoters {
 		args = append(args, "--max-voters", strconv.Itoa(cfg.Nodes|1)) // it must be odd
 	}

@@ -213,3 +213,42 @@ func TestClusterIsRescuedFromDeletedDirectories(t *testing.T) {
 	first.restart(t)
 	wantKeys(t, 30, first)
 }
+
+// The nodes find an empty directory, which is then replaced, as by a volume that is mounted late.
+func TestRestartIsAdvisedIfVolumeIsMountedLate(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	for name, waits := range map[string]bool{"a node that waits": true, "a single founder": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := aloneNode(t)
+			put(t, clientOf(t, n), "key", "value")
+			n.stopCleanly(t)
+			if waits {
+				n.args = []string{"--seed-gossip-addrs", n.gossip}
+			}
+			n.follow(t, "mv n1 volume")
+			if n.restart(t); waits {
+				n.waitUntilExplains(t, "mount its volume and restart it")
+			} else {
+				n.ready(t)
+			}
+
+			n.follow(t, "mv n1 hidden && mv volume n1")
+			n.waitUntilExplains(t, "is nothing to rescue")
+			status, _ := runBalsa(t, "status", "--endpoints", n.api)
+			for _, wrong := range []string{"o not stop", "balsa backup", "--bootstrap-expect"} {
+				if strings.Contains(status, wrong) || !strings.Contains(status, "1. Restart node 1.") {
+					t.Errorf("the status contains %q, or does not advise a restart: %s", wrong, status)
+				}
+			}
+			if strings.Contains(n.out.String(), "Do not stop") {
+				t.Errorf("the log advises against the restart: %s", n.out)
+			}
+			n.signal(syscall.SIGTERM)
+			n.exitCode()
+			n.restart(t)
+			wantValue(t, clientOf(t, n), "key", "value")
+		})
+	}
+}

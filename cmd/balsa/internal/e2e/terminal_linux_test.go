@@ -75,6 +75,28 @@ func TestClosedTerminalStopsDemo(t *testing.T) {
 	wantCleanEnd(t, p, dir)
 }
 
+// The log is not on the terminal, as after "balsa serve 2>log &".
+func TestNodeLogsWhyHangupStopsIt(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP) // see TestClosedTerminalStopsDemo
+	defer signal.Stop(hangups)
+	user, terminal := ptytest.Open(t)
+	n := &node{id: 1, dir: t.TempDir(), api: anyPort, rpc: anyPort, gossip: anyPort}
+	cmd := exec.Command("balsa", n.serve(t)...)
+	cmd.Stdin = terminal
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	n.process = startCommand(t, cmd)
+	n.waitUntilListening(t)
+	n.ready(t)
+	terminal.Close()
+	user.Close()
+	if code := n.exitCode(); code != exitOK || !strings.Contains(n.out.String(), "stops: received SIGHUP") {
+		t.Errorf("exit code %d: %s", code, n.out)
+	}
+}
+
 // A command under a lock can ask questions, although it has a process group of its own.
 func TestCommandUnderLockReadsTerminal(t *testing.T) {
 	level.CI(t)

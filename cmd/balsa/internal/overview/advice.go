@@ -69,14 +69,15 @@ func (c *cluster) startVoters(failed []*node, missing int) []wire.Advice {
 	if len(down) == 0 {
 		return steps
 	}
-	title := "Start " + choose(missing, down)
+	title, text := "Start "+choose(missing, down), "The cluster then elects a leader by itself."
 	if slices.ContainsFunc(down, hasSuccessor) {
 		title += " with the old data directory"
+		text = mountedLate + " " + text
 	}
 	if missing == 1 && len(down) > 1 {
 		title += ". One is enough"
 	}
-	first := []wire.Advice{{Title: title, Text: "The cluster then elects a leader by itself."}}
+	first := []wire.Advice{{Title: title, Text: text}}
 	if len(noConnection) > 0 {
 		first = append(first, checkNetwork(c.self, noConnection))
 	}
@@ -242,12 +243,9 @@ func (c *cluster) repair(n *node) []wire.Advice {
 func (c *cluster) restart(n *node) []wire.Advice {
 	switch {
 	case n.successor != nil && c.canChange():
-		return []wire.Advice{c.replaceDisk(n.ID, addresses(c.self))}
+		return []wire.Advice{startWithOldData(n), c.replaceDisk(n.ID, addresses(c.self))}
 	case n.successor != nil:
-		return []wire.Advice{{
-			Title: fmt.Sprintf("Start %s with the old data directory", name(n.ID)),
-			Text:  "It has returned with another one, so it cannot vote.",
-		}}
+		return []wire.Advice{startWithOldData(n)}
 	}
 	title, text := fmt.Sprintf("Start %s again", name(n.ID)), ""
 	switch n.failure {
@@ -373,12 +371,22 @@ func (c *cluster) separate(others []string) []wire.Advice {
 	}}, steps...)
 }
 
+const mountedLate = "If a volume was not mounted when its node started, mount it and restart the node."
+
+// startWithOldData is the first step for a node that has returned with an empty data directory.
+func startWithOldData(n *node) wire.Advice {
+	return wire.Advice{
+		Title: fmt.Sprintf("Start %s with the old data directory", name(n.ID)),
+		Text:  "It has returned with another one, so it cannot vote. " + mountedLate,
+	}
+}
+
 // replaceDisk is the advice if a node has returned with an empty data directory. The cluster does
 // not add it as long as the node with the old one is a member.
 func (c *cluster) replaceDisk(id uint64, endpoints string) wire.Advice {
 	return wire.Advice{
 		Title:   fmt.Sprintf("Remove the old %s, if its data is lost", name(id)),
-		Text:    "The new one then joins by itself. If the data is not lost, start the node with the directory that contains it.",
+		Text:    "The new one then joins by itself.",
 		Command: shell.Command("balsa", "remove", fmt.Sprint(id), "--endpoints", endpoints),
 	}
 }

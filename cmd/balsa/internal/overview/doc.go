@@ -26,6 +26,7 @@
 //	diverged.go  advice for a diverged log, missing_files.go for deleted files
 //	timeouts.go  advice for timeouts that are too short, and the times that depend on them
 //	ttl_limit.go advice for too many keys with a ttl
+//	reload.go    advice for certificates, keys and tokens that a node has refused to reload
 //	events.go    the important events of all nodes, in one order
 //	members.go   the table of the members
 //	lanes.go     the data of the diagram

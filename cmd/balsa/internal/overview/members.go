@@ -1,6 +1,10 @@
 package overview
 
-import "balsa/api/wire"
+import (
+	"strings"
+
+	"balsa/api/wire"
+)
 
 // members returns the table of the members and other nodes in gossip.
 func (c *cluster) members() []wire.MemberReport {
@@ -14,6 +18,7 @@ func (c *cluster) members() []wire.MemberReport {
 			m.CommitIndex, m.AppliedIndex = r.CommitIndex, r.AppliedIndex
 			m.ConfigurationIndex, m.Receiving = r.ConfigurationIndex, r.Receiving
 			m.State, m.Message = r.State, r.Message
+			m.ReloadError = strings.Join(r.ReloadErrors, "; ")
 		}
 		if lag, known := c.lag(n); known {
 			m.Lag = &lag

@@ -45,6 +45,10 @@ func (c *cluster) filesMissing() conclusion {
 	for _, n := range affected {
 		r.reasons = append(r.reasons, fmt.Sprintf("%s stores nothing, because %s was deleted, moved or replaced", name(n.ID), n.report.MissingFile))
 	}
+	hasData := slices.ContainsFunc(affected, func(n *node) bool { return !n.report.NothingToRescue })
+	if !hasData {
+		r.advice = []wire.Advice{restartEmpty(affected...)}
+	}
 	if c.spare(canStore) >= 0 {
 		if c.leader == nil || missesFiles(c.leader) {
 			r.heading, r.writes = fmt.Sprintf("Writes wait for a new leader, and files of %s are missing.", and(affected)), "waiting"
@@ -57,6 +61,9 @@ func (c *cluster) filesMissing() conclusion {
 
 	r.severity, r.writes = wire.SeverityOutage, "failing"
 	r.heading = fmt.Sprintf("Writes fail: files of %s are missing.", and(affected))
+	if !hasData {
+		return r
+	}
 	r.reasons = append(r.reasons, fmt.Sprintf("do not stop %s before you have a backup, which may then be the only copy of the data", or(affected)))
 	if down := c.filter(func(n *node) bool { return n.votes() && !n.responds }); len(down) > 0 {
 		r.advice = append(r.advice, wire.Advice{
@@ -66,6 +73,14 @@ func (c *cluster) filesMissing() conclusion {
 	}
 	r.advice = append(r.advice, c.rescue()...)
 	return r
+}
+
+// restartEmpty is the advice for nodes that miss files, but have had no data since their start.
+func restartEmpty(nodes ...*node) wire.Advice {
+	return wire.Advice{
+		Title: "Restart " + and(nodes),
+		Text:  "There is nothing to rescue. If a volume was mounted after the start, a restart finds the data on it.",
+	}
 }
 
 // replaceAfterLoss is the advice for a node with missing files in a cluster that works without it.

@@ -75,6 +75,14 @@ func situations() []situation {
 	otherCluster := func(r *Report) { r.OtherCluster = []string{"10.0.3.18:20001", "10.0.3.19:20001"} }
 	stalled := func(r *Report) { r.DiskWriteMS = 12 * second }
 	deleted := func(r *Report) { r.MissingFile = r.DataDir + "/log" }
+	mountedLate := func(r *Report) {
+		deleted(r)
+		r.NothingToRescue = true
+	}
+	typo := func(r *Report) {
+		r.ReloadErrors = []string{fmt.Sprintf("node %d cannot reload its tokens, and still uses the old ones: "+
+			"/etc/balsa/tokens, line 2: the second word must be read, write or admin", r.NodeID)}
+	}
 	recovering := func(r *Report) { r.LastIndex -= 900; r.RecoveryTargetIndex = lastIndex }
 	hasDiverged := func(r *Report) {
 		r.State, r.LeaderID, r.Term, r.LastIndex = StateDiverged, 0, 0, 0
@@ -172,6 +180,10 @@ func situations() []situation {
 		{"the disk of a follower is stalled", threeVoters().reporting(2, stalled), 1},
 		{"files of a voter are missing", threeVoters().reporting(2, deleted), 1},
 		{"files of two voters are missing", threeVoters().reporting(2, deleted).reporting(3, deleted), 1},
+		{"two founders were mounted late", threeVoters().reporting(2, mountedLate).reporting(3, mountedLate), 1},
+		{"only one of two has had no data", threeVoters().reporting(2, mountedLate).reporting(3, deleted), 1},
+		{"a learner's token file has a typo", withLearner(threeVoters()).reporting(4, typo), 1},
+		{"a token file has a typo during an outage", noMajority().reporting(1, typo), 1},
 		{"a learner receives a snapshot", snapshot, 4},
 
 		{"a new node", newNode, 1},

@@ -40,6 +40,8 @@ type Report struct {
 	DiskWriteMS int64 `json:"disk_write_ms,omitempty"`
 	// MissingFile is a file of the data directory that was deleted, moved or replaced.
 	MissingFile string `json:"missing_file,omitempty"`
+	// NothingToRescue is set with MissingFile if the node has had no data since its start.
+	NothingToRescue bool `json:"nothing_to_rescue,omitempty"`
 	// LeaderContactMS is the time since the last message from the leader. It is 0 on the leader
 	// itself, and without a leader.
 	LeaderContactMS int64 `json:"leader_contact_ms,omitempty"`
@@ -58,6 +60,8 @@ type Report struct {
 	// Conflicts describe problems that only an operator can solve, such as two nodes with the
 	// same ID or a certificate that expires soon.
 	Conflicts []string `json:"conflicts,omitempty"`
+	// ReloadErrors describe the certificates, gossip keys and tokens that the node has refused to reload.
+	ReloadErrors []string `json:"reload_errors,omitempty"`
 	// Timeouts is set if a voter is too far away for the timeouts of the node.
 	Timeouts TimeoutAdvice `json:"timeouts,omitzero"`
 	// TTLUsage is missing in the reports of older releases.

@@ -13,7 +13,7 @@ import (
 // Build returns the overview of the cluster that results from the input.
 func Build(in Input) wire.Overview {
 	c := newCluster(in)
-	conclusion := c.withTTLAdvice(c.withTimeoutAdvice(c.conclude()))
+	conclusion := c.withReloadAdvice(c.withTTLAdvice(c.withTimeoutAdvice(c.conclude())))
 	o := wire.Overview{
 		NodeID: in.Self.NodeID, ClusterID: in.Self.ClusterID, ClusterName: in.Self.ClusterName,
 		Severity: conclusion.severity, Heading: conclusion.heading, Text: sentences(conclusion.reasons),
@@ -92,8 +92,11 @@ func (c *cluster) isOutside() conclusion {
 	if c.Self.ClusterID != "" {
 		r.heading, r.reasons = Sentence(name(c.self.ID)+" is starting"), []string{"it opens its data and then rejoins its cluster"}
 	}
-	if c.Self.ReplacesMember {
-		r.advice = []wire.Advice{c.replaceDisk(c.self.ID, addresses(c.others()...)), {
+	switch {
+	case c.Self.NothingToRescue:
+		r.advice = []wire.Advice{restartEmpty(c.self)}
+	case c.Self.ReplacesMember:
+		r.advice = []wire.Advice{startWithOldData(c.self), c.replaceDisk(c.self.ID, addresses(c.others()...)), {
 			Title: "If the removal fails, ask a node that still has its data",
 			Text:  "A removal needs a majority of the voters. Give balsa status only that node's API address, and follow its advice.",
 		}}

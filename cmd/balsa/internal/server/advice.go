@@ -41,7 +41,14 @@ func (s *server) withAdvice(err error) error {
 
 // describeWaiting describes what this server is waiting for before it becomes a member.
 func (s *server) describeWaiting() string {
+	if problem := s.describeMissingFile(); problem != "" {
+		return problem
+	}
 	err := s.cluster.NotJoined()
+	if s.startedEmpty && !s.hasJoined() {
+		err = fmt.Errorf("%w. The data directory is empty: "+
+			"if this node should have data, check --data-dir, or mount its volume and restart it", err)
+	}
 	if s.loopbackProblem != "" && !errors.Is(err, cluster.ErrIDInUse) {
 		return err.Error() + "; " + s.loopbackProblem
 	}
@@ -81,7 +88,7 @@ func (c Config) timeoutFlags(heartbeat, election time.Duration) string {
 	if failover := min(2*election+5*heartbeat, maxRequestTimeout); c.RequestTimeout < failover {
 		flags += fmt.Sprintf(" --request-timeout %v", failover)
 	}
-	if c.Election = election; c.StabilizationTime < c.contactTimeout() {
+	if c.Election = election; c.StabilizationTime != 0 && c.StabilizationTime < c.contactTimeout() {
 		flags += fmt.Sprintf(" --stabilization-time %v", c.contactTimeout())
 	}
 	return flags

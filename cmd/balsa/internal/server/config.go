@@ -66,6 +66,7 @@ type Config struct {
 
 	// Autopilot lets the leader add discovered nodes to the cluster and remove nodes that
 	// have left. It and the next three settings are explained in package autopilot.
+	// If StabilizationTime is 0, package cluster chooses one that suits Election.
 	Autopilot         bool
 	MaxVoters         int
 	StabilizationTime time.Duration
@@ -147,7 +148,6 @@ func DefaultConfig() Config {
 		ClusterName:       gossip.DefaultCluster,
 		Autopilot:         true,
 		MaxVoters:         autopilot.DefaultMaxVoters,
-		StabilizationTime: autopilot.DefaultStabilizationTime,
 		HeartbeatInterval: node.DefaultHeartbeat,
 		Election:          node.DefaultElection,
 		FastFailover:      true,
@@ -203,12 +203,12 @@ func (c Config) validate(ctx context.Context) error {
 	case c.MaxVoters < 1 || c.MaxVoters%2 == 0:
 		return fmt.Errorf("--max-voters %d must be odd and positive: an even number of voters tolerates no more failures "+
 			"than one fewer", c.MaxVoters)
-	case c.StabilizationTime < c.contactTimeout():
+	case c.StabilizationTime != 0 && c.StabilizationTime < c.contactTimeout():
 		return fmt.Errorf("--stabilization-time %v is too short: use at least %v, twice the election timeout",
 			c.StabilizationTime, c.contactTimeout())
-	case c.RemoveDeadAfter != 0 && c.RemoveDeadAfter < max(time.Minute, c.StabilizationTime):
+	case c.RemoveDeadAfter != 0 && c.RemoveDeadAfter < c.minRemoveDeadAfter():
 		return fmt.Errorf("--remove-dead-after %v is too short: use at least %v, so that a restarting node is not removed, or 0s for never",
-			c.RemoveDeadAfter, max(time.Minute, c.StabilizationTime))
+			c.RemoveDeadAfter, c.minRemoveDeadAfter())
 	case c.LogRetention < 1:
 		return fmt.Errorf("invalid --log-retention %d: want at least 1 entry", c.LogRetention)
 	case c.SnapshotRate < 0:
@@ -319,6 +319,11 @@ func (c Config) snapshotRate() int64 {
 
 // contactTimeout is how long a member may be silent before it counts as unreachable.
 func (c Config) contactTimeout() time.Duration { return 2 * c.Election }
+
+// minRemoveDeadAfter includes contactTimeout, because the default stabilization time grows with that.
+func (c Config) minRemoveDeadAfter() time.Duration {
+	return max(time.Minute, c.StabilizationTime, c.contactTimeout())
+}
 
 // address is one of the listen addresses, with the flags that set it. advertiseFlag is empty if
 // other nodes do not use the address.

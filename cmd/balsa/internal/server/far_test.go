@@ -97,10 +97,31 @@ func TestClusterWithAFarVoter(t *testing.T) {
 func TestAdviceIncludesSettingsThatDependOnTheTimeouts(t *testing.T) {
 	for heartbeat, want := range map[time.Duration]string{
 		170 * time.Millisecond: "--heartbeat-interval 170ms --election-timeout 1.7s",
-		600 * time.Millisecond: "--heartbeat-interval 600ms --election-timeout 6s --request-timeout 15s --stabilization-time 12s",
+		600 * time.Millisecond: "--heartbeat-interval 600ms --election-timeout 6s --request-timeout 15s",
 	} {
 		if got := DefaultConfig().timeoutFlags(heartbeat, 10*heartbeat); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+	cfg := DefaultConfig()
+	cfg.StabilizationTime = 10 * time.Second
+	got := cfg.timeoutFlags(600*time.Millisecond, 6*time.Second)
+	if !strings.HasSuffix(got, "--stabilization-time 12s") {
+		t.Errorf("with a stabilization time that is set: %q", got)
+	}
+}
+
+// These are the settings of "Several regions" in the manual, for its longest round trip.
+func TestLongElectionTimeoutNeedsNoOtherSetting(t *testing.T) {
+	cfg := singleNodeConfig(t)
+	cfg.StabilizationTime = DefaultConfig().StabilizationTime
+	cfg.HeartbeatInterval = 610 * time.Millisecond
+	cfg.Election = 6100 * time.Millisecond
+	runNode(t, cfg)
+
+	cfg.Election = time.Minute
+	cfg.RemoveDeadAfter = time.Minute
+	if err := cfg.Validate(t.Context()); err == nil || !strings.Contains(err.Error(), "use at least 2m0s") {
+		t.Errorf("with a removal before the stabilization time: %v", err)
 	}
 }

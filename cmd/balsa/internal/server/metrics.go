@@ -198,7 +198,12 @@ var (
 
 	kvExpiringSessions = desc("kv_expiring_sessions", "Keys and sessions with a ttl. At 180,000, new such keys fail.")
 
-	certificateExpiry = desc("certificate_expiry_timestamp_seconds", "Time at which the certificate of this node expires, in seconds since 1970; +Inf if it has none.")
+	certificateExpiry = desc("certificate_expiry_timestamp_seconds", "Time at which the certificate of this node "+
+		"or of one of its CAs expires, in seconds since 1970; +Inf if it has none.")
+	certificateDue = desc("certificate_renewal_due", "1 if the certificate of this node or of one of its CAs "+
+		"is in its last 30 days, and in the last quarter of its lifetime.")
+	reloadFailed = desc("reload_failed", "1 while this node refuses to reload its certificates, gossip keys "+
+		"or tokens, and still uses the old ones.")
 
 	loggingDropped = desc("logging_dropped_lines_total", "Lines missing in the log of this process, because its reader was absent or too slow.")
 
@@ -225,6 +230,8 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		expiry = float64(c.certs.Expires().Unix())
 	}
 	e.gauge(certificateExpiry, expiry)
+	e.gauge(certificateDue, oneIf(len(c.expiryWarnings(time.Now())) > 0))
+	e.gauge(reloadFailed, oneIf(len(c.reloadErrors()) > 0))
 
 	byStatus := map[string]uint64{}
 	for _, m := range c.gossip.Members() {

@@ -70,6 +70,7 @@ func (s *server) report(ctx context.Context) (overview.Report, error) {
 	}
 	if missing := s.missingFile.Load(); missing != nil {
 		r.MissingFile = missing.path
+		r.NothingToRescue = s.hasHadNoData()
 	}
 	s.history.addTo(&r)
 	for _, c := range s.gossip.Conflicts() {
@@ -79,9 +80,8 @@ func (s *server) report(ctx context.Context) (overview.Report, error) {
 		}
 		r.Conflicts = append(r.Conflicts, c.Message)
 	}
-	if problem := s.expiryProblem(time.Now()); problem != "" {
-		r.Conflicts = append(r.Conflicts, problem)
-	}
+	r.Conflicts = append(r.Conflicts, s.expiryWarnings(time.Now())...)
+	r.ReloadErrors = s.reloadErrors()
 	if damage := s.damage.Load(); damage != nil {
 		r.Conflicts = append(r.Conflicts, *damage)
 	}

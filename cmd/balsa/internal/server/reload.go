@@ -2,11 +2,13 @@ package server
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"os"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"balsa/cmd/balsa/internal/expiry"
 	"balsa/gossip"
 	"balsa/rpc/certs"
 )
@@ -19,14 +21,20 @@ const reloadInterval = time.Second
 type reloadable struct {
 	certs.Reloader
 	what string
-	// problem is the last error in the log, and reported its time.
-	problem  string
+	// problem is the error of the last attempt, or nil if that has succeeded. reported is when it was last logged.
+	problem  atomic.Pointer[string]
 	reported time.Time
 }
 
-// followSecurityFiles reads files again when they change, and when Config.Reload receives a value.
+// followSecurityFiles reads files again when they change, and when Config.Reload receives a value. It also warns
+// of certificates that expire. Nothing else tells the operator when that happens: the open connections remain.
 func (s *server) followSecurityFiles(ctx context.Context) {
+	var reminder expiry.Reminder
 	for {
+		now := time.Now()
+		for _, warning := range reminder.Due(s.expiryWarnings(now), now) {
+			s.log.Warn(warning)
+		}
 		var look <-chan time.Time
 		if len(s.reloadables) > 0 {
 			look = afterAbout(reloadInterval)
@@ -37,7 +45,7 @@ func (s *server) followSecurityFiles(ctx context.Context) {
 		case <-look:
 			for _, r := range s.reloadables {
 				if loaded, err := r.Poll(); loaded || err != nil {
-					s.logReload(r, err)
+					s.recordReload(r, err)
 				}
 			}
 		case <-s.cfg.Reload:
@@ -45,24 +53,39 @@ func (s *server) followSecurityFiles(ctx context.Context) {
 				s.log.Info("ignored SIGHUP: balsa reads its other settings only when it starts")
 			}
 			for _, r := range s.reloadables {
-				r.problem = "" // the operator waits for an answer
-				s.logReload(r, r.Reload())
+				r.reported = time.Time{} // the operator waits for an answer
+				s.recordReload(r, r.Reload())
 			}
 		}
 	}
 }
 
-// logReload logs the result of an attempt, but the same error only once a minute.
-func (s *server) logReload(r *reloadable, err error) {
+// recordReload keeps and logs the result of an attempt, but logs the same error only once a minute.
+func (s *server) recordReload(r *reloadable, err error) {
 	paths := strings.Join(r.Paths, ", ")
-	switch {
-	case err == nil:
-		r.problem = ""
+	if err == nil {
+		r.problem.Store(nil)
 		s.log.Info("read the "+r.what+" again", "path", paths)
-	case err.Error() != r.problem || time.Since(r.reported) >= reminderInterval:
-		r.problem, r.reported = err.Error(), time.Now()
+		return
+	}
+	problem := err.Error()
+	if old := r.problem.Swap(&problem); old == nil || *old != problem || time.Since(r.reported) >= reminderInterval {
+		r.reported = time.Now()
 		s.log.Error("cannot read the "+r.what+" again; the old ones stay in use", "path", paths, "error", err)
 	}
+}
+
+// reloadErrors describes the files that this node has refused to reload. Every client can read these
+// descriptions, so the errors must not quote a secret.
+func (s *server) reloadErrors() []string {
+	var all []string
+	for _, r := range s.reloadables {
+		if problem := r.problem.Load(); problem != nil {
+			all = append(all, fmt.Sprintf("node %d cannot reload its %s, and still uses the old ones: %s",
+				s.cfg.ID, r.what, *problem))
+		}
+	}
+	return all
 }
 
 // follow calls open now, and reload after each change of the files.
@@ -75,9 +98,11 @@ func (s *server) follow(what string, paths []string, open, reload func() error) 
 }
 
 func (s *server) reloadCertificates() error {
+	old := s.certs.Chain()[0]
 	if err := s.certs.Reload(); err != nil {
 		return err
 	}
+	s.warnOfMissingHosts(hostsIn(old)...)
 	s.transport.Recheck() // the CA of a peer may be gone
 	return nil
 }
@@ -101,7 +126,8 @@ func (s *server) readGossipKeys() ([][]byte, error) {
 func (s *server) reloadTokens() error {
 	// A copy that has failed must not lock out all clients.
 	if info, err := os.Stat(s.cfg.TokenFile); err == nil && info.Mode().IsRegular() && info.Size() == 0 {
-		return errors.New("the file is empty: to remove all clients, leave a line with a comment, such as #")
+		return fmt.Errorf("%s: the file is empty: to remove all clients, leave a line with a comment, such as #",
+			s.cfg.TokenFile)
 	}
 	return s.access.Reload()
 }

@@ -2,13 +2,16 @@ package server
 
 import (
 	"cmp"
-	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"balsa/api/access"
+	"balsa/cmd/balsa/internal/expiry"
 	"balsa/raft"
 	"balsa/rpc/certs"
 )
@@ -90,42 +93,32 @@ func (s *server) url(addr string) string {
 	return "https://" + addr
 }
 
-// expiryWarning is how long before the end of its certificate a node begins to warn.
-const expiryWarning = 30 * 24 * time.Hour
+// expiryWarnings describes the certificates of this node and its CAs that are due for renewal.
+func (s *server) expiryWarnings(now time.Time) []string {
+	if s.certs == nil {
+		return nil
+	}
+	name := fmt.Sprintf("node %d", s.cfg.ID)
+	return expiry.Owner{Name: name, Files: s.cfg.certificates(), Chain: s.certs.Chain()}.Warnings(now)
+}
 
-// watchExpiry warns every day while the certificate of this node expires soon, and once more when it
-// expires. Nothing else tells the operator then: the open connections remain.
-func (s *server) watchExpiry(ctx context.Context) {
-	for {
-		if problem := s.expiryProblem(time.Now()); problem != "" {
-			s.log.Warn(problem)
-		}
-		pause := 24 * time.Hour
-		if left := time.Until(s.certs.Expires()); left > 0 {
-			pause = min(pause, left+time.Second) // afterAbout may round down
-		}
-		select {
-		case <-afterAbout(pause):
-		case <-ctx.Done():
-			return
-		}
+// warnOfMissingHosts logs those hosts for which the certificate of this node is not valid. Only new clients notice
+// that: open connections remain, and other nodes check the node's ID instead of its host.
+func (s *server) warnOfMissingHosts(hosts ...string) {
+	own := s.certs.Chain()[0]
+	missing := slices.DeleteFunc(hosts, func(host string) bool { return own.VerifyHostname(host) == nil })
+	if len(missing) > 0 {
+		s.log.Warn("clients cannot connect to this node at some of its addresses, because its certificate lacks them; "+
+			"if clients use them, create a certificate that includes them",
+			"hosts", strings.Join(missing, ", "), "path", cmp.Or(s.cfg.CertFile, s.cfg.CertsDir))
 	}
 }
 
-// expiryProblem returns a warning for the operator if the certificate of this node expires soon,
-// and "" otherwise.
-func (s *server) expiryProblem(now time.Time) string {
-	if s.certs == nil {
-		return ""
+// hostsIn returns the host names and IP addresses in a certificate.
+func hostsIn(c *x509.Certificate) []string {
+	hosts := slices.Clone(c.DNSNames)
+	for _, ip := range c.IPAddresses {
+		hosts = append(hosts, ip.String())
 	}
-	expires := s.certs.Expires()
-	when := expires.UTC().Format(time.DateTime + " UTC")
-	text := fmt.Sprintf("the certificate of node %d expires on %s", s.cfg.ID, when)
-	switch {
-	case expires.Sub(now) >= expiryWarning:
-		return ""
-	case !now.Before(expires):
-		text = fmt.Sprintf("node %d cannot open new connections, because its certificate expired on %s", s.cfg.ID, when)
-	}
-	return text + "; create a new one with balsa cert, and copy it to " + cmp.Or(s.cfg.CertFile, s.cfg.CertsDir)
+	return hosts
 }

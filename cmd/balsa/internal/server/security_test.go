@@ -35,13 +35,13 @@ func TestOperatorLearnsOfExpiryInTime(t *testing.T) {
 	s := withCertificate(t)
 	const day = 24 * time.Hour
 	for left, want := range map[time.Duration]string{31 * day: "", 29 * day: "expires on", 0: "expired on", -day: "expired on"} {
-		problem := s.expiryProblem(s.certs.Expires().Add(-left))
+		problem := strings.Join(s.expiryWarnings(s.certs.Expires().Add(-left)), "")
 		if !strings.Contains(problem, want) || want == "" && problem != "" {
 			t.Errorf("%v before the end: %q, want %q", left, problem, want)
 		}
 	}
-	if problem := (&server{}).expiryProblem(time.Now()); problem != "" {
-		t.Errorf("without a certificate: %q", problem)
+	if warnings := (&server{}).expiryWarnings(time.Now()); warnings != nil {
+		t.Errorf("without a certificate: %q", warnings)
 	}
 }
 
@@ -51,13 +51,13 @@ func TestExpiryIsLoggedWhenItHappens(t *testing.T) {
 		s := withCertificate(t)
 		var log bytes.Buffer
 		s.log = slog.New(slog.NewTextHandler(&log, nil))
-		time.Sleep(time.Hour) // the daily warnings do not come at the time of the expiry
+		time.Sleep(time.Until(s.certs.Expires().Add(-time.Minute)))
 		s.background = newBackground(t.Context())
-		s.background.run(s.watchExpiry)
-		time.Sleep(time.Until(s.certs.Expires().Add(2 * time.Second)))
+		s.background.run(s.followSecurityFiles)
+		time.Sleep(time.Minute + 2*time.Second)
 		s.background.end()
-		if text := log.String(); strings.Count(text, "expires on") < 30 || strings.Count(text, "expired on") != 1 {
-			t.Errorf("the log does not contain 30 daily warnings and the end:\n%s", text)
+		if text := log.String(); strings.Count(text, "expires on") != 1 || strings.Count(text, "expired on") != 1 {
+			t.Errorf("the log does not contain one warning and the end:\n%s", text)
 		}
 	})
 }
@@ -87,6 +87,9 @@ func TestIncompleteTokenFileIsReportedAndNotUsed(t *testing.T) {
 			s.background.end()
 			if _, known := s.access.ByCertificate("alice"); known != step.known || strings.Count(log.String(), step.logged) != 1 {
 				t.Errorf("%q: alice is known: %v; the log:\n%s", step.text, known, &log)
+			}
+			if reported := s.reloadErrors(); step.known != (len(reported) == 1) {
+				t.Errorf("%q: the node reports %q", step.text, reported)
 			}
 		}
 	})

@@ -1,0 +1,72 @@
+//go:build unix
+
+package e2e
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"balsa/linearizability_test/level"
+)
+
+// waitForStatus repeats balsa status --wait until it has the exit code, and its output contains the text.
+func (c *secureCluster) waitForStatus(wantCode int, text string) {
+	c.t.Helper()
+	eventually(c.t, "the status contains "+text, func(context.Context) error {
+		out, code := runBalsa(c.t, "status", "--wait", "1ms",
+			"--endpoints", c.nodes[0].api, "--certs-dir", c.clientsDir, "--token", c.token)
+		if code != wantCode || !strings.Contains(out, text) {
+			return errors.New(out)
+		}
+		return nil
+	})
+}
+
+func TestStatusReportsFilesThatWereNotReloaded(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	c := startSecureCluster(t)
+	put(t, c.client(), "hello", "world")
+	tokens, err := os.ReadFile(c.tokenFile)
+	key := filepath.Join(c.certsOf(2), "node.key")
+
+	noErrors(t, err, os.WriteFile(c.tokenFile, []byte("bob wirte certificate\n"), 0o600))
+	c.waitForStatus(exitUnavailable, "Node 3 cannot reload its tokens, and still uses the old ones: "+c.tokenFile)
+
+	noErrors(t, os.WriteFile(c.tokenFile, tokens, 0o600), os.Chmod(key, 0o644))
+	c.waitForStatus(exitUnavailable, "Correct the files of node 2.")
+
+	noErrors(t, os.Chmod(key, 0o600))
+	c.waitForStatus(exitOK, "Writes work")
+}
+
+func TestCertificateWithoutTheNodesAddressIsLogged(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	const warning, host = "because its certificate lacks them", "db1.example.com"
+	dir := t.TempDir()
+	c := &secureCluster{t: t, dir: dir}
+	c.balsa("cert", "ca", "--certs-dir", dir)
+	c.balsa("cert", "node", "1", host, "--certs-dir", dir)
+	n := startNode(t, 1, t.TempDir(), "--certs-dir", c.certsOf(1), "--advertise-api-addr", host+":8080")
+	renew := func(hosts ...string) {
+		before := len(n.out.String())
+		noErrors(t, os.Remove(filepath.Join(c.certsOf(1), "node.crt")))
+		c.balsa(append([]string{"cert", "node", "1", "--certs-dir", dir}, hosts...)...)
+		waitForLog(t, n, before, `"read the certificates again`)
+	}
+
+	if renew(host, "10.0.0.1"); strings.Contains(n.out.String(), warning) {
+		t.Errorf("a warning although nothing is missing: %s", n.out)
+	}
+	renew()
+	n.waitForMessage(t, `"hosts":"db1.example.com, 10.0.0.1"`)
+
+	n.kill()
+	n.restart(t)
+	n.waitForMessage(t, warning)
+}
