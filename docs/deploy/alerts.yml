@@ -14,6 +14,19 @@ groups:
           action: "Start the voters that are unreachable: balsa status names them. The cluster then elects a leader by itself."
           runbook: docs/run/recovery.md#following-the-advice
 
+      - alert: BalsaFrequentLeaderChanges
+        # A rolling restart can change the leader once for each node, so times with a restart do not count.
+        expr: >-
+          max by (job) (increase(balsa_raft_leader_changes_total[15m])) >= 4
+          unless on (job) changes(process_start_time_seconds{job="balsa"}[15m]) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The leader has changed at least four times in 15 minutes. Writes pause each time."
+          action: "Check the nodes' CPUs, disks and network. If they pause for longer than the election timeout, raise --election-timeout on all nodes."
+          runbook: docs/run/recovery.md#frequent-elections
+
       - alert: BalsaNoFailureTolerated
         expr: min by (job) (balsa_failures_tolerated) == 0 and max by (job) (balsa_raft_voters) > 2
         for: 2m
@@ -98,13 +111,24 @@ groups:
           runbook: docs/run/operations.md#keys-with-a-ttl
 
       - alert: BalsaCertificateExpires
-        expr: balsa_certificate_expiry_timestamp_seconds - time() < 30 * 86400
-        for: 10m
+        # A certificate with a short lifetime is due later than 30 days before its end. Older nodes lack that metric.
+        expr: balsa_certificate_expiry_timestamp_seconds - time() < 30 * 86400 unless balsa_certificate_renewal_due == 0
+        for: 2m
         labels:
           severity: warning
         annotations:
-          summary: "The certificate of the node at {{ $labels.instance }} expires in {{ $value | humanizeDuration }}. The node then cannot connect to others."
-          action: "Create a new certificate with balsa cert, and copy it to the node."
+          summary: "The certificate of the node at {{ $labels.instance }}, or that of its CA, expires soon. Without a renewal, the node cannot connect to others in {{ $value | humanizeDuration }}."
+          action: "Renew the certificate that balsa status names. If a tool renews it, find out why that has failed."
+          runbook: docs/run/operations.md#certificates
+
+      - alert: BalsaReloadFailed
+        expr: balsa_reload_failed == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The node at {{ $labels.instance }} cannot reload its certificates, gossip keys or tokens. Revoked credentials may still work."
+          action: "Correct the file that balsa status names. Do not restart the node before that, because it would not start."
           runbook: docs/run/operations.md#certificates
 
       - alert: BalsaNoBackup

@@ -174,19 +174,61 @@ tests:
     alert_rule_test:
       - {alertname: BalsaManyKeysWithTTL, eval_time: 8m}
 
-  - name: the certificate of one node expires in ten days
+  - name: the certificate of an older node expires in ten days, and two others are valid for a day at a time
     interval: 30s
     input_series:
       - {series: 'balsa_certificate_expiry_timestamp_seconds{job="balsa", instance="n1"}', values: '864900x40'}
+      - {series: 'balsa_certificate_expiry_timestamp_seconds{job="balsa", instance="n2"}', values: '86400x40'}
+      - {series: 'balsa_certificate_renewal_due{job="balsa", instance="n2"}', values: '0x40'}
+      - {series: 'balsa_certificate_expiry_timestamp_seconds{job="balsa", instance="n3"}', values: '18900x40'}
+      - {series: 'balsa_certificate_renewal_due{job="balsa", instance="n3"}', values: '1x40'}
     alert_rule_test:
       - alertname: BalsaCertificateExpires
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: balsa, instance: n1, severity: warning}
             exp_annotations:
-              summary: "The certificate of the node at n1 expires in 10d 0h 0m 0s. The node then cannot connect to others."
-              action: "Create a new certificate with balsa cert, and copy it to the node."
+              summary: "The certificate of the node at n1, or that of its CA, expires soon. Without a renewal, the node cannot connect to others in 10d 0h 0m 0s."
+              action: "Renew the certificate that balsa status names. If a tool renews it, find out why that has failed."
               runbook: docs/run/operations.md#certificates
+          - exp_labels: {job: balsa, instance: n3, severity: warning}
+            exp_annotations:
+              summary: "The certificate of the node at n3, or that of its CA, expires soon. Without a renewal, the node cannot connect to others in 5h 0m 0s."
+              action: "Renew the certificate that balsa status names. If a tool renews it, find out why that has failed."
+              runbook: docs/run/operations.md#certificates
+
+  - name: one node's token file has a typo, and another node gets its new key shortly after its new certificate
+    interval: 30s
+    input_series:
+      - {series: 'balsa_reload_failed{job="balsa", instance="n1"}', values: '0 1x20'}
+      - {series: 'balsa_reload_failed{job="balsa", instance="n2"}', values: '0x7 1 1 0x10'}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 4m30s
+        exp_samples:
+          - {labels: 'ALERTS{alertname="BalsaReloadFailed", alertstate="firing", job="balsa", instance="n1", severity="warning"}', value: 1}
+
+  - name: ten elections within 30 seconds
+    interval: 30s
+    input_series:
+      - {series: 'balsa_raft_leader_changes_total{job="balsa", instance="n1"}', values: '1x40 11x60'}
+      - {series: 'process_start_time_seconds{job="balsa", instance="n1"}', values: '0x101'}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 27m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="BalsaFrequentLeaderChanges", alertstate="firing", job="balsa", severity="warning"}', value: 1}
+      - {expr: 'ALERTS', eval_time: 40m}
+
+  - name: a rolling restart stops the leader five times, and later there are three elections
+    interval: 30s
+    input_series:
+      - {series: 'balsa_raft_leader_changes_total{job="balsa", instance="n1"}', values: '1x40 _ 1 1 2 2 3 3 4 4 5x60 8x40'}
+      - {series: 'balsa_raft_leader_changes_total{job="balsa", instance="n5"}', values: '1x40 2 2 3 3 4 4 5 5 _ 1x60 4x40'}
+      - {series: 'process_start_time_seconds{job="balsa", instance="n1"}', values: '0x40 _ 1250x110'}
+      - {series: 'process_start_time_seconds{job="balsa", instance="n5"}', values: '0x48 _ 1490x101'}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertstate="firing"}[75m])', eval_time: 75m}
 
   - name: the log of a node has diverged
     interval: 30s
