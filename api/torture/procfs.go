@@ -2,11 +2,11 @@ package torture
 
 import (
 	"bytes"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // family is the living processes of some process groups, and their descendants in other groups.
@@ -26,13 +26,26 @@ func readProcesses() (table processTable) {
 			continue
 		}
 		stat, _ := os.ReadFile(filepath.Join("/proc", file.Name(), "stat")) // the process may have ended
-		e, state := processEntry{pid: pid}, ""
-		afterName := string(stat[bytes.LastIndexByte(stat, ')')+1:])
-		if _, err := fmt.Sscan(afterName, &state, &e.parent, &e.group); err == nil && state != "Z" {
+		if e, alive := parseStat(pid, stat); alive {
 			table = append(table, e)
 		}
 	}
 	return table
+}
+
+// parseStat reads the contents of /proc/PID/stat. A process shows as a zombie once its first thread has ended,
+// but its ports and files stay open until the last one has. A node that was restarted then would find them in use.
+func parseStat(pid int, stat []byte) (e processEntry, alive bool) {
+	const state, parent, group, threads = 0, 1, 2, 17
+	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])) // after the name
+	if len(fields) <= threads {
+		return e, false
+	}
+	number := func(field int) int {
+		n, _ := strconv.Atoi(fields[field])
+		return n
+	}
+	return processEntry{pid, number(parent), number(group)}, fields[state] != "Z" || number(threads) > 1
 }
 
 func (t processTable) familyOf(groups []int) (f family) {
