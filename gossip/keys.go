@@ -7,9 +7,10 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/hashicorp/memberlist"
+
+	"balsa/raft/platform"
 )
 
 // maxKeys limits the work for a message that no key decrypts. Two are enough to replace a key.
@@ -18,7 +19,7 @@ const maxKeys = 4
 // ReadKeys reads the keys for [Config.Keys] from a file. Each line has one key: 16, 24 or 32
 // random bytes in base64. Empty lines are ignored.
 func ReadKeys(path string) ([][]byte, error) {
-	text, err := os.ReadFile(path)
+	text, err := platform.ReadText(path)
 	if err != nil {
 		return nil, fmt.Errorf("gossip: cannot read the keys: %w: all nodes need a copy of the same file", err)
 	}

@@ -21,6 +21,7 @@ func TestKeysAreReadFromAFile(t *testing.T) {
 	for text, want := range map[string]string{
 		long:                             "",
 		"\n" + long + "\r\n" + short:     "",
+		"\ufeff" + long:                  "",
 		"":                               "has 0 keys",
 		strings.Repeat(short+"\n", 5):    "has 5 keys",
 		long + "\nc2VjcmV0\n":            "line 2, is not a key",
