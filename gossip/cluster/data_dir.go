@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 
 	"balsa/raft"
 	"balsa/raft/logstore"
@@ -79,6 +80,13 @@ type clusterMachine struct {
 	log *logstore.Store
 	// marshaled, if set, is the result of MarshalBinary. Then no code of the user runs while files are written.
 	marshaled []byte
+	// hasData is false if the log was empty at the start, and the machine has got no command or snapshot since.
+	hasData atomic.Bool
+}
+
+func (m *clusterMachine) Apply(command []byte) []byte {
+	m.hasData.Store(true)
+	return m.Machine.Apply(command)
 }
 
 func (m *clusterMachine) MarshalBinary() ([]byte, error) { return m.AppendMarshaled(nil) }
@@ -99,5 +107,6 @@ func (m *clusterMachine) UnmarshalBinary(b []byte) error {
 	if !ok {
 		return errors.New("the snapshot belongs to another cluster than the log, or the log was deleted")
 	}
+	m.hasData.Store(true)
 	return m.Machine.UnmarshalBinary(state)
 }

@@ -68,17 +68,33 @@ func TestReplicaWithReplacedDirectoryIsReadAndClosed(t *testing.T) {
 	}
 }
 
-func TestWaitingReplicaHasNothingToRescue(t *testing.T) {
+func TestReplicaWithoutDataHasNothingToRescue(t *testing.T) {
 	skipIfOpenFilesStay(t)
 	onMachines(t, func(t *testing.T, m *machines) {
-		m.install(ids(1), 3, 2)
+		wantAdvice := func(id int, want string) {
+			t.Helper()
+			dir := m.configs[id].DataDir
+			check(t, os.Rename(dir, dir+"-hidden"))
+			m.nodes[id].awaitMissingFile()
+			wantError(t, m.nodes[id].disk.checkWritable(), want)
+			check(t, os.Rename(dir+"-hidden", dir))
+			time.Sleep(2 * deletedDirInterval)
+		}
+		m.install(ids(1, 2), 2, 1)
 		m.start(1)
 		m.expectWaiting(ids(1), "mount its volume and restart it")
-		dir := m.configs[1].DataDir
-		check(t, os.Rename(dir, dir+"-hidden"))
-		m.nodes[1].awaitMissingFile()
-		wantError(t, m.nodes[1].disk.checkWritable(), "nothing to rescue: restart it")
-		check(t, os.Rename(dir+"-hidden", dir))
+		wantAdvice(1, "nothing to rescue: restart it")
+
+		m.start(2)
+		m.expect("", 1, 2)
+		wantAdvice(1, "nothing to rescue: restart it")
+
+		m.nodes[1].append("data", "data")
+		wantAdvice(1, "Do not stop it")
+
+		m.stop(1, 2)
+		m.start(2) // without a leader, it applies nothing
+		wantAdvice(2, "Do not stop it")
 	})
 }
 

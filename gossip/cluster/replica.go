@@ -98,6 +98,7 @@ func (r *Replica) start(ctx context.Context, cfg *Config, m node.Machine) (err e
 	}
 	r.disk.requireSnapshot()
 	r.machine = &clusterMachine{Machine: m, log: r.log}
+	r.machine.hasData.Store(!r.log.Empty())
 	if r.state, err = openStateWithin(ctx, cfg.DataDir, r.log, r.machine); err != nil {
 		return err
 	}

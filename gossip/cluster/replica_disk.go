@@ -152,8 +152,8 @@ func (replicaService) SetRoom(raft.Room, string)   {}
 func (s replicaService) SetMissingFile(path, problem string) string {
 	switch {
 	case path == "":
-	case !s.server.joined.Load():
-		problem = fmt.Sprintf("%s was deleted, moved or replaced, perhaps by a volume that was mounted late. "+
+	case !s.machine.hasData.Load():
+		problem = fmt.Sprintf("the file %s was deleted, moved or replaced, perhaps by a volume that was mounted late. "+
 			"This node has had no data since its start, so there is nothing to rescue: restart it", path)
 	default:
 		problem += `. Otherwise see "Failures" in docs/use/embedding.md`
