@@ -15,10 +15,10 @@ groups:
           runbook: docs/run/recovery.md#following-the-advice
 
       - alert: BalsaFrequentLeaderChanges
-        # A rolling restart can change the leader once for each node, so times with a restart do not count.
+        # A rolling restart can change the leader once for each node, so each node that has restarted excuses one change.
         expr: >-
-          max by (job) (increase(balsa_raft_leader_changes_total[15m])) >= 4
-          unless on (job) changes(process_start_time_seconds{job="balsa"}[15m]) > 0
+          max by (job) (increase(balsa_raft_leader_changes_total[15m]))
+          - sum by (job) (changes(process_start_time_seconds{job="balsa"}[15m]) > bool 0) >= 4
         for: 5m
         labels:
           severity: warning
@@ -117,7 +117,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The certificate of the node at {{ $labels.instance }}, or that of its CA, expires soon. Without a renewal, the node cannot connect to others in {{ $value | humanizeDuration }}."
+          summary: "The certificate of the node at {{ $labels.instance }}, or that of its CA, expires soon. In {{ $value | humanizeDuration }}, the node will be unable to connect to others."
           action: "Renew the certificate that balsa status names. If a tool renews it, find out why that has failed."
           runbook: docs/run/operations.md#certificates
 
@@ -128,7 +128,7 @@ groups:
           severity: warning
         annotations:
           summary: "The node at {{ $labels.instance }} cannot reload its certificates, gossip keys or tokens. Revoked credentials may still work."
-          action: "Correct the file that balsa status names. Do not restart the node before that, because it would not start."
+          action: "Correct the file that balsa status names. Do not restart the node before that, because it may not start again."
           runbook: docs/run/operations.md#certificates
 
       - alert: BalsaNoBackup

@@ -188,12 +188,12 @@ tests:
         exp_alerts:
           - exp_labels: {job: balsa, instance: n1, severity: warning}
             exp_annotations:
-              summary: "The certificate of the node at n1, or that of its CA, expires soon. Without a renewal, the node cannot connect to others in 10d 0h 0m 0s."
+              summary: "The certificate of the node at n1, or that of its CA, expires soon. In 10d 0h 0m 0s, the node will be unable to connect to others."
               action: "Renew the certificate that balsa status names. If a tool renews it, find out why that has failed."
               runbook: docs/run/operations.md#certificates
           - exp_labels: {job: balsa, instance: n3, severity: warning}
             exp_annotations:
-              summary: "The certificate of the node at n3, or that of its CA, expires soon. Without a renewal, the node cannot connect to others in 5h 0m 0s."
+              summary: "The certificate of the node at n3, or that of its CA, expires soon. In 5h 0m 0s, the node will be unable to connect to others."
               action: "Renew the certificate that balsa status names. If a tool renews it, find out why that has failed."
               runbook: docs/run/operations.md#certificates
 
@@ -208,11 +208,12 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="BalsaReloadFailed", alertstate="firing", job="balsa", instance="n1", severity="warning"}', value: 1}
 
-  - name: ten elections within 30 seconds
+  - name: ten elections within 30 seconds, while a learner keeps crashing
     interval: 30s
     input_series:
       - {series: 'balsa_raft_leader_changes_total{job="balsa", instance="n1"}', values: '1x40 11x60'}
       - {series: 'process_start_time_seconds{job="balsa", instance="n1"}', values: '0x101'}
+      - {series: 'process_start_time_seconds{job="balsa", instance="n4"}', values: '0+30x101'}
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 27m
@@ -226,6 +227,9 @@ tests:
       - {series: 'balsa_raft_leader_changes_total{job="balsa", instance="n1"}', values: '1x40 _ 1 1 2 2 3 3 4 4 5x60 8x40'}
       - {series: 'balsa_raft_leader_changes_total{job="balsa", instance="n5"}', values: '1x40 2 2 3 3 4 4 5 5 _ 1x60 4x40'}
       - {series: 'process_start_time_seconds{job="balsa", instance="n1"}', values: '0x40 _ 1250x110'}
+      - {series: 'process_start_time_seconds{job="balsa", instance="n2"}', values: '0x42 _ 1310x107'}
+      - {series: 'process_start_time_seconds{job="balsa", instance="n3"}', values: '0x44 _ 1370x105'}
+      - {series: 'process_start_time_seconds{job="balsa", instance="n4"}', values: '0x46 _ 1430x103'}
       - {series: 'process_start_time_seconds{job="balsa", instance="n5"}', values: '0x48 _ 1490x101'}
     promql_expr_test:
       - {expr: 'count_over_time(ALERTS{alertstate="firing"}[75m])', eval_time: 75m}
