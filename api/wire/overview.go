@@ -88,5 +88,5 @@ type MemberReport struct {
 	Message            string            `json:"message,omitempty" doc:"A description of the state." example:"following node 1"`
 	Lag                *uint64           `json:"lag,omitempty" doc:"How many entries its log is behind that of the leader. Missing if unknown." example:"0"`
 
-	ReloadError string `json:"reload_error,omitempty" doc:"Why it has refused to reload files. A restart would fail."`
+	ReloadError string `json:"reload_error,omitempty" doc:"Why it has refused to reload files. A restart may fail."`
 }

@@ -12,7 +12,7 @@ func TestReasonForFailedStartHasTheFormatOfTheLog(t *testing.T) {
 		"flag":            {args: "serve --log-format json", want: "--id is required"},
 		"invalid flag":    {args: "--id x --log_format=JSON", want: "want a number"},
 		"variable":        {args: "serve --id x", variable: "json", want: "want a number"},
-		"file":            {args: "serve --config -", file: "id = 'x'\nlog-format = 'json'", want: "want a number"},
+		"file":            {args: "serve --config -", file: "id = 'x'\nlog_format = 'json'", want: "want a number"},
 		"another command": {args: "recover --log-format json", want: "--id is required"},
 	} {
 		t.Setenv("BALSA_LOG_FORMAT", test.variable)

@@ -214,7 +214,8 @@ its place in the same change. Without --timeout, the command waits 35 seconds fo
 The node can never rejoin with its current data directory. Once you have set that aside
 by renaming it, the node can join again, under the same ID or a new one.
 
-A running node exits once it has been removed, usually with code 7.`,
+A running node exits once it has been removed: with code 7, or with 0 if it has received this
+command itself.`,
 		Example: `  balsa remove 4`,
 	}, (*memberCommand).remove, (*client.Client).RemoveMember, wire.RoleLeader, wire.RoleFollower, wire.RoleLearner)
 }

@@ -174,8 +174,10 @@ func readFile(flags *pflag.FlagSet, path string, file io.Reader, given map[*pfla
 		}
 		return fmt.Errorf("--config: %w", err)
 	}
-	if f := flags.Lookup(logFormatFlag); f != nil && !given[f] {
-		_ = setFromFile(f, keys[logFormatFlag]) // first, so that the error of any other key has that format
+	for key, value := range keys {
+		if f := flags.Lookup(strings.ToLower(key)); f != nil && f.Name == logFormatFlag && !given[f] {
+			_ = setFromFile(f, value) // first, so that the error of any other key has that format
+		}
 	}
 	spelling := map[*pflag.Flag]string{}
 	for _, key := range slices.Sorted(maps.Keys(keys)) {

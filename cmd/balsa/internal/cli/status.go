@@ -86,7 +86,7 @@ func (c *connection) waitUntilUpToDate(cmd *cobra.Command, wait time.Duration) (
 }
 
 // checkVoters returns an error if writes fail or, if all voters must be up to date, one of them is not.
-// In that case, it also returns one if any node could not start again with its files.
+// In that case, it also returns one if any node has refused to reload a file.
 func checkVoters(o wire.Overview, all bool) error {
 	if o.Severity == wire.SeverityOutage || o.LeaderID == 0 {
 		return outageError(o.Heading)

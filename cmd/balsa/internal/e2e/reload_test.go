@@ -67,6 +67,7 @@ func TestCertificateWithoutTheNodesAddressIsLogged(t *testing.T) {
 	n.waitForMessage(t, `"hosts":"db1.example.com, 10.0.0.1"`)
 
 	n.kill()
+	n.api = anyPort // it was the advertised address
 	n.restart(t)
 	n.waitForMessage(t, warning)
 }

@@ -83,6 +83,9 @@ func situations() []situation {
 		r.ReloadErrors = []string{fmt.Sprintf("node %d cannot reload its tokens, and still uses the old ones: "+
 			"/etc/balsa/tokens, line 2: the second word must be read, write or admin", r.NodeID)}
 	}
+	rejected := threeVoters()
+	rejected.node(2).failure = Rejected
+	rejected.node(2).unknown = true
 	recovering := func(r *Report) { r.LastIndex -= 900; r.RecoveryTargetIndex = lastIndex }
 	hasDiverged := func(r *Report) {
 		r.State, r.LeaderID, r.Term, r.LastIndex = StateDiverged, 0, 0, 0
@@ -182,6 +185,7 @@ func situations() []situation {
 		{"files of two voters are missing", threeVoters().reporting(2, deleted).reporting(3, deleted), 1},
 		{"two founders were mounted late", threeVoters().reporting(2, mountedLate).reporting(3, mountedLate), 1},
 		{"only one of two has had no data", threeVoters().reporting(2, mountedLate).reporting(3, deleted), 1},
+		{"a voter's new connections are rejected", rejected, 3},
 		{"a learner's token file has a typo", withLearner(threeVoters()).reporting(4, typo), 1},
 		{"a token file has a typo during an outage", noMajority().reporting(1, typo), 1},
 		{"a learner receives a snapshot", snapshot, 4},

@@ -318,6 +318,10 @@ func (c *cluster) works() conclusion {
 			if n.votes() || !n.isCatchingUp() {
 				r.severity = wire.SeverityAttention
 			}
+		case n.isMember() && !n.responds && n.failure == Rejected: // for example, its certificate has expired
+			r.severity = wire.SeverityAttention
+			r.reasons = append(r.reasons, fmt.Sprintf("%s works over its open connections, "+
+				"but %s cannot open a new one: %s", name(n.ID), name(c.self.ID), n.refusal))
 		}
 	}
 	if reason, upgrade := c.heldBack(); reason != "" { // not a reason for a warning: it is normal during an upgrade
