@@ -20,11 +20,14 @@ import (
 
 // checkFirewalls checks that the firewalls drop no packets from nodes, but do drop those from ops. A
 // working cluster would not prove the former, because gossip falls back to TCP when UDP is blocked.
+// ops repeats its packets, because it may still send the first ones to the MAC address of a replaced machine.
 const checkFirewalls = `
 unused_drop_rules() { ssh root@$1 nft list table inet balsa | grep -c 'packets 0 .* drop'; }
 for host in db1 db2 db3 db5; do [ "$(unused_drop_rules $host)" = 2 ]; done
-ssh root@ops 'echo >/dev/udp/10.0.0.1/9000; ! timeout 1 bash -c ": >/dev/tcp/10.0.0.1/21001"'
-until [ "$(unused_drop_rules db1)" = 0 ]; do ssh root@ops '! timeout 1 bash -c ": >/dev/tcp/10.0.0.1/9000"'; done
+until [ "$(unused_drop_rules db1)" = 0 ]; do
+  ssh root@ops 'echo >/dev/udp/10.0.0.1/9000; ! timeout 1 bash -c ": >/dev/tcp/10.0.0.1/9000"'
+done
+ssh root@ops '! timeout 1 bash -c ": >/dev/tcp/10.0.0.1/21001"'
 `
 
 // moveNode follows "Moving nodes to other addresses" in operations.md.
