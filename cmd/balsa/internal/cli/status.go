@@ -99,7 +99,8 @@ func checkVoters(o wire.Overview, all bool) error {
 		case m.Condition != wire.ConditionLeader && m.Condition != wire.ConditionUpToDate:
 			return outageError(fmt.Sprintf("node %d is not up to date: %s", m.ID, m.Condition))
 		case !m.Responds: // its condition changes only after an election timeout
-			return outageError(fmt.Sprintf("node %d does not answer node %d: check its process and the network", m.ID, o.NodeID))
+			return outageError(fmt.Sprintf("node %d does not answer node %d: "+
+				"check its process, its certificate and the network", m.ID, o.NodeID))
 		}
 	}
 	return nil
