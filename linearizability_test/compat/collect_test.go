@@ -19,11 +19,21 @@ import (
 // "flag serve --id". They are collected from outside, so the same code works for every release.
 type names map[string]bool
 
-const namesFile = "names.txt"
+// namesFile has the names of all releases.
+const namesFile = "testdata/names.txt"
 
 func (s names) add(words ...string) { s[strings.Join(words, " ")] = true }
 
 func (s names) String() string { return strings.Join(slices.Sorted(maps.Keys(s)), "\n") + "\n" }
+
+// addTo adds the names to a sorted list in a file.
+func (s names) addTo(t *testing.T, file string) {
+	t.Helper()
+	for _, name := range lines(readFile(t, file)) {
+		s.add(name)
+	}
+	writeFile(t, file, s.String())
+}
 
 func collectNames(t *testing.T, program string) names {
 	s := names{}

@@ -18,14 +18,15 @@ import (
 
 // Both files omit the module path, so that they also fit a renamed copy.
 const (
-	exportedFile = "exported.txt"
+	// exportedFile has the names of all releases but the first two, whose surviving names are in the later ones.
+	exportedFile = "testdata/exported.txt"
 	addedFile    = "testdata/added-api.txt"
 )
 
 // Unlike apidiff, this test builds no release, and also sees the names inside a new type or package.
 func TestExportedNamesMatchTheLists(t *testing.T) {
 	t.Parallel()
-	released, added := lines(readFile(t, newestRelease().file(exportedFile))), readFile(t, addedFile)
+	released, added := lines(readFile(t, exportedFile)), readFile(t, addedFile)
 	// An unlisted package may be a reader's own, so only the project's CI judges it.
 	packages := slices.DeleteFunc(publicPackages(t, repository), func(path string) bool {
 		return level.Pick(true, false, false) && !slices.Contains(released, path) && !strings.Contains(added, "\n"+path+":")
@@ -34,11 +35,8 @@ func TestExportedNamesMatchTheLists(t *testing.T) {
 	for _, problem := range compareWithAdded(today, released, added) {
 		t.Errorf("%s: %s", addedFile, problem)
 	}
-	// The first two releases have no exportedFile. Their surviving names are covered by the later releases' files.
-	forEachRelease(t, releases[2:], func(t *testing.T, r release) {
-		gone := slices.DeleteFunc(lines(readFile(t, r.file(exportedFile))), func(name string) bool { return today[name] })
-		compareWithAccepted(t, gone, r.file("accepted-exported.txt"))
-	})
+	gone := slices.DeleteFunc(released, func(name string) bool { return today[name] })
+	compareWithAccepted(t, gone, "testdata/accepted-exported.txt")
 }
 
 func TestUnlistedExportedNameIsNoticed(t *testing.T) {

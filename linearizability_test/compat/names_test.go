@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -22,9 +23,7 @@ func TestNamesOfReleasesRemain(t *testing.T) {
 	missing := func(t *testing.T, released []string) []string {
 		return slices.DeleteFunc(released, func(name string) bool { return today[name] || isAlias(t, program, today, name) })
 	}
-	forEachRelease(t, releases, func(t *testing.T, r release) {
-		compareWithAccepted(t, missing(t, lines(readFile(t, r.file(namesFile)))), r.file("accepted-names.txt"))
-	})
+	compareWithAccepted(t, missing(t, lines(readFile(t, namesFile))), "testdata/accepted-names.txt")
 	t.Run("a loss is noticed", func(t *testing.T) {
 		gone := []string{
 			"command balsa gone", "flag balsa gone --id", "flag balsa serve --gone", "flag balsa serve --log-format=gone",
@@ -35,6 +34,16 @@ func TestNamesOfReleasesRemain(t *testing.T) {
 			t.Errorf("of the names %q, only these are reported: %q", gone, got)
 		}
 	})
+}
+
+func TestRecordingKeepsEarlierNames(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "names.txt")
+	writeFile(t, file, "both\r\nold\r\n")
+	names{"new": true, "both": true}.addTo(t, file)
+	if got, want := readFile(t, file), "both\nnew\nold\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
 }
 
 // isAlias reports whether the program accepts a name that its help and its OpenAPI document omit.

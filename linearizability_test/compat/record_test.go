@@ -11,7 +11,7 @@ import (
 	"balsa/linearizability_test/testcluster"
 )
 
-// TestRecord writes testdata/COMMIT. It only runs with -record.
+// TestRecord writes testdata/COMMIT, and adds to the lists of names. It only runs with -record.
 func TestRecord(t *testing.T) {
 	if *record == "" {
 		t.Skip("add -record COMMIT to write the test data of a release")
@@ -28,12 +28,12 @@ func TestRecord(t *testing.T) {
 	})
 	t.Run("killed", func(t *testing.T) { recordDirectory(t, program, r.file("killed.zip"), (*testcluster.Process).Kill) })
 	t.Run("files", func(t *testing.T) { recordFiles(t, program, r.file("files.zip")) })
-	t.Run("names", func(t *testing.T) { writeFile(t, r.file(namesFile), collectNames(t, program).String()) })
+	t.Run("names", func(t *testing.T) { collectNames(t, program).addTo(t, namesFile) })
 	if i < 2 {
 		return // the first two releases lack features that the following files need
 	}
 	t.Run("exported", func(t *testing.T) {
-		writeFile(t, r.file(exportedFile), exportedNames(t, r.source(t), publicPackages(t, r.source(t))).String())
+		exportedNames(t, r.source(t), publicPackages(t, r.source(t))).addTo(t, exportedFile)
 	})
 	t.Run("secure", func(t *testing.T) { recordSecure(t, program, r.file(secureArchive)) })
 	t.Run("replica", func(t *testing.T) { recordReplica(t, r.source(t), r.file(replicaArchive)) })
