@@ -65,7 +65,26 @@ type student struct {
 	// sent are the messages of the current call.
 	sent []raft.Message
 	out  raft.Output
+	// misuse is why the host has stopped the server or reported a violation, as far as the judge needs to know.
+	misuse misuse
 }
+
+// misuse lets the course's judge choose its advice without reading the text of a violation. The judge declares an
+// identical type, so that neither has to be exported.
+type misuse = struct {
+	// UnsavedEntry is an entry that the server has acknowledged or committed before it has saved it, or 0.
+	UnsavedEntry raft.Index
+	// MisplacedEntry means that an AppendEntries has an entry whose index does not follow from Prev.
+	MisplacedEntry bool
+	// IgnoredCommand means that Propose has returned without appending its command.
+	IgnoredCommand bool
+	// UncommittedSnapshot means that the last entry of a saved snapshot is not committed, and UnsavedSnapshot that
+	// a call has returned without saving a new snapshot.
+	UncommittedSnapshot, UnsavedSnapshot bool
+}
+
+// Misuse is for the course's judge, which finds this method on the host.
+func (s *student) Misuse() misuse { return s.misuse }
 
 func newStudent(n *node, cfg raft.Config) *student {
 	stored := persistent{n.disk.hardState, append([]raft.Entry{{}}, entriesOf(&n.disk.log)...)}
@@ -229,6 +248,9 @@ func (s *student) checkSaved(does string, i raft.Index) bool {
 	saved := commonEntries(s.state.Log, s.saved.log)
 	if min(i, raft.Index(len(s.state.Log)-1)) <= saved {
 		return true
+	}
+	if len(s.n.w.violations) == 0 { // the judge explains only the first
+		s.misuse.UnsavedEntry = saved + 1
 	}
 	s.n.w.oracle.violated("Durability", "%s %s entry %d, but has not saved it", s.n.id, does, saved+1)
 	return false

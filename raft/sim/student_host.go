@@ -69,6 +69,7 @@ func (s *student) Send(to raft.NodeID, body raft.Body) {
 	if request, ok := body.(*raft.AppendEntries); ok {
 		for i, e := range request.Entries {
 			if want := request.Prev.Index + 1 + raft.Index(i); e.Index != want {
+				s.misuse.MisplacedEntry = true
 				panic(fmt.Sprintf("it sends an AppendEntries with Prev.Index %d, so Entries[%d] must have index %d, but has index %d", request.Prev.Index, i, want, e.Index))
 			}
 		}
@@ -136,5 +137,6 @@ func (s *student) proposed(command []byte) raft.EntryID {
 			return e.ID()
 		}
 	}
+	s.misuse.IgnoredCommand = true
 	panic("Propose must append the command to Log, unchanged, in an entry of the current term")
 }

@@ -32,8 +32,10 @@ func (h *storeHost) Save() {
 		h.n.storeSnapshot = cloneSnapshot(snapshot)
 		h.student.Save() // while the log still has the commands
 	case last.Index > committed.Last():
+		h.misuse.UncommittedSnapshot = true
 		panic(fmt.Sprintf("it saves a snapshot up to entry %d, which no leader has committed", last.Index))
 	case last.Index > 0 && !committed.HoldsID(last):
+		h.misuse.UncommittedSnapshot = true
 		panic(fmt.Sprintf("it saves a snapshot whose Last is %s, but that entry is %s", last, committed.Records[last.Index-1].Entry.ID()))
 	case last.Index == 0 && len(h.state.Log) < 2:
 		panic("it saves an empty Log, but no Snapshot that replaces it: set Snapshot first")
@@ -72,6 +74,7 @@ func (h *storeHost) blank() {
 // checkSnapshotSaved precedes the other checks of a State, whose Log may be complete only after Save.
 func (h *storeHost) checkSnapshotSaved() {
 	if !sameSnapshot(h.state.Snapshot, h.n.storeSnapshot) {
+		h.misuse.UnsavedSnapshot = true
 		panic("it has changed Snapshot, but has not saved the new one")
 	}
 }

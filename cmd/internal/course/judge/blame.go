@@ -2,9 +2,7 @@ package judge
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
-	"strconv"
 
 	"balsa/raft"
 	"balsa/raft/course"
@@ -69,7 +67,7 @@ func (f *failure) blame(steps []step) blame {
 	case last.now == nil:
 		return blame{}
 	case f.rule == saves:
-		return blameUnsaved(steps, f.violation)
+		return blameUnsaved(steps, f)
 	case f.rule == ownTerm:
 		return blameOldCommit(steps, f.violation.CausedAt)
 	}
@@ -187,19 +185,16 @@ func blameChange(steps []step, id raft.NodeID, v value) blame {
 	return blame{}
 }
 
-var unsavedEntry = regexp.MustCompile(`entry (\d+), but has not saved it`)
-
-func blameUnsaved(steps []step, v *sim.Violation) blame {
+func blameUnsaved(steps []step, f *failure) blame {
 	unsaved := value(term)
-	if entry := unsavedEntry.FindStringSubmatch(v.Detail); entry != nil {
-		i, _ := strconv.Atoi(entry[1]) // it has only digits
+	if i := int(f.misuse.UnsavedEntry); i != 0 {
 		unsaved = func(s step) any {
 			if i >= len(s.now.Log) {
 				return nil
 			}
 			return s.now.Log[i].Term
 		}
-	} else if v.Rule == "Vote Durability" {
+	} else if f.violation.Rule == "Vote Durability" {
 		unsaved = vote
 	}
 	return blameChange(steps, steps[len(steps)-1].now.ID, unsaved)

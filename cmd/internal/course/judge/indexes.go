@@ -68,8 +68,8 @@ func showIndex(i raft.Index) string {
 var (
 	// badIndex matches how common languages report an index that a list does not have.
 	badIndex = regexp.MustCompile(`(?i)out ?of ?(range|bounds)|outside the bounds|of undefined`)
-	// badMessage matches the refusal of what a leader in Python sends instead: there, log[-1] is the last entry.
-	badMessage = regexp.MustCompile(`must have index|prev.index must be`)
+	// negativePrev matches the exception for what a leader in Python sends instead: there, log[-1] is the last entry.
+	negativePrev = regexp.MustCompile(`prev.index must be`)
 )
 
 // explainStop returns the broken rule that has made a server panic, or else the panic.
@@ -91,7 +91,7 @@ func (s step) explainStop(stop *failure) *failure {
 		cause = s.checkRemoval(request)
 	case s.now.Role == raft.Leader && outOfRange && s.now.CommitIndex > lastOf(s.now).Index:
 		cause = s.commitsPastLog()
-	case s.now.Role == raft.Leader && (outOfRange || badMessage.MatchString(stop.detail)):
+	case s.now.Role == raft.Leader && (outOfRange || stop.misuse.MisplacedEntry || negativePrev.MatchString(stop.detail)):
 		cause = cmp.Or(s.checkMatchIndex(), checkNextIndex(s.now))
 		// A server that has got as far as a reply keeps its NextIndex elsewhere.
 		if cause == nil && len(s.now.NextIndex) == 0 && s.move.kind != appendReply && strings.Contains(stop.detail, fmt.Sprint(uint64(math.MaxUint64))) {

@@ -70,7 +70,7 @@ func explain(c *cluster, stage int, source string, replay func(func())) *Failure
 	if g, _ := sim.GuaranteeOf(r.protects); g != nil {
 		f.Summary, f.Guarantee = fmt.Sprintf("Your server puts the guarantee %q at risk.", g.Title), g.Name
 	}
-	if v := c.failure.violation; v != nil && !isEarlyCommit(v) {
+	if v := c.failure.violation; v != nil && !c.failure.earlyCommit {
 		if g, _ := sim.GuaranteeOf(v.Rule); g != nil {
 			f.Summary, f.Guarantee = "Your server "+sim.Consequence(v.Rule)+".", g.Name
 		}
@@ -100,7 +100,7 @@ func explain(c *cluster, stage int, source string, replay func(func())) *Failure
 
 // ignoresFirstCommand reports whether the last step was Propose, and the log has no command yet.
 func (c *cluster) ignoresFirstCommand() bool {
-	return strings.Contains(c.failure.detail, "Propose must") && len(c.states[c.moves[len(c.moves)-1].node].Log) <= 2
+	return c.failure.misuse.IgnoredCommand && len(c.states[c.moves[len(c.moves)-1].node].Log) <= 2
 }
 
 var onDisk = regexp.MustCompile(`has (entr.*) on disk`)

@@ -65,9 +65,9 @@ func (c *cluster) blameAnswer(r *rule, given answer) blame {
 func (s step) explainStoreStop(stop *failure) *failure {
 	_, reason, _ := strings.Cut(stop.detail, " stops itself: it ")
 	switch {
-	case strings.HasPrefix(reason, "saves a snapshot") && s.move.verb == sim.Compact:
+	case stop.misuse.UncommittedSnapshot && s.move.verb == sim.Compact:
 		return s.here(compacts.broken("%s %s", s.now.ID, reason), miswrites(snapshotLast))
-	case strings.HasPrefix(reason, "has changed Snapshot"):
+	case stop.misuse.UnsavedSnapshot:
 		return s.here(savesSnapshot.broken("%s %s", s.now.ID, reason), changes(snapshotLast))
 	}
 	return nil

@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -30,18 +31,34 @@ var simulatorRules = map[string]*rule{
 	"Linearizable Reads": freshReads, "Exactly Once": appendsOnce,
 }
 
-func violated(v sim.Violation) *failure {
+// misuse must be identical to the type of that name in package sim, which explains its fields.
+type misuse = struct {
+	UnsavedEntry                         raft.Index
+	MisplacedEntry                       bool
+	IgnoredCommand                       bool
+	UncommittedSnapshot, UnsavedSnapshot bool
+}
+
+// reportingHost is the simulator's host.
+type reportingHost interface{ Misuse() misuse }
+
+// violated returns the failure for the first violation of a run.
+func (c *cluster) violated(v sim.Violation) *failure {
+	var found misuse
+	for _, host := range c.hosts { // only one server has run since the last check
+		found = cmp.Or(found, host.Misuse())
+	}
 	r := simulatorRules[v.Rule]
 	switch {
 	case r == nil:
 		r = stops
-	case strings.HasSuffix(v.Detail, "has not saved it"):
+	case found.UnsavedEntry != 0:
 		r = saves
 	}
 	detail, _, _ := strings.Cut(v.Detail, "\n")
 	detail = notDurable.ReplaceAllString(detail, "$1 sends its $3 in term $2, but its saved $4")
 	detail = quorum.ReplaceAllString(detail, "a majority$1")
-	return &failure{rule: r, detail: detail, violation: &v}
+	return &failure{rule: r, detail: detail, violation: &v, misuse: found}
 }
 
 // Words of the simulator that the course does not use.
@@ -50,12 +67,13 @@ var (
 	quorum     = regexp.MustCompile(`a quorum( of the disks)? of voters \[.*?\]`)
 )
 
-// isEarlyCommit reports whether a server has committed an entry before any leader, which has done no harm yet.
-func isEarlyCommit(v *sim.Violation) bool { return strings.HasSuffix(v.Detail, "before any leader") }
-
-// trackCommit notes a leader that commits up to an entry of an earlier term.
+// trackCommit notes how far leaders have committed, and a leader that commits up to an entry of an earlier term.
 func (s step) trackCommit() {
-	if s.now != nil && s.now.Role == raft.Leader && raisesCommit(s) && !hasCommittedInTerm(s.now) {
+	if s.now == nil || s.now.Role != raft.Leader {
+		return
+	}
+	s.c.leadersCommit = max(s.c.leadersCommit, s.now.CommitIndex)
+	if raisesCommit(s) && !hasCommittedInTerm(s.now) {
 		s.c.oldCommits = append(s.c.oldCommits, len(s.c.moves))
 	}
 }
@@ -80,6 +98,7 @@ func (s step) explainViolation(f *failure) {
 	case violation == "Match Index" && !maps.Equal(s.now.MatchIndex, s.before.MatchIndex):
 		f.rule = tracksMatch
 	case violation == "State Machine Safety" && !leads:
+		f.earlyCommit = s.c.leadersCommit < s.now.CommitIndex && s.now.CommitIndex <= lastOf(s.now).Index
 		s.explainCommit(f)
 	}
 }
