@@ -64,7 +64,11 @@ func TestCountsAddUpAndMatchRecording(t *testing.T) {
 
 func wantTrueEquations(t *testing.T, text string) {
 	t.Helper()
-	for _, equation := range regexp.MustCompile(`(\d+) = ([^;\n]*)`).FindAllStringSubmatch(text, -1) {
+	equations := regexp.MustCompile(`(\d+) = ([^;\n]*)`).FindAllStringSubmatch(text, -1)
+	if len(equations) == 0 {
+		t.Errorf("found no equation in:\n%s", text)
+	}
+	for _, equation := range equations {
 		sum := 0
 		for _, term := range regexp.MustCompile(`-?\d+`).FindAllString(strings.ReplaceAll(equation[2], " ", ""), -1) {
 			n, _ := strconv.Atoi(term)
