@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"balsa/api/wire"
-	"balsa/kv"
 
 	"github.com/danielgtaylor/huma/v2"
 )
@@ -29,18 +28,6 @@ type request struct {
 
 // directHandler sends a response or returns an error. ctx has the request timeout.
 type directHandler func(ctx context.Context, w http.ResponseWriter, r *request) error
-
-// direct adds an operation whose requests do not pass through huma. huma finds the parameters of
-// each request and the headers of each response by reflection, which takes longer than all other
-// work of this package. It only describes the operation: I and O are the types for the OpenAPI
-// document, and handle must read and set exactly what they declare.
-func direct[I, O any](api huma.API, op huma.Operation, handle directHandler) {
-	op.Metadata[directKey] = handle
-	huma.Register[I, O](api, op, nil)
-}
-
-// directKey is the name of the directHandler in the metadata of an operation.
-const directKey = "direct"
 
 // serveDirectly reads the body, and calls the handler with the store and the context of the request.
 func (o *operation) serveDirectly(w *recorder, r *http.Request) (err error) {
@@ -66,23 +53,17 @@ func (o *operation) serveDirectly(w *recorder, r *http.Request) (err error) {
 	return o.direct(ctx, w, &request)
 }
 
-// execute passes a single write to the store, and waits for its outcome.
-func execute(ctx context.Context, store Store, w kv.Write) (kv.Result, error) {
-	if w.Session != 0 || w.Lifetime != 0 { // a Writer has no method for keys that expire
-		outcome := store.WriteAll(ctx, []kv.Write{w})[0]
-		return outcome.Result, outcome.Err
-	}
-	switch writer := store.InSession(w.Request); {
-	case w.Delete && w.Expected != nil:
-		return writer.CompareAndDelete(ctx, w.Key, *w.Expected)
-	case w.Delete:
-		return writer.Delete(ctx, w.Key)
-	case w.Expected != nil:
-		return writer.CompareAndSet(ctx, w.Key, *w.Expected, w.Value)
-	default:
-		return writer.Put(ctx, w.Key, w.Value)
-	}
+// direct adds an operation whose requests do not pass through huma. huma finds the parameters of
+// each request and the headers of each response by reflection, which takes longer than all other
+// work of this package. It only describes the operation: I and O are the types for the OpenAPI
+// document, and handle must read and set exactly what they declare.
+func direct[I, O any](api huma.API, op huma.Operation, handle directHandler) {
+	op.Metadata[directKey] = handle
+	huma.Register[I, O](api, op, nil)
 }
+
+// directKey is the name of the directHandler in the metadata of an operation.
+const directKey = "direct"
 
 // keyOf returns the key in the path of a request.
 func keyOf(r *http.Request) string {

@@ -7,12 +7,106 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	"github.com/danielgtaylor/huma/v2"
+
 	"balsa/api/access"
 	"balsa/api/wire"
 	"balsa/kv"
-
-	"github.com/danielgtaylor/huma/v2"
 )
+
+func (h *handler) write(ctx context.Context, w http.ResponseWriter, r *request) error {
+	if contentType := r.Header.Get("Content-Type"); !acceptsAsJSON(contentType) {
+		return newProblem(wire.UnsupportedMediaType, "the body must be JSON, not "+quoteShort(contentType))
+	}
+	write, err := decodeWrite(r.body)
+	if err != nil {
+		return err
+	}
+	if write.Request, err = requestIDOf(r); err != nil {
+		return err
+	}
+	result, err := execute(ctx, r.store, write)
+	if err != nil {
+		return err
+	}
+	h.setLeader(w)
+	w.Header()["Content-Type"] = jsonType
+	writeWriteResult(w, write.Key, result.Revision)
+	return nil
+}
+
+// execute passes a single write to the store, and waits for its outcome.
+func execute(ctx context.Context, store Store, w kv.Write) (kv.Result, error) {
+	if w.Session != 0 || w.Lifetime != 0 { // a Writer has no method for keys that expire
+		outcome := store.WriteAll(ctx, []kv.Write{w})[0]
+		return outcome.Result, outcome.Err
+	}
+	switch writer := store.InSession(w.Request); {
+	case w.Delete && w.Expected != nil:
+		return writer.CompareAndDelete(ctx, w.Key, *w.Expected)
+	case w.Delete:
+		return writer.Delete(ctx, w.Key)
+	case w.Expected != nil:
+		return writer.CompareAndSet(ctx, w.Key, *w.Expected, w.Value)
+	default:
+		return writer.Put(ctx, w.Key, w.Value)
+	}
+}
+
+func (h *handler) read(_ context.Context, w http.ResponseWriter, r *request) error {
+	item, found, err := r.store.Get([]byte(r.key))
+	return h.sendText(w, r.key, item, found, err)
+}
+
+func (h *handler) consistentRead(ctx context.Context, w http.ResponseWriter, r *request) error {
+	item, found, err := r.store.LinearizableGet(ctx, []byte(r.key))
+	return h.sendText(w, r.key, item, found, err)
+}
+
+// sendText sends the result of a read as JSON, if it is valid UTF-8.
+func (h *handler) sendText(w http.ResponseWriter, key string, item kv.Item, found bool, err error) error {
+	if err != nil {
+		return h.readFailed(err)
+	}
+	if !found {
+		return keyNotFound(key, item)
+	}
+	if !utf8.ValidString(key) || !utf8.Valid(item.Value) {
+		return newProblem(wire.NotUTF8, "the key or its value is not valid UTF-8: use GET /api/kv/{key} to read the bytes")
+	}
+	h.setLeader(w)
+	w.Header()[wire.HeaderAppliedIndex] = []string{strconv.FormatUint(item.Applied, 10)}
+	w.Header()["Content-Type"] = jsonType
+	h.respond(w, len(item.Value), func(w io.Writer) { writeReadResult(w, key, item) })
+	return nil
+}
+
+// writeWriteResult writes a [wire.WriteResult]. Package json would need about four times as long.
+func writeWriteResult(w io.Writer, key []byte, revision uint64) {
+	out := newJSONStream(w)
+	defer out.end()
+	out.field(`{"key`, key)
+	out.number(`,"revision":`, revision)
+	out.WriteString("}\n")
+}
+
+// writeReadResult writes a [wire.ReadResult].
+func writeReadResult(w io.Writer, key string, item kv.Item) {
+	out := newJSONStream(w)
+	defer out.end()
+	out.field(`{"key`, []byte(key))
+	out.field(`,"value`, item.Value)
+	out.number(`,"revision":`, item.Revision)
+	out.number(`,"applied_index":`, item.Applied)
+	out.WriteString("}\n")
+}
+
+// keyNotFound also reports the applied index of the state that lacks the key.
+func keyNotFound(key string, item kv.Item) *problem {
+	p := newProblem(wire.KeyNotFound, "key "+quoteShort(key)+" does not exist")
+	p.headers.Set(wire.HeaderAppliedIndex, strconv.FormatUint(item.Applied, 10))
+	return p
+}
 
 type writeInput struct {
 	IdempotencyKey string `header:"Idempotency-Key" doc:"Makes retries safe. The numbers of the session and of the request: 12-3 is request 3 of session 12. See POST /api/sessions."`
@@ -86,80 +180,4 @@ func (h *handler) registerText(api huma.API) {
 		SkipValidateParams: true,
 		Responses:          readResponses(wire.NoQuorum),
 	}, h.consistentRead)
-}
-
-func (h *handler) write(ctx context.Context, w http.ResponseWriter, r *request) error {
-	if contentType := r.Header.Get("Content-Type"); !acceptsAsJSON(contentType) {
-		return newProblem(wire.UnsupportedMediaType, "the body must be JSON, not "+quoteShort(contentType))
-	}
-	write, err := decodeWrite(r.body)
-	if err != nil {
-		return err
-	}
-	if write.Request, err = requestIDOf(r); err != nil {
-		return err
-	}
-	result, err := execute(ctx, r.store, write)
-	if err != nil {
-		return err
-	}
-	h.setLeader(w)
-	w.Header()["Content-Type"] = jsonType
-	writeWriteResult(w, write.Key, result.Revision)
-	return nil
-}
-
-func (h *handler) read(_ context.Context, w http.ResponseWriter, r *request) error {
-	item, found, err := r.store.Get([]byte(r.key))
-	return h.sendText(w, r.key, item, found, err)
-}
-
-func (h *handler) consistentRead(ctx context.Context, w http.ResponseWriter, r *request) error {
-	item, found, err := r.store.LinearizableGet(ctx, []byte(r.key))
-	return h.sendText(w, r.key, item, found, err)
-}
-
-// sendText sends the result of a read as JSON, if it is valid UTF-8.
-func (h *handler) sendText(w http.ResponseWriter, key string, item kv.Item, found bool, err error) error {
-	if err != nil {
-		return h.readFailed(err)
-	}
-	if !found {
-		return keyNotFound(key, item)
-	}
-	if !utf8.ValidString(key) || !utf8.Valid(item.Value) {
-		return newProblem(wire.NotUTF8, "the key or its value is not valid UTF-8: use GET /api/kv/{key} to read the bytes")
-	}
-	h.setLeader(w)
-	w.Header()[wire.HeaderAppliedIndex] = []string{strconv.FormatUint(item.Applied, 10)}
-	w.Header()["Content-Type"] = jsonType
-	h.respond(w, len(item.Value), func(w io.Writer) { writeReadResult(w, key, item) })
-	return nil
-}
-
-// writeWriteResult writes a [wire.WriteResult]. Package json would need about four times as long.
-func writeWriteResult(w io.Writer, key []byte, revision uint64) {
-	out := newJSONStream(w)
-	defer out.end()
-	out.field(`{"key`, key)
-	out.number(`,"revision":`, revision)
-	out.WriteString("}\n")
-}
-
-// writeReadResult writes a [wire.ReadResult].
-func writeReadResult(w io.Writer, key string, item kv.Item) {
-	out := newJSONStream(w)
-	defer out.end()
-	out.field(`{"key`, []byte(key))
-	out.field(`,"value`, item.Value)
-	out.number(`,"revision":`, item.Revision)
-	out.number(`,"applied_index":`, item.Applied)
-	out.WriteString("}\n")
-}
-
-// keyNotFound also reports the applied index of the state that lacks the key.
-func keyNotFound(key string, item kv.Item) *problem {
-	p := newProblem(wire.KeyNotFound, "key "+quoteShort(key)+" does not exist")
-	p.headers.Set(wire.HeaderAppliedIndex, strconv.FormatUint(item.Applied, 10))
-	return p
 }

@@ -3,36 +3,12 @@ package kv
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
 	"balsa/kv/changes"
 	"balsa/raft"
-	"balsa/raft/pebblefs"
 )
-
-// batchScratch is the working memory of Apply. It is kept between calls to avoid
-// allocations. Only the applier uses it.
-type batchScratch struct {
-	// touched maps each key that the batch has written so far to its new version, or
-	// to the zero value if it was deleted. A compare-and-set in the same batch therefore sees
-	// earlier writes.
-	//
-	// An indexed batch of Pebble would also do that, but it maintains a sorted index of
-	// all writes, while a comparison needs only one number. A batch that contains only
-	// puts, which is the common case, does not use the map at all.
-	touched map[string]keyVersion
-	inUse   bool
-	// configuration is the index of the last configuration in the batch, or zero.
-	configuration raft.Index
-	// key is a buffer for Pebble keys.
-	key []byte
-	// changes are the changes that the batch has made so far. The history keeps the slice.
-	changes []changes.Change
-	// expired is the total length of the expired keys in changes. They are not in an entry.
-	expired int
-}
 
 // Apply applies entries to the store. If it returns an error, it may have applied the
 // first ones, and [State.Applied] tells which. The first entry must directly follow the
@@ -77,28 +53,6 @@ func (s *State) Apply(entries []raft.Entry) (results []any, err error) {
 	return results, nil
 }
 
-// searches reports whether an entry may end sessions, and so has to find their keys in the
-// store. Everything before it must have been committed: a key can be written in the same call
-// of Apply.
-func searches(e *raft.Entry) bool {
-	if e.Kind != raft.EntryCommand || len(e.Data) == 0 {
-		return false
-	}
-	kind := commandKind(e.Data[0])
-	return kind == commandCloseSession || kind == commandAdvanceClock || kind == commandAdvanceInTerm
-}
-
-// newBatch returns an empty batch with about enough space for the effects of the entries.
-func (s *State) newBatch(entries []raft.Entry) *pebble.Batch {
-	size := 1 << 10
-	for i := range entries {
-		size += entries[i].Size()
-	}
-	batch := s.db.NewBatch()
-	pebblefs.Reserve(batch, size+size/16)
-	return batch
-}
-
 // applyBatch applies entries in one atomic step: all of them or, if it returns an error, none.
 func (s *State) applyBatch(entries []raft.Entry, outcomes []outcome, results []any) (err error) {
 	batch := s.newBatch(entries)
@@ -128,57 +82,6 @@ func (s *State) applyBatch(entries []raft.Entry, outcomes []outcome, results []a
 	}
 	s.publish(entries) // rule:watch.order balsa
 	s.setApplied(last)
-	return nil
-}
-
-// publish adds the changes of a committed batch to the history. A client that has read
-// the state up to some index can watch from there, so the history must include this batch
-// before the applied index does.
-func (s *State) publish(entries []raft.Entry) {
-	size := s.batch.expired
-	for i := range entries {
-		size += entries[i].Size()
-	}
-	// A command that computes its value, as an append would, can keep far more memory than its entry has bytes.
-	kept := 0
-	for i := range s.batch.changes {
-		kept += len(s.batch.changes[i].Key) + len(s.batch.changes[i].Value)
-	}
-	size = max(size, kept)
-	if len(s.batch.changes) > 0 {
-		s.changed.Store(true)
-	}
-	s.changes.Add(s.batch.changes, uint64(entries[len(entries)-1].Index), size)
-}
-
-// HasChanged reports whether a key was written or a snapshot installed since OpenState.
-func (s *State) HasChanged() bool { return s.changed.Load() }
-
-// Writes returns the number of puts, deletions and transactions that were applied since OpenState, even
-// if their condition failed. Retries and the entries that maintain sessions and the clock do not count.
-func (s *State) Writes() uint64 { return s.writes.Load() }
-
-func (s *State) commit(batch *pebble.Batch) error {
-	size := batch.Len()
-	s.committing.Lock()
-	err := batch.Commit(pebble.NoSync)
-	s.committing.Unlock()
-	if err == nil && size > 2*s.memTableBytes {
-		return s.flush() // it copies each value four times, so the next batch must not add to that
-	}
-	return err
-}
-
-// checkContiguous rejects entries that do not directly follow the last applied one.
-func (s *State) checkContiguous(entries []raft.Entry) error {
-	previous := s.applied // needs no lock: only the caller, the applier, changes it
-	for i := range entries {
-		id := entries[i].ID()
-		if id.Index != previous.Index+1 || id.Term < previous.Term {
-			return fmt.Errorf("kv: cannot apply entry %s after entry %s", id, previous)
-		}
-		previous = id
-	}
 	return nil
 }
 
@@ -271,7 +174,7 @@ func (s *State) write(batch *pebble.Batch, i raft.Index, c command, o *outcome) 
 		return nil
 	}
 	// If the key already has a session of its own, the new one replaces it.
-	if c.lifetime != 0 && !current.expiresAlone() && s.sessions.expiring() >= maxExpiringSessions-reservedSessions {
+	if c.lifetime != 0 && !current.expiresAlone() && s.sessions.expiring() >= maxExpiringKeys {
 		*o = outcome{code: outcomeTooManySessions}
 		return nil
 	}
@@ -317,57 +220,50 @@ func (s *State) write(batch *pebble.Batch, i raft.Index, c command, o *outcome) 
 	panic(fmt.Sprintf("kv: the state machine does not implement command kind %d", c.kind))
 }
 
-// currentVersion returns the version of a key before this command, including the
-// effects of earlier commands in the batch, or the zero value if the key does not exist.
-// s.batch.key must contain its Pebble key.
-func (s *State) currentVersion(key []byte) (keyVersion, error) {
-	if current, ok := s.batch.touched[string(key)]; ok {
-		return current, nil
+func (s *State) commit(batch *pebble.Batch) error {
+	size := batch.Len()
+	s.committing.Lock()
+	err := batch.Commit(pebble.NoSync)
+	s.committing.Unlock()
+	if err == nil && size > 2*s.memTableBytes {
+		return s.flush() // it copies each value four times, so the next batch must not add to that
 	}
-	// The history always agrees with Pebble, and is much faster. For a deleted key, such as a free
-	// lock, Pebble would even step through all earlier values that it still has.
-	switch c, recent := s.changes.Newest(key, uint64(s.applied.Index)); {
-	case !recent:
-		current, _, err := s.storedVersion()
-		return current, err
-	case c.Deleted:
-		return keyVersion{}, nil
-	default:
-		return keyVersion{revision: raft.Index(c.Revision), owner: raft.Index(c.Session)}, nil
-	}
+	return err
 }
 
-// storedVersion returns the version of the key in s.batch.key before this batch, and the length of its value.
-func (s *State) storedVersion() (stored keyVersion, size int, err error) {
-	record, closer, err := get(s.db, s.batch.key)
-	if errors.Is(err, pebble.ErrNotFound) {
-		return keyVersion{}, 0, nil
+// publish adds the changes of a committed batch to the history. A client that has read
+// the state up to some index can watch from there, so the history must include this batch
+// before the applied index does.
+func (s *State) publish(entries []raft.Entry) {
+	size := 0
+	for i := range entries {
+		size += entries[i].Size()
 	}
-	if err != nil {
-		return keyVersion{}, 0, err
+	// A command that computes its value, as an append would, can keep far more memory than its entry has bytes.
+	kept := 0
+	for i := range s.batch.changes {
+		c := &s.batch.changes[i]
+		kept += len(c.Key) + len(c.Value)
+		if c.Expired { // its key is in no entry
+			size += len(c.Key)
+		}
 	}
-	stored, value, err := decodeValue(s.batch.key, record)
-	return stored, len(value), errors.Join(err, closer.Close())
+	size = max(size, kept)
+	if len(s.batch.changes) > 0 {
+		s.changed.Store(true)
+	}
+	s.changes.Add(s.batch.changes, uint64(entries[len(entries)-1].Index), size)
 }
 
-// begin prepares for a batch. The map is needed only if a command may depend on earlier writes of
-// the batch. A put does so if its key may have a lifetime of its own. A single transaction does so
-// if it compares an overdue key, which deletes the key, and then writes it.
-func (b *batchScratch) begin(entries []raft.Entry, anyExpireAlone, anyOverdue bool) {
-	clear(b.touched)
-	b.configuration, b.expired = 0, 0
-	b.changes = make([]changes.Change, 0, len(entries))
-	b.inUse = anyOverdue || len(entries) > 1 && (anyExpireAlone || slices.ContainsFunc(entries, func(e raft.Entry) bool {
-		return e.Kind == raft.EntryCommand && commandReads(e.Data)
-	}))
-	if b.inUse && b.touched == nil {
-		b.touched = make(map[string]keyVersion)
+// checkContiguous rejects entries that do not directly follow the last applied one.
+func (s *State) checkContiguous(entries []raft.Entry) error {
+	previous := s.applied // needs no lock: only the caller, the applier, changes it
+	for i := range entries {
+		id := entries[i].ID()
+		if id.Index != previous.Index+1 || id.Term < previous.Term {
+			return fmt.Errorf("kv: cannot apply entry %s after entry %s", id, previous)
+		}
+		previous = id
 	}
-}
-
-// record sets the version that the batch gives the key.
-func (b *batchScratch) record(key []byte, v keyVersion) {
-	if b.inUse {
-		b.touched[string(key)] = v
-	}
+	return nil
 }

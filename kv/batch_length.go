@@ -1,6 +1,11 @@
 package kv
 
-import "balsa/raft"
+import (
+	"github.com/cockroachdb/pebble/v2"
+
+	"balsa/raft"
+	"balsa/raft/pebblefs"
+)
 
 const (
 	// maxBatchChanges limits the changes that Apply makes in one batch. A change needs ten times as
@@ -31,4 +36,26 @@ func mostChanges(encoded []byte) int {
 		return min(len(encoded)/leastTxnWrite, MaxTxnSteps)
 	}
 	return 1
+}
+
+// searches reports whether an entry may end sessions, and so has to find their keys in the
+// store. Everything before it must have been committed: a key can be written in the same call
+// of Apply.
+func searches(e *raft.Entry) bool {
+	if e.Kind != raft.EntryCommand || len(e.Data) == 0 {
+		return false
+	}
+	kind := commandKind(e.Data[0])
+	return kind == commandCloseSession || kind == commandAdvanceClock || kind == commandAdvanceInTerm
+}
+
+// newBatch returns an empty batch with about enough space for the effects of the entries.
+func (s *State) newBatch(entries []raft.Entry) *pebble.Batch {
+	size := 1 << 10
+	for i := range entries {
+		size += entries[i].Size()
+	}
+	batch := s.db.NewBatch()
+	pebblefs.Reserve(batch, size+size/16)
+	return batch
 }

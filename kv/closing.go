@@ -13,6 +13,16 @@ const (
 	closePoll    = 10 * time.Millisecond
 )
 
+// awaitClosedSessions calls awaitFewKeys for each command that has closed a session.
+func (s *Store) awaitClosedSessions(ctx context.Context, submissions []*submission) {
+	for _, sub := range submissions {
+		if commandKind(sub.encoded[0]) == commandCloseSession && sub.outcome.existed {
+			closed, _ := decodeCommand(sub.encoded)
+			s.state.awaitFewKeys(ctx, raft.Index(closed.request.Session))
+		}
+	}
+}
+
 // awaitFewKeys waits until a closed session is gone, if it has fewer than maxEnded keys left. Clients
 // rely on a close to delete that many before it responds. But its entry deletes fewer if their values
 // are large, or if other clients close many sessions.

@@ -212,7 +212,6 @@ func (d *deletion) deleteOwnedKey(session raft.Index, key []byte) (size int, err
 func (s *State) expire(batch *pebble.Batch, i, session raft.Index, key []byte) error {
 	s.batch.record(key, keyVersion{})
 	s.batch.changes = append(s.batch.changes, changes.Change{Revision: uint64(i), Key: key, Deleted: true, Expired: true})
-	s.batch.expired += len(key)
 	return errors.Join(batch.Delete(s.batch.key, nil), batch.Delete(ownedKey(session, key), nil))
 }
 

@@ -24,9 +24,9 @@ const (
 	// maxExpiringSessions is the maximum number of sessions with a lifetime. Each needs about
 	// 250 bytes of memory on every node.
 	maxExpiringSessions = 200_000
-	// reservedSessions is how many of them cannot be opened for a single key, so that many keys
-	// with a lifetime of their own do not make locks impossible.
-	reservedSessions = 20_000
+	// maxExpiringKeys is the count from which no more can be opened for a single key. It is lower, so that
+	// many keys with a lifetime of their own do not make locks impossible.
+	maxExpiringKeys = 180_000
 	// maxStep is the most by which one entry advances the replicated clock while there are
 	// sessions with a lifetime.
 	maxStep milliseconds = 2000
@@ -62,7 +62,7 @@ func (all *sessions) expiring() int { return len(all.byDeadline) + all.byTurn.Le
 //
 // It does not read the disk, so open is -1 after a start or a snapshot, until the next entry is applied.
 func (s *State) ExpiringSessions() (open, limit int) {
-	return int(s.expiring.Load()), maxExpiringSessions - reservedSessions
+	return int(s.expiring.Load()), maxExpiringKeys
 }
 
 // deadlines is a heap of the sessions with a lifetime. The first one ends next. Sessions with the

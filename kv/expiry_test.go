@@ -289,7 +289,7 @@ func TestTooManySessionsAreRejected(t *testing.T) {
 	}
 	tooMany := outcome{code: outcomeTooManySessions}
 
-	const single = maxExpiringSessions - reservedSessions
+	const single = maxExpiringKeys
 	open(single)
 	key := in(single+1, 1, expiringAfter(9000, put("a", "")))
 	for _, c := range []command{opening, key, closing(1), key} {
@@ -297,7 +297,7 @@ func TestTooManySessionsAreRejected(t *testing.T) {
 	}
 	wantOutcomes(t, mustApply(t, s, l.entries[single:]), applied(single+1), tooMany, deleted(single+3), applied(single+4))
 
-	open(reservedSessions)
+	open(maxExpiringSessions - maxExpiringKeys)
 	// A key that expires can be set again, because its new session replaces the old one.
 	for _, c := range []command{opensFor(9000), expiringAfter(9000, put("a", "")), del("a")} {
 		l.command(c)
@@ -413,7 +413,7 @@ func TestTooManySessionsErrorNamesLimitsAndRemedy(t *testing.T) {
 		t.Errorf("the error is %q, want an ErrBusy that does not advise a pause", err)
 	}
 	for _, want := range []string{
-		fmt.Sprintf("keys with a ttl at %d,000", (maxExpiringSessions-reservedSessions)/1000),
+		fmt.Sprintf("keys with a ttl at %d,000", maxExpiringKeys/1000),
 		fmt.Sprintf("sessions with a ttl at %d,000", maxExpiringSessions/1000),
 		"shorter ttl",
 	} {

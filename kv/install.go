@@ -11,27 +11,6 @@ import (
 	"balsa/raft/node"
 )
 
-// AppliedState describes the state, and reports whether it is exactly the one that
-// Install wrote. The record of an installation contains the last entry of the snapshot.
-// It becomes invalid without another write, as soon as a later entry is applied.
-func (s *State) AppliedState() (held raft.Snapshot, installed bool, err error) {
-	if err := s.beginUse(); err != nil {
-		return raft.Snapshot{}, false, err
-	}
-	defer s.inUse.RUnlock()
-	if applied, _ := s.Applied(); applied.Index == 0 {
-		return raft.Snapshot{}, false, nil
-	}
-	if held, err = readAppliedState(s.db); err != nil {
-		return raft.Snapshot{}, false, err
-	}
-	last, err := readEntryID(s.db, installedKey)
-	if errors.Is(err, pebble.ErrNotFound) {
-		return held, false, nil
-	}
-	return held, last == held.Last, err
-}
-
 // Install replaces the whole state with a snapshot that was received and finished. The
 // change is atomic, and on disk when Install returns. After a crash, there is either
 // the new state, or the old one and the received snapshot. As in Apply, an error of the
@@ -84,4 +63,25 @@ func (s *State) replaceTables(tables []string, last raft.EntryID) error {
 	s.changes.Reset(uint64(last.Index))
 	s.setApplied(last)
 	return nil
+}
+
+// AppliedState describes the state, and reports whether it is exactly the one that
+// Install wrote. The record of an installation contains the last entry of the snapshot.
+// It becomes invalid without another write, as soon as a later entry is applied.
+func (s *State) AppliedState() (held raft.Snapshot, installed bool, err error) {
+	if err := s.beginUse(); err != nil {
+		return raft.Snapshot{}, false, err
+	}
+	defer s.inUse.RUnlock()
+	if applied, _ := s.Applied(); applied.Index == 0 {
+		return raft.Snapshot{}, false, nil
+	}
+	if held, err = readAppliedState(s.db); err != nil {
+		return raft.Snapshot{}, false, err
+	}
+	last, err := readEntryID(s.db, installedKey)
+	if errors.Is(err, pebble.ErrNotFound) {
+		return held, false, nil
+	}
+	return held, last == held.Last, err
 }

@@ -57,30 +57,40 @@ func (l *limiter) allowFor(longest int) {
 	l.limit = min(max(l.limit, l.minBytes), l.maxBytes)
 }
 
-// write executes the commands that it accepts, and rejects the others. Each counts as a
-// request of its own, even if they arrived together.
-func (l *limiter) write(submissions []*submission, execute func(accepted []*submission)) {
-	queue := 0
-	accepted := make([]*submission, 0, len(submissions))
+// admission is the commands of one request that the limiter has accepted.
+type admission struct {
+	submissions []*submission
+	// queue is the total size of the writes that waited at the time began, including these.
+	queue int
+	began time.Time
+}
+
+// admit accepts as many commands as fit, and rejects the others as busy. Each counts as a request of its own, even
+// if they arrived together. If it has accepted any, it returns true, and the caller must call release.
+func (l *limiter) admit(submissions []*submission) (a admission, ok bool) {
+	a.submissions = make([]*submission, 0, len(submissions))
 	for _, s := range submissions {
-		bytes := max(len(s.encoded), stepBytes*transactionSteps(s.encoded))
-		size, ok := l.enter(1, bytes)
-		if !ok {
+		s.counted = max(len(s.encoded), stepBytes*transactionSteps(s.encoded))
+		if queue, fits := l.enter(1, s.counted); fits {
+			a.queue = queue
+			a.submissions = append(a.submissions, s)
+		} else {
 			s.outcome = outcome{code: outcomeBusy}
-			continue
 		}
-		defer l.leave(1, bytes)
-		queue, accepted = size, append(accepted, s)
 	}
-	if len(accepted) == 0 {
-		return
-	}
-	began := time.Now()
-	execute(accepted)
+	a.began = time.Now()
+	return a, len(a.submissions) > 0
+}
+
+// release removes commands that have ended, and learns from the time that they took.
+func (l *limiter) release(a admission) {
 	// A shorter queue does not show the speed: its time goes into fsyncs and round trips.
-	last := accepted[len(accepted)-1].outcome
-	if queue >= freeBytes/2 && (last.wasApplied() || last.code == outcomeUnknown) {
-		l.measured(queue, time.Since(began), last.wasApplied())
+	last := a.submissions[len(a.submissions)-1].outcome
+	if a.queue >= freeBytes/2 && (last.wasApplied() || last.code == outcomeUnknown) {
+		l.measured(a.queue, time.Since(a.began), last.wasApplied())
+	}
+	for _, s := range a.submissions {
+		l.leave(1, s.counted)
 	}
 }
 
@@ -131,4 +141,12 @@ func (l *limiter) measured(queue int, took time.Duration, complete bool) {
 	if limit := int(min(max(float64(l.minBytes), completes), float64(l.maxBytes))); complete || limit < l.limit {
 		l.limit = limit
 	}
+}
+
+// Accepts reports whether a write of the given size would be accepted now, and not fail
+// with [raft.ErrBusy]. It lets the caller reject a write before it receives the value.
+func (s *Store) Accepts(bytes int) bool {
+	s.waiting.mu.Lock()
+	defer s.waiting.mu.Unlock()
+	return s.waiting.accepts(1, bytes)
 }

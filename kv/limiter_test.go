@@ -191,9 +191,11 @@ func TestTransactionCountsItsSteps(t *testing.T) {
 	c := transact(transaction{conditions: []condition{at("a", 1)}, then: []command{put("a", ""), del("b")}, otherwise: []command{del("a")}})
 	c.request = RequestID{Session: 1, Serial: 1}
 	l := newLimiter(DefaultMaxRequests, defaultMaxBytes)
-	l.write([]*submission{{encoded: c.encode()}}, func([]*submission) {
-		if l.bytes != 4*stepBytes {
-			t.Errorf("four short steps count %d bytes", l.bytes)
-		}
-	})
+	admitted, ok := l.admit([]*submission{{encoded: c.encode()}})
+	if !ok || l.bytes != 4*stepBytes {
+		t.Fatalf("four short steps count %d bytes", l.bytes)
+	}
+	if l.release(admitted); l.requests != 0 || l.bytes != 0 {
+		t.Errorf("after the transaction, %d requests with %d bytes still count", l.requests, l.bytes)
+	}
 }

@@ -92,17 +92,10 @@ func (s *Store) deleteOverdue(ctx context.Context, key []byte, revision uint64) 
 	return s.submitAll(ctx, []*submission{deletion}) == nil && deletion.outcome.wasApplied()
 }
 
-// getLive reads a key after a read barrier. If the key is overdue, it has it deleted and reads again. If
-// that fails, it returns the key, which is still correct, because the key exists until it is deleted.
-func (s *Store) getLive(ctx context.Context, key []byte) (Item, bool, error) {
-	item, found, err := s.state.Get(key)
-	if !s.state.isOverdue(item) {
-		return item, found, err
-	}
-	if !s.deleteOverdue(ctx, key, item.Revision) || s.readIndex(ctx) != nil { // a follower may not have applied it yet
-		return item, found, nil
-	}
-	return s.state.Get(key)
+// expireOnRead has a key deleted if a linearizable read has found it overdue, and reports whether this node has
+// applied the deletion. If that fails, the read may return the key, because it exists until it is deleted.
+func (s *Store) expireOnRead(ctx context.Context, key []byte, item Item) bool {
+	return s.state.isOverdue(item) && s.deleteOverdue(ctx, key, item.Revision) && s.readIndex(ctx) == nil
 }
 
 // getAndReport reads a key without waiting for another node. If the key is overdue, it is deleted afterwards.

@@ -110,17 +110,16 @@ func decrement(counts map[share]int, s share) {
 	}
 }
 
-// admit executes the commands that the limiter or the reserve accepts. The others end as busy.
+// tryReserve executes a command that has ended as busy once more, if the reserve accepts it.
 // Most commands never need the reserve, so they are not examined before one was rejected.
-func (s *Store) admit(ctx context.Context, submissions []*submission, execute func(context.Context, []*submission)) {
-	s.waiting.write(submissions, func(accepted []*submission) { execute(ctx, accepted) })
-	if len(submissions) != 1 || submissions[0].outcome.code != outcomeBusy { // a batch is data
+func (s *Store) tryReserve(ctx context.Context, all []*submission, execute func(context.Context, []*submission)) {
+	if len(all) != 1 || all[0].outcome.code != outcomeBusy { // a batch is data
 		return
 	}
-	if share, ok := s.state.shareOf(submissions[0].encoded); ok && s.reserve.enter(share) {
+	if share, ok := s.state.shareOf(all[0].encoded); ok && s.reserve.enter(share) {
 		defer s.reserve.leave(share)
-		submissions[0].reserved = true
-		execute(ctx, submissions)
+		all[0].reserved = true
+		execute(ctx, all)
 	}
 }
 

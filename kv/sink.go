@@ -5,28 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"balsa/raft/node"
-)
-
-const (
-	// tableBytes is the approximate size at which a table is finished and the next one
-	// begun, in bytes. After a restart, at most this much must be sent again.
-	tableBytes = 32 << 20
-	// largeChunk is the size of a chunk that also ends its table, in bytes. Pebble's writer
-	// would keep several copies of a large value, and make more for the next one.
-	largeChunk = 4 << 20
-	// minFreeSpace is the disk space that a transfer leaves for the state and the log,
-	// in bytes. The transfer can wait until an operator frees space; they cannot.
-	minFreeSpace = 64 << 20
-	// syncInterval is the number of bytes after which a table's data is synced in the
-	// background. One large sync at the end would delay the small syncs of the log.
-	syncInterval = 512 << 10
 )
 
 // sink writes the chunks of an incoming snapshot into tables that Pebble can adopt
@@ -47,50 +31,6 @@ type sink struct {
 }
 
 var _ node.SnapshotSink = (*sink)(nil)
-
-// newSink returns a sink that resumes at p. The tables of p must contain everything
-// before its position.
-func newSink(r *receiver, p progress, size uint64) *sink {
-	k := &sink{r: r, progress: p, size: size}
-	for _, key := range [][]byte{appliedKey, configurationKey} {
-		if bytes.Compare(key, p.position.After) > 0 {
-			k.due = append(k.due, key)
-		}
-	}
-	return k
-}
-
-// damaged is the type of errDamaged. It wraps [ErrCorrupt] but has a message of its
-// own, because this server's state is intact.
-type damaged struct{}
-
-func (damaged) Error() string {
-	return "the incoming snapshot is damaged, or does not match its description"
-}
-
-func (damaged) Unwrap() error { return ErrCorrupt }
-
-// errDamaged is wrapped by all errors about invalid data in a snapshot.
-var errDamaged error = damaged{}
-
-// checkUsable returns an error if the sink can no longer be used.
-func (k *sink) checkUsable() error {
-	switch {
-	case k.r.closed:
-		return node.ErrStopped
-	case k.r.sink != k:
-		return fmt.Errorf("kv: the transfer was replaced by that of another snapshot: %w", node.ErrSnapshotRefused)
-	}
-	return nil
-}
-
-// Position returns where the next chunk must begin. After a disk error, that is the
-// zero position again.
-func (k *sink) Position() node.Position {
-	k.r.mu.Lock()
-	defer k.r.mu.Unlock()
-	return node.Position{Offset: k.position.Offset, After: bytes.Clone(k.position.After)}
-}
 
 // Write stores the next chunk. It changes nothing if the chunk is damaged or at the
 // wrong position, or if there is too little disk space. After a disk error, it deletes
@@ -131,50 +71,6 @@ func (k *sink) Write(c node.Chunk) error {
 	return nil
 }
 
-// checkChunk checks the records of a chunk without storing them. It returns the last
-// key, or nil if the chunk is empty, and the new value of due.
-func (k *sink) checkChunk(records chunkReader) (last []byte, due [][]byte, err error) {
-	if k.complete && len(records.rest) > 0 {
-		return nil, nil, fmt.Errorf("%w: a chunk follows the last one", errDamaged)
-	}
-	records.key = k.position.After
-	for due = k.due; ; {
-		key, record, err := records.next()
-		if key == nil || err != nil {
-			return last, due, err
-		}
-		if len(due) > 0 && bytes.Compare(key, due[0]) >= 0 {
-			if err := k.checkAnnounced(due[0], key, record); err != nil {
-				return nil, nil, err
-			}
-			due = due[1:]
-		}
-		last = key
-	}
-}
-
-// checkAnnounced compares a record that describes the snapshot with the description
-// that was sent ahead.
-func (k *sink) checkAnnounced(want, key, record []byte) error {
-	if !bytes.Equal(key, want) {
-		return fmt.Errorf("%w: it has no record %q", errDamaged, want)
-	}
-	if bytes.Equal(key, appliedKey) {
-		if id, err := decodeEntryID(key, record); err != nil || id != k.snapshot.Last {
-			return fmt.Errorf("%w: its last entry is %s, but %s was announced", errDamaged, id, k.snapshot.Last)
-		}
-		return nil
-	}
-	c, err := decodeConfiguration(record)
-	announced := k.snapshot.Configuration
-	if err != nil || c.Index != announced.Index ||
-		!bytes.Equal(c.Configuration.Encode(), announced.Configuration.Encode()) {
-		return fmt.Errorf("%w: its configuration is from entry %d, %s, but entry %d, %s, was announced",
-			errDamaged, c.Index, c.Configuration, announced.Index, announced.Configuration)
-	}
-	return nil
-}
-
 // store writes the records of a checked chunk into a table.
 func (k *sink) store(records chunkReader) error {
 	if err := k.beginTable(); err != nil {
@@ -189,6 +85,28 @@ func (k *sink) store(records chunkReader) error {
 			return k.fail(err)
 		}
 	}
+}
+
+// Finish returns when the whole snapshot is on disk. If the contents do not match the
+// description, it fails with an error that wraps [ErrCorrupt].
+func (k *sink) Finish() error {
+	k.r.mu.Lock()
+	defer k.r.mu.Unlock()
+	if err := k.checkUsable(); err != nil {
+		return err
+	}
+	if !k.complete {
+		return fmt.Errorf("kv: the snapshot is incomplete: the chunk at offset %d is missing", k.position.Offset)
+	}
+	if len(k.due) > 0 {
+		return k.fail(fmt.Errorf("%w: it has no record %q", errDamaged, k.due[0]))
+	}
+	if k.table != nil {
+		if err := k.finishTable(); err != nil {
+			return k.fail(err)
+		}
+	}
+	return nil
 }
 
 // beginTable creates a table unless one is open. The first table starts with the
@@ -220,17 +138,6 @@ func (k *sink) beginTable() error {
 	return nil
 }
 
-// checkFreeSpace returns an error if another table would leave too little disk space.
-// It is skipped if the file system does not report its free space.
-func (k *sink) checkFreeSpace() error {
-	usage, err := k.r.fs.GetDiskUsage(k.r.dir)
-	if want := minFreeSpace + min(k.size, k.r.tableBytes); err == nil && usage.AvailBytes < want {
-		return fmt.Errorf("kv: cannot continue to receive a snapshot: %w: %d MiB are free on the disk of %s, want %d; free some space",
-			syscall.ENOSPC, usage.AvailBytes>>20, k.r.dir, want>>20)
-	}
-	return nil
-}
-
 // finishTable closes the open table, and makes it and the updated progress file
 // durable.
 func (k *sink) finishTable() error {
@@ -245,6 +152,41 @@ func (k *sink) finishTable() error {
 	}
 	k.tables = append(k.tables, metadata.Size)
 	return k.r.writeProgress(k.progress)
+}
+
+const (
+	// tableBytes is the approximate size at which a table is finished and the next one
+	// begun, in bytes. After a restart, at most this much must be sent again.
+	tableBytes = 32 << 20
+	// largeChunk is the size of a chunk that also ends its table, in bytes. Pebble's writer
+	// would keep several copies of a large value, and make more for the next one.
+	largeChunk = 4 << 20
+	// minFreeSpace is the disk space that a transfer leaves for the state and the log,
+	// in bytes. The transfer can wait until an operator frees space; they cannot.
+	minFreeSpace = 64 << 20
+	// syncInterval is the number of bytes after which a table's data is synced in the
+	// background. One large sync at the end would delay the small syncs of the log.
+	syncInterval = 512 << 10
+)
+
+// newSink returns a sink that resumes at p. The tables of p must contain everything
+// before its position.
+func newSink(r *receiver, p progress, size uint64) *sink {
+	k := &sink{r: r, progress: p, size: size}
+	for _, key := range [][]byte{appliedKey, configurationKey} {
+		if bytes.Compare(key, p.position.After) > 0 {
+			k.due = append(k.due, key)
+		}
+	}
+	return k
+}
+
+// Position returns where the next chunk must begin. After a disk error, that is the
+// zero position again.
+func (k *sink) Position() node.Position {
+	k.r.mu.Lock()
+	defer k.r.mu.Unlock()
+	return node.Position{Offset: k.position.Offset, After: bytes.Clone(k.position.After)}
 }
 
 // abandonTable closes the open table without finishing it. The caller deletes its file.
@@ -262,28 +204,6 @@ func (k *sink) fail(cause error) error {
 	err := k.r.clear() // if this fails, Receive tries again
 	*k = *newSink(k.r, progress{id: k.id, snapshot: k.snapshot}, k.size)
 	return fmt.Errorf("kv: receiving a snapshot into %s failed and must start again: %w", k.r.dir, errors.Join(cause, err))
-}
-
-// Finish returns when the whole snapshot is on disk. If the contents do not match the
-// description, it fails with an error that wraps [ErrCorrupt].
-func (k *sink) Finish() error {
-	k.r.mu.Lock()
-	defer k.r.mu.Unlock()
-	if err := k.checkUsable(); err != nil {
-		return err
-	}
-	if !k.complete {
-		return fmt.Errorf("kv: the snapshot is incomplete: the chunk at offset %d is missing", k.position.Offset)
-	}
-	if len(k.due) > 0 {
-		return k.fail(fmt.Errorf("%w: it has no record %q", errDamaged, k.due[0]))
-	}
-	if k.table != nil {
-		if err := k.finishTable(); err != nil {
-			return k.fail(err)
-		}
-	}
-	return nil
 }
 
 // finished reports whether Finish has succeeded.

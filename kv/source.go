@@ -19,22 +19,6 @@ import (
 // applied yet.
 func (s *State) Snapshot() (node.SnapshotSource, error) { return s.openSource(s.takeSnapshot) }
 
-// openSource takes a snapshot with the given function, and records that it is open.
-func (s *State) openSource(take func() (*source, error)) (node.SnapshotSource, error) {
-	if err := s.beginUse(); err != nil {
-		return nil, err
-	}
-	defer s.inUse.RUnlock()
-	src, err := take()
-	if err != nil {
-		return nil, fmt.Errorf("kv: cannot take a snapshot: %w", err)
-	}
-	s.mu.Lock()
-	s.sources[src] = struct{}{}
-	s.mu.Unlock()
-	return src, nil
-}
-
 // takeSnapshot flushes first, because only data in files can be kept cheaply. For data
 // in memory, Pebble would have to keep every version of every key until the next flush.
 //
@@ -65,22 +49,6 @@ func (s *State) newSource(size uint64, forBackup bool) (*source, error) {
 	return &source{state: s, snapshotView: view, snapshot: snapshot, size: size, forBackup: forBackup}, nil
 }
 
-// estimateSize returns the size of all records in files. It includes old versions that
-// have not been compacted yet, but no entries applied since the flush.
-func (s *State) estimateSize() (uint64, error) {
-	levels, err := s.db.SSTables(pebble.WithProperties())
-	if err != nil {
-		return 0, err
-	}
-	var size uint64
-	for _, level := range levels {
-		for _, table := range level {
-			size += table.Properties.RawKeySize + table.Properties.RawValueSize
-		}
-	}
-	return size, nil
-}
-
 // source is a snapshot of the state that is read chunk by chunk. It keeps no iterator
 // open between chunks, because an iterator would keep memtables in memory for as long
 // as a slow receiver takes.
@@ -99,22 +67,6 @@ type source struct {
 }
 
 var _ node.SnapshotSource = (*source)(nil)
-
-func (src *source) Snapshot() raft.Snapshot { return src.snapshot }
-
-func (src *source) Size() uint64 { return src.size }
-
-// Seek makes Next continue after the key in p. Where a chunk ends depends only on where
-// it begins, so the chunks that follow are the same as in an uninterrupted transfer.
-func (src *source) Seek(p node.Position) error {
-	if (p.Offset == 0) != (len(p.After) == 0) || len(p.After) > node.MaxPosition ||
-		p.Offset > 0 && bytes.Compare(p.After, replicatedKeys.Start) < 0 {
-		return fmt.Errorf("kv: invalid snapshot position: offset %d after key %.80q", p.Offset, p.After)
-	}
-	src.offset = p.Offset
-	src.after = append(src.after[:0], p.After...)
-	return nil
-}
 
 // Next returns the next chunk. The last one has the field Last set. It fails with
 // [node.ErrStopped] after the state was closed, and with [ErrCorrupt] if a record is
@@ -171,6 +123,54 @@ func (src *source) fill() (last bool, err error) {
 		src.after = append(src.after[:0], key...)
 	}
 	return !more, cmp.Or(err, readError(iter.Close()))
+}
+
+// openSource takes a snapshot with the given function, and records that it is open.
+func (s *State) openSource(take func() (*source, error)) (node.SnapshotSource, error) {
+	if err := s.beginUse(); err != nil {
+		return nil, err
+	}
+	defer s.inUse.RUnlock()
+	src, err := take()
+	if err != nil {
+		return nil, fmt.Errorf("kv: cannot take a snapshot: %w", err)
+	}
+	s.mu.Lock()
+	s.sources[src] = struct{}{}
+	s.mu.Unlock()
+	return src, nil
+}
+
+// estimateSize returns the size of all records in files. It includes old versions that
+// have not been compacted yet, but no entries applied since the flush.
+func (s *State) estimateSize() (uint64, error) {
+	levels, err := s.db.SSTables(pebble.WithProperties())
+	if err != nil {
+		return 0, err
+	}
+	var size uint64
+	for _, level := range levels {
+		for _, table := range level {
+			size += table.Properties.RawKeySize + table.Properties.RawValueSize
+		}
+	}
+	return size, nil
+}
+
+func (src *source) Snapshot() raft.Snapshot { return src.snapshot }
+
+func (src *source) Size() uint64 { return src.size }
+
+// Seek makes Next continue after the key in p. Where a chunk ends depends only on where
+// it begins, so the chunks that follow are the same as in an uninterrupted transfer.
+func (src *source) Seek(p node.Position) error {
+	if (p.Offset == 0) != (len(p.After) == 0) || len(p.After) > node.MaxPosition ||
+		p.Offset > 0 && bytes.Compare(p.After, replicatedKeys.Start) < 0 {
+		return fmt.Errorf("kv: invalid snapshot position: offset %d after key %.80q", p.Offset, p.After)
+	}
+	src.offset = p.Offset
+	src.after = append(src.after[:0], p.After...)
+	return nil
 }
 
 // Close releases the files of the snapshot. Calling it again does nothing.

@@ -455,3 +455,10 @@ func (s *State) Close() error {
 	}
 	return nil
 }
+
+// HasChanged reports whether a key was written or a snapshot installed since OpenState.
+func (s *State) HasChanged() bool { return s.changed.Load() }
+
+// Writes returns the number of puts, deletions and transactions that were applied since OpenState, even
+// if their condition failed. Retries and the entries that maintain sessions and the clock do not count.
+func (s *State) Writes() uint64 { return s.writes.Load() }

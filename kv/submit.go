@@ -3,8 +3,6 @@ package kv
 import (
 	"context"
 	"fmt"
-	"slices"
-	"time"
 
 	"balsa/raft"
 	"balsa/raft/node"
@@ -18,6 +16,8 @@ type submission struct {
 	outcome outcome
 	// maybeApplied reports whether an earlier attempt had an unknown outcome.
 	maybeApplied bool
+	// counted is the size with which the limiter has counted the command, in bytes.
+	counted int
 	// reserved reports whether the command uses the reserve.
 	reserved bool
 }
@@ -26,21 +26,6 @@ func newSubmission(c command) *submission {
 	s := &submission{command: c, encoded: c.encode()}
 	s.value = nil // otherwise, a large one would be in memory twice until it is applied
 	return s
-}
-
-// retryable reports whether another attempt is safe and may succeed.
-func (s *submission) retryable() bool {
-	return s.outcome.retryable() || s.outcome.code == outcomeUnknown && s.idempotent()
-}
-
-// result converts the outcome into the result for the caller of the store.
-func (s *submission) result() (Result, error) { return s.outcome.result(s.command) }
-
-// setOutcome gives all submissions the same outcome.
-func setOutcome(submissions []*submission, o outcome) {
-	for _, s := range submissions {
-		s.outcome = o
-	}
 }
 
 // submit executes a command on this node or on the leader, unless too many requests are
@@ -58,7 +43,8 @@ func (s *Store) submitAll(ctx context.Context, submissions []*submission) error 
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("kv: the request was not sent: %w", err)
 	}
-	s.admit(ctx, submissions, s.attemptUntilDone)
+	s.admit(ctx, submissions)
+	s.tryReserve(ctx, submissions, s.attemptUntilDone) // only for a lock's command that was rejected as busy
 	for _, sub := range submissions {
 		if sub.maybeApplied && !sub.outcome.wasApplied() {
 			sub.outcome.code = outcomeUnknown // the last attempt did nothing, but an earlier one may have
@@ -67,37 +53,29 @@ func (s *Store) submitAll(ctx context.Context, submissions []*submission) error 
 	return nil
 }
 
+// admit attempts the commands, as far as the limit on waiting requests allows. The others end as busy.
+func (s *Store) admit(ctx context.Context, submissions []*submission) {
+	if admitted, ok := s.waiting.admit(submissions); ok {
+		defer s.waiting.release(admitted)
+		s.attemptUntilDone(ctx, admitted.submissions)
+	}
+}
+
 // attemptUntilDone tries the commands as long as that is safe and ctx has not ended.
 func (s *Store) attemptUntilDone(ctx context.Context, submissions []*submission) {
 	node.Retry(ctx, func() bool {
 		s.attempt(ctx, submissions)
-		var again []*submission
-		for _, sub := range submissions {
-			if sub.retryable() {
-				again = append(again, sub)
-				sub.maybeApplied = sub.maybeApplied || sub.outcome.code == outcomeUnknown
-			}
-		}
-		submissions = again
-		return len(again) > 0
+		submissions = toRetry(submissions)
+		return len(submissions) > 0
 	})
 }
 
 // attempt sends the commands once, to the leader that this node follows. It does not go by the leader that
 // another node names in a rejection, because only Raft's heartbeats show whether a leader is still there.
-//
-// A leader that is suspended or cut off, or whose disk has stalled, neither answers nor rejects a
-// command. So if a retry of all is safe, the attempt ends when the leader changes. It has no timeout of its
-// own: a copy would wait behind the original, in the same connection and the same log, and make a slow
-// leader slower.
 func (s *Store) attempt(ctx context.Context, submissions []*submission) {
 	leader := s.proposer.Leader()
-	if allIdempotent(submissions) {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithCancel(ctx)
-		defer cancel()
-		defer s.cancelWhenLeaderChanges(ctx, cancel, leader).Stop()
-	}
+	ctx, end := s.attemptContext(ctx, leader, submissions)
+	defer end()
 	if leader == s.self || leader == raft.None {
 		s.propose(ctx, submissions)
 	} else {
@@ -105,60 +83,28 @@ func (s *Store) attempt(ctx context.Context, submissions []*submission) {
 	}
 }
 
-func allIdempotent(submissions []*submission) bool {
-	return !slices.ContainsFunc(submissions, func(sub *submission) bool { return !sub.idempotent() })
-}
-
-// cancelWhenLeaderChanges cancels ctx when this node loses contact with the leader, or learns of another one.
-// If this node was the leader itself, it waits for another one, because its log still has the commands if it
-// is elected again. Most attempts end, and stop the timer, before it begins to look.
-func (s *Store) cancelWhenLeaderChanges(ctx context.Context, cancel func(), leader raft.NodeID) *time.Timer {
-	return time.AfterFunc(leaderCheck, func() {
-		for ctx.Err() == nil {
-			if now := s.proposer.Leader(); now != leader && (now != raft.None || leader != s.self) {
-				cancel()
-			}
-			select {
-			case <-time.After(leaderCheck):
-			case <-ctx.Done():
-			}
-		}
-	})
-}
-
-// leaderCheck is the interval at which an attempt looks for a new leader.
-const leaderCheck = 50 * time.Millisecond
-
-// propose replicates commands if this node is the leader. It checks every command before
-// that, because all nodes stop at a command in the log that they do not know.
+// propose replicates commands if this node is the leader, and waits until they are applied.
 func (s *Store) propose(ctx context.Context, submissions []*submission) {
-	if err := s.awaitCompaction(ctx, submissions); err != nil {
-		setOutcome(submissions, outcomeOf(node.Outcome{Err: err}))
+	submissions = s.proposable(ctx, submissions)
+	if len(submissions) == 0 {
 		return
 	}
-	known := make([]*submission, 0, len(submissions))
-	commands := make([][]byte, 0, len(submissions))
-	for _, sub := range submissions {
-		c, err := decodeCommand(sub.encoded)
-		if err != nil {
-			sub.outcome = outcome{code: outcomeUnknownCommand}
-			continue
-		}
-		err = s.awaitVersion(ctx, c.version())
-		if err == nil && c.needsRoom() {
-			err = s.proposer.CheckRoom()
-		}
-		if err != nil {
-			sub.outcome = outcomeOf(node.Outcome{Err: err})
-			continue
-		}
-		known, commands = append(known, sub), append(commands, sub.encoded)
+	commands := make([][]byte, len(submissions))
+	for i, sub := range submissions {
+		commands[i] = sub.encoded
 	}
 	for i, o := range s.proposer.ProposeAll(ctx, commands) {
-		known[i].outcome = outcomeOf(o)
-		if commandKind(commands[i][0]) == commandCloseSession && known[i].outcome.existed {
-			closed, _ := decodeCommand(commands[i])
-			s.state.awaitFewKeys(ctx, raft.Index(closed.request.Session))
-		}
+		submissions[i].outcome = outcomeOf(o)
+	}
+	s.awaitClosedSessions(ctx, submissions)
+}
+
+// result converts the outcome into the result for the caller of the store.
+func (s *submission) result() (Result, error) { return s.outcome.result(s.command) }
+
+// setOutcome gives all submissions the same outcome.
+func setOutcome(submissions []*submission, o outcome) {
+	for _, s := range submissions {
+		s.outcome = o
 	}
 }

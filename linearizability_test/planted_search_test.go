@@ -59,11 +59,11 @@ var plantedForSearch = []plantedBug{
 	}},
 	{randomFaults, wrongEnding, mutants.Mutant{
 		Name: "writes-in-snapshot-count-as-dropped", File: "raft/node/waiters.go",
-		Old: `fmt.Errorf("%w: a snapshot has replaced the log", ErrOutcomeUnknown)`,
-		New: `ErrDropped`,
+		Old: `has replaced the log", ErrOutcomeUnknown)`,
+		New: `has replaced the log", ErrDropped)`,
 	}},
 	{randomFaults, wrongEnding, mutants.Mutant{
-		Name: "stop-refuses-open-writes", File: "raft/node/waiters.go",
+		Name: "stop-refuses-open-writes", File: "raft/node/failed_requests.go",
 		Old: `fmt.Errorf("%w: the node stopped", ErrOutcomeUnknown)`,
 		New: `ErrStopped`,
 	}},

@@ -251,19 +251,6 @@ func (a *inboundConnections) remove(in *inbound) {
 	a.delete(in)
 }
 
-// reply sends messages to a peer in the reply to one of its calls. It returns false if
-// that is not possible: see openCalls.
-func (a *inboundConnections) reply(messages []raft.Message) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, in := range a.known {
-		if in.class == classRaft && in.peer.Node == messages[0].To {
-			return in.open.send(messages)
-		}
-	}
-	return false
-}
-
 func (a *inboundConnections) count() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()

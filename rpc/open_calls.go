@@ -32,6 +32,36 @@ type openCalls struct {
 	sequences []uint64
 }
 
+// reply sends messages to a peer in the reply to one of its calls. It returns false if
+// that is not possible: see openCalls.
+func (a *inboundConnections) reply(messages []raft.Message) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, in := range a.known {
+		if in.class == classRaft && in.peer.Node == messages[0].To {
+			return in.open.send(messages)
+		}
+	}
+	return false
+}
+
+// send sends messages in the reply to the oldest call. It returns false if no call is
+// open or the messages do not fit into a reply.
+func (o *openCalls) send(messages []raft.Message) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.sequences) > 0 && o.reply(messages) == nil
+}
+
+// reply ends the oldest call, unless there is an error.
+func (o *openCalls) reply(messages []raft.Message) error {
+	err := o.writer.put(frameDelivered, o.sequences[0], maxDelivered, &delivered{messages})
+	if err == nil {
+		o.sequences = append(o.sequences[:0], o.sequences[1:]...)
+	}
+	return err
+}
+
 func newOpenCalls(w *frameWriter) *openCalls {
 	o := &openCalls{writer: w}
 	o.timer = time.AfterFunc(openCallTimeout, o.endAll)
@@ -53,27 +83,10 @@ func (o *openCalls) add(sequence uint64) error {
 	return nil
 }
 
-// send sends messages in the reply to the oldest call. It returns false if no call is
-// open or the messages do not fit into a reply.
-func (o *openCalls) send(messages []raft.Message) bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return len(o.sequences) > 0 && o.reply(messages) == nil
-}
-
 // endAll sends an empty reply to every call.
 func (o *openCalls) endAll() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for len(o.sequences) > 0 && o.reply(nil) == nil {
 	}
-}
-
-// reply ends the oldest call, unless there is an error.
-func (o *openCalls) reply(messages []raft.Message) error {
-	err := o.writer.put(frameDelivered, o.sequences[0], maxDelivered, &delivered{messages})
-	if err == nil {
-		o.sequences = append(o.sequences[:0], o.sequences[1:]...)
-	}
-	return err
 }

@@ -1,12 +1,9 @@
 package rpc
 
 import (
-	"context"
-	"errors"
 	netrpc "net/rpc"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"balsa/raft"
 )
@@ -21,12 +18,8 @@ func (t *Transport) Send(messages []raft.Message) {
 		replies := countReplies(messages)
 		n := max(replies, 1)
 		replied := replies > 0 && t.inbound.reply(messages[:n])
-		p := t.knownPeer(messages[0].To)
-		if p == nil && (replies == 0 || len(t.config.Resolver(messages[0].To)) > 0) {
-			p = t.peer(messages[0].To)
-		}
-		switch {
-		case p == nil: // closed, or a reply to an unknown process, for which a peer would stay in memory
+		switch p := t.recipient(messages[0].To, replies > 0); {
+		case p == nil:
 		case replied:
 			p.counters.messages.Add(uint64(n))
 		default:
@@ -36,20 +29,6 @@ func (t *Transport) Send(messages []raft.Message) {
 		}
 		messages = messages[n:]
 	}
-}
-
-// countReplies returns how many messages at the beginning are replies to the same peer.
-func countReplies(messages []raft.Message) int {
-	for i, m := range messages {
-		switch m.Body.(type) {
-		case *raft.AppendEntriesReply, *raft.RequestVoteReply, *raft.ReadIndexReply:
-			if m.To == messages[0].To {
-				continue
-			}
-		}
-		return i
-	}
-	return len(messages)
 }
 
 // sender sends Raft messages to one peer. It has a bounded queue and a goroutine that
@@ -78,6 +57,60 @@ type sender struct {
 	mu      sync.Mutex
 	waiting []queued
 	bytes   int
+}
+
+// stream sends the queued messages until the connection breaks, and reports whether the peer replied to any call.
+// It runs in the sender's goroutine, which has opened the connection: see sender_conn.go.
+func (s *sender) stream(c *conn) (replied bool) {
+	p, _ := protocolOf(classRaft)
+	codec := newClientCodec(c, p)
+	codec.deliver = func(m []raft.Message) error { return s.peer.t.deliver(c, m) }
+	client := netrpc.NewClientWithCodec(codec)
+	defer func() { <-codec.ended }()
+
+	calls := newWindow(&s.peer.t.limits)
+	defer calls.stalled.Stop()
+	// The messages that caused this connection are still in the queue, but their signal
+	// has been received.
+	signal(s.wake)
+	var messages batch
+	var reply delivered // of all calls: codec.deliver receives its content
+	for {
+		select {
+		case <-calls.unlessFull(s.wake):
+			if messages = s.nextCall(messages[:0], calls); len(messages) > 0 {
+				// The request is encoded before Go returns, so the slice can be reused.
+				client.Go(methodDeliver, &messages, &reply, calls.done)
+				clear(messages)
+			}
+		case call := <-calls.done:
+			if call.Error != nil {
+				c.fail(call.Error)
+				return replied
+			}
+			replied = true
+			calls.remove()
+		case <-s.connect: // there is a connection
+		case <-calls.stalled.C:
+			c.fail(errStalled)
+			return replied
+		case <-c.broken():
+			return replied
+		}
+	}
+}
+
+// nextCall takes the messages for one call from the queue, if there are any, and counts that call.
+func (s *sender) nextCall(into batch, calls *window) batch {
+	messages, bytes, more := s.take(into, s.peer.t.limits.BatchBytes)
+	if more {
+		signal(s.wake)
+	}
+	if len(messages) > 0 {
+		calls.add(bytes)
+		s.peer.counters.sent(len(messages), frameHeader+bytes)
+	}
+	return messages
 }
 
 // queued is a message with its encoded size.
@@ -128,175 +161,16 @@ func (s *sender) take(into batch, limit int) (messages batch, bytes int, more bo
 	return into, bytes, left > 0
 }
 
-// drop empties the queue. Messages to an unreachable peer would be outdated by the time
-// it can be reached.
-func (s *sender) drop() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.peer.counters.dropped.Add(uint64(len(s.waiting)))
-	clear(s.waiting)
-	s.waiting, s.bytes = s.waiting[:0], 0
-}
-
-// run is the sender's goroutine. It connects when a connection is needed.
-func (s *sender) run(ctx context.Context) {
-	for s.waitUntilNeeded(ctx) {
-		if err := s.connectAndServe(ctx); err != nil {
-			s.peer.report(err)
-			s.drop()
-			s.backOff(ctx)
-		}
-	}
-}
-
-// connectAndServe returns an error if it cannot connect, and nil once the connection has ended.
-func (s *sender) connectAndServe(ctx context.Context) error {
-	release, err := s.peer.t.reserveOutgoing(s.peer.id)
-	if err != nil {
-		return err
-	}
-	defer release()
-	c, err := s.peer.t.connectTo(ctx, classRaft, s.peer.id)
-	if err != nil {
-		return err
-	}
-	s.peer.report(nil)
-	s.peer.counters.connections.Add(1)
-	if s.instance != c.peer.Instance && s.instance != (raft.InstanceID{}) {
-		// The peer was replaced by one with another data directory. The queued
-		// messages refer to the log of the old one.
-		s.drop()
-	}
-	s.instance = c.peer.Instance
-	s.serve(c)
-	return nil
-}
-
-// serve sends messages over one connection until it breaks.
-func (s *sender) serve(c *conn) {
-	t := s.peer.t
-	release := t.track(c)
-	t.links.up(s.peer.id)
-	s.connected.Store(true)
-	replied := s.stream(c)
-	s.connected.Store(false)
-	release()
-	if _, refused := errors.AsType[*Refusal](c.cause()); !refused { // release has reported that
-		t.log.Debug("connection to peer lost", "peer", s.peer.id, "error", c.cause())
-	}
-	t.connectionLost(s.peer.id, c.cause())
-	if replied || c.unused.Load() && s.isEmpty() { // Transport.Connect may open a connection that gets no calls
-		s.pause.reset()
-	} else {
-		// The peer accepted the connection but replied to nothing. Without a pause,
-		// this node would reconnect in a tight loop.
-		s.backOff(t.ctx)
-	}
-}
-
-// waitUntilNeeded returns true when a message is queued or the host asks for a connection, and
-// false when ctx ends or the transport has forgotten the peer.
-func (s *sender) waitUntilNeeded(ctx context.Context) bool {
-	for s.isEmpty() {
-		select {
-		case <-s.wake:
-		case <-s.connect:
-			return ctx.Err() == nil
-		case <-s.recheck:
-			if s.peer.forgetIfFormer() {
-				return false
-			}
-		case <-ctx.Done():
-			return false
-		}
-	}
-	return ctx.Err() == nil
-}
-
-func (s *sender) isEmpty() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.waiting) == 0
-}
-
-// backOff waits before the next connection attempt.
-func (s *sender) backOff(ctx context.Context) {
-	timer := time.NewTimer(s.pause.delay())
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-s.redial:
-		s.pause.reset()
-	case <-ctx.Done():
-	}
-}
-
-// stream sends batches until the connection breaks, and reports whether the peer
-// replied to any.
-func (s *sender) stream(c *conn) (replied bool) {
-	p, _ := protocolOf(classRaft)
-	codec := newClientCodec(c, p)
-	codec.deliver = func(m []raft.Message) error { return s.peer.t.deliver(c, m) }
-	client := netrpc.NewClientWithCodec(codec)
-	defer func() { <-codec.ended }()
-
-	limits := &s.peer.t.limits
-	done := make(chan *netrpc.Call, callWindow)
-	// Replies arrive in the order of the calls, so one timer is enough. It runs while any
-	// call is in flight, and every reply restarts it. largest is the size of the largest call
-	// since it was stopped.
-	largest := 0
-	stalled := time.NewTimer(limits.Stall)
-	stalled.Stop()
-	defer stalled.Stop()
-	// The messages that caused this connection are still in the queue, but their signal
-	// has been received.
-	signal(s.wake)
-	var messages batch
-	var reply delivered // of all calls: codec.deliver receives its content
-	for inFlight := 0; ; {
-		wake := s.wake
-		if inFlight == callWindow {
-			wake = nil
-		}
-		select {
-		case <-wake:
-			var bytes int
-			var more bool
-			messages, bytes, more = s.take(messages[:0], limits.BatchBytes)
-			if len(messages) == 0 {
+// countReplies returns how many messages at the beginning are replies to the same peer.
+func countReplies(messages []raft.Message) int {
+	for i, m := range messages {
+		switch m.Body.(type) {
+		case *raft.AppendEntriesReply, *raft.RequestVoteReply, *raft.ReadIndexReply:
+			if m.To == messages[0].To {
 				continue
 			}
-			if more {
-				signal(s.wake)
-			}
-			largest = max(largest, bytes)
-			if inFlight == 0 {
-				stalled.Reset(limits.replyTimeout(largest))
-			}
-			inFlight++
-			s.peer.counters.sent(len(messages), frameHeader+bytes)
-			// The request is encoded before Go returns, so the slice can be reused.
-			client.Go(methodDeliver, &messages, &reply, done)
-			clear(messages)
-		case call := <-done:
-			if call.Error != nil {
-				c.fail(call.Error)
-				return replied
-			}
-			replied = true
-			if inFlight--; inFlight > 0 {
-				stalled.Reset(limits.replyTimeout(largest))
-			} else {
-				stalled.Stop()
-				largest = 0
-			}
-		case <-s.connect: // there is a connection
-		case <-stalled.C:
-			c.fail(errStalled)
-			return replied
-		case <-c.broken():
-			return replied
 		}
+		return i
 	}
+	return len(messages)
 }

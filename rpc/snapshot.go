@@ -12,12 +12,6 @@ import (
 	"balsa/raft/node"
 )
 
-// snapshotWindow is how many chunks may wait for an acknowledgement. At the usual chunk size,
-// it sustains the default rate over a round trip of 500 ms. So in practice TCP's window, not this
-// one, limits the data in flight. The chunks wait in the network and in the two kernels: the sending
-// process holds one, both as data and as an encoded frame, and the receiving process holds one.
-const snapshotWindow = 128
-
 // SendSnapshot implements node.Transport. Each call opens its own connection: compared
 // with a snapshot the handshake costs nothing, and the end of ctx can simply close the
 // connection. A second call for the same peer aborts the first, because the peer
@@ -64,44 +58,6 @@ type transfer struct {
 	// close closes the connection and waits for its goroutines.
 	close func()
 }
-
-// beginTransfer connects to a peer. The connection is closed when ctx ends.
-func (p *peer) beginTransfer(ctx context.Context) (*transfer, error) {
-	c, err := p.t.connectTo(ctx, classSnapshot, p.id)
-	if ctx.Err() == nil {
-		p.report(err)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
-	}
-	protocol, _ := protocolOf(classSnapshot)
-	codec := newClientCodec(c, protocol)
-	s := &transfer{
-		clientCodec: codec,
-		client:      netrpc.NewClientWithCodec(codec),
-		peer:        p,
-		pace:        pace{rate: p.t.config.SnapshotRate, longest: c.stall / 2},
-	}
-	release := p.t.track(c)
-	stop := context.AfterFunc(ctx, func() { c.fail(context.Cause(ctx)) })
-	s.close = func() {
-		stop()
-		s.client.Close()
-		<-codec.ended
-		release()
-	}
-	return s, nil
-}
-
-// pendingCall is a call whose reply has not arrived yet.
-type pendingCall struct {
-	*netrpc.Call
-	reply *snapshotReply
-	// offset is how many bytes the receiver has when it has taken this.
-	offset uint64
-}
-
-func (c pendingCall) isDone() bool { return len(c.Done) > 0 }
 
 func (s *transfer) send(o node.SnapshotOffer, source node.SnapshotSource, sent func(uint64)) error {
 	if sent == nil {
@@ -165,6 +121,22 @@ func (s *transfer) call(method string, args any) pendingCall {
 	return pendingCall{Call: s.client.Go(method, args, v, make(chan *netrpc.Call, 1)), reply: v}
 }
 
+// snapshotWindow is how many chunks may wait for an acknowledgement. At the usual chunk size,
+// it sustains the default rate over a round trip of 500 ms. So in practice TCP's window, not this
+// one, limits the data in flight. The chunks wait in the network and in the two kernels: the sending
+// process holds one, both as data and as an encoded frame, and the receiving process holds one.
+const snapshotWindow = 128
+
+// pendingCall is a call whose reply has not arrived yet.
+type pendingCall struct {
+	*netrpc.Call
+	reply *snapshotReply
+	// offset is how many bytes the receiver has when it has taken this.
+	offset uint64
+}
+
+func (c pendingCall) isDone() bool { return len(c.Done) > 0 }
+
 func (s *transfer) awaitChunk(call pendingCall, sent func(uint64)) error {
 	_, err := s.await(call, statusAccepted)
 	if err == nil {
@@ -198,6 +170,34 @@ func (s *transfer) await(call pendingCall, want snapshotStatus) (*snapshotReply,
 	}
 }
 
+// beginTransfer connects to a peer. The connection is closed when ctx ends.
+func (p *peer) beginTransfer(ctx context.Context) (*transfer, error) {
+	c, err := p.t.connectTo(ctx, classSnapshot, p.id)
+	if ctx.Err() == nil {
+		p.report(err)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
+	}
+	protocol, _ := protocolOf(classSnapshot)
+	codec := newClientCodec(c, protocol)
+	s := &transfer{
+		clientCodec: codec,
+		client:      netrpc.NewClientWithCodec(codec),
+		peer:        p,
+		pace:        pace{rate: p.t.config.SnapshotRate, longest: c.stall / 2},
+	}
+	release := p.t.track(c)
+	stop := context.AfterFunc(ctx, func() { c.fail(context.Cause(ctx)) })
+	s.close = func() {
+		stop()
+		s.client.Close()
+		<-codec.ended
+		release()
+	}
+	return s, nil
+}
+
 // connectionLost returns an error with the reason why the connection was closed.
 func (s *transfer) connectionLost() error { return fmt.Errorf("%w: %w", ErrConnectionLost, s.cause()) }
 
@@ -207,48 +207,3 @@ type snapshotRejected struct{ text string }
 func (e snapshotRejected) Error() string { return e.text }
 
 func (e snapshotRejected) Unwrap() error { return node.ErrSnapshotRefused }
-
-// sleep waits for a pause, or until the connection breaks.
-func (s *transfer) sleep(pause time.Duration) error {
-	if pause <= 0 {
-		return nil
-	}
-	timer := time.NewTimer(pause)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-s.broken():
-		return s.connectionLost()
-	}
-}
-
-// pace limits the data rate of a transfer, to leave capacity on the network, disks and
-// processors for other work.
-type pace struct {
-	// rate is in bytes per second. A negative rate means no limit.
-	rate int64
-	// longest is the maximum length of a single pause. It keeps the receiver from
-	// timing out, even if the rate is very low.
-	longest time.Duration
-	// due is when the next chunk may be sent.
-	due time.Time
-}
-
-// maxCatchUp is how much lost time a transfer may make up for. It is long enough that
-// timers which fire late do not lower the rate, and short enough that a receiver is not
-// flooded after it was busy.
-const maxCatchUp = 10 * time.Millisecond
-
-// pause returns how long to wait before a chunk of the given size is sent.
-func (p *pace) pause(bytes int, now time.Time) time.Duration {
-	if p.rate < 0 {
-		return 0
-	}
-	if earliest := now.Add(-maxCatchUp); p.due.Before(earliest) {
-		p.due = earliest
-	}
-	wait := min(p.due.Sub(now), p.longest)
-	p.due = p.due.Add(time.Duration(int64(bytes) * int64(time.Second) / p.rate))
-	return wait
-}

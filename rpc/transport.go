@@ -154,6 +154,15 @@ func (t *Transport) peer(id raft.NodeID) *peer {
 	return p
 }
 
+// recipient is like peer, but also returns nil for a reply to an unknown process, whose state would stay in memory.
+func (t *Transport) recipient(id raft.NodeID, isReply bool) *peer {
+	p := t.knownPeer(id)
+	if p == nil && (!isReply || len(t.config.Resolver(id)) > 0) {
+		p = t.peer(id)
+	}
+	return p
+}
+
 // knownPeer returns the state of a peer, or nil if there is none.
 func (t *Transport) knownPeer(id raft.NodeID) *peer {
 	t.mu.RLock()

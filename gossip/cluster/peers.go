@@ -2,13 +2,9 @@ package cluster
 
 import (
 	"context"
-	"fmt"
-	"slices"
 
-	"balsa/gossip"
 	"balsa/raft"
 	"balsa/raft/node"
-	"balsa/rpc"
 )
 
 // inbound handles the messages and requests of other nodes. The transport starts before the
@@ -39,17 +35,6 @@ func (s inbound) ChangeMembers(ctx context.Context, request []byte) []byte {
 	return nil
 }
 
-func (s inbound) Report(ctx context.Context) []byte {
-	service := s.service.Load()
-	switch {
-	case service == nil:
-		return nil
-	case s.guarded() == nil:
-		return (*service).Report(ctx)
-	}
-	return s.completeReport(ctx, (*service).Report(ctx))
-}
-
 // OfferSnapshot passes the offer of a snapshot to the Raft node.
 func (s inbound) OfferSnapshot(ctx context.Context, offer node.SnapshotOffer) (node.Position, error) {
 	if m := s.member.Load(); m != nil {
@@ -59,15 +44,6 @@ func (s inbound) OfferSnapshot(ctx context.Context, offer node.SnapshotOffer) (n
 		return m.node.OfferSnapshot(ctx, offer)
 	}
 	return node.Position{}, node.ErrSnapshotRefused
-}
-
-func (s *Server) checkSnapshot(ctx context.Context, offer node.SnapshotOffer) error {
-	if err := (*s.service.Load()).CheckSnapshot(ctx, offer); err != nil || s.guarded() == nil {
-		return err
-	}
-	return s.divergence.CheckSnapshot(ctx, offer, func(ctx context.Context) ([]byte, error) {
-		return s.Transport.AskReport(ctx, offer.From)
-	})
 }
 
 // SnapshotChunk passes a chunk of a snapshot to the Raft node.
@@ -86,6 +62,26 @@ func (s inbound) FinishSnapshot(ctx context.Context, id node.SnapshotID) error {
 	return node.ErrSnapshotRefused
 }
 
+func (s inbound) Report(ctx context.Context) []byte {
+	service := s.service.Load()
+	switch {
+	case service == nil:
+		return nil
+	case s.guarded() == nil:
+		return (*service).Report(ctx)
+	}
+	return s.completeReport(ctx, (*service).Report(ctx))
+}
+
+func (s *Server) checkSnapshot(ctx context.Context, offer node.SnapshotOffer) error {
+	if err := (*s.service.Load()).CheckSnapshot(ctx, offer); err != nil || s.guarded() == nil {
+		return err
+	}
+	return s.divergence.CheckSnapshot(ctx, offer, func(ctx context.Context) ([]byte, error) {
+		return s.Transport.AskReport(ctx, offer.From)
+	})
+}
+
 // Bootstrap answers a server that is bootstrapping a cluster. While this server is still
 // starting, the answer is nil, which means no.
 func (s inbound) Bootstrap(plan [16]byte) []byte {
@@ -96,125 +92,4 @@ func (s inbound) Bootstrap(plan [16]byte) []byte {
 		return coordinator.Answer(plan)
 	}
 	return nil
-}
-
-// clusterID returns the cluster ID for handshakes. It is zero until this server has joined a
-// cluster.
-func (s *Server) clusterID() [16]byte {
-	if !s.joined.Load() {
-		return [16]byte{}
-	}
-	return s.logStore.Identity().ClusterID
-}
-
-// resolve returns the addresses at which a node may be reached, the most likely one first. The
-// data directory that Raft's configuration lists decides which node in gossip is meant.
-func (s *Server) resolve(id raft.NodeID) []string {
-	if !s.mayConnect(id) {
-		return nil
-	}
-	configuration, _ := s.configuration()
-	member, _ := configuration.Member(id)
-	member.ID = id // it may be unknown
-	return s.AddressesOf(member)
-}
-
-// AddressesOf returns the RPC addresses of a node that need not be a member yet, the most likely one
-// first. Its entry in the configuration may be outdated, and so may be gossip, so there are several.
-func (s *Server) AddressesOf(member raft.Member) []string {
-	var addrs []string
-	for _, addr := range slices.Concat(
-		s.Gossip.Addresses(uint64(member.ID), gossip.UUID(member.Instance)),
-		[]string{member.Address},
-		s.Gossip.Addresses(uint64(member.ID), gossip.UUID{}),
-	) {
-		if addr != "" && !slices.Contains(addrs, addr) {
-			addrs = append(addrs, addr)
-		}
-	}
-	return addrs
-}
-
-// configuration returns Raft's configuration, and whether it is committed. Before the Raft
-// node runs, it returns the last configuration in the log.
-func (s *Server) configuration() (configuration raft.Configuration, committed bool) {
-	status := s.lastStatus.Load()
-	if m := s.member.Load(); m != nil {
-		index, c := m.node.Configuration()
-		return c, status != nil && index <= status.CommitIndex
-	}
-	if status != nil {
-		return status.Configuration, false
-	}
-	return raft.Configuration{}, false
-}
-
-// admit rejects connections from servers that were removed from the cluster.
-//
-// It accepts all other servers, even if they are not members or have a member's ID with
-// another data directory, because this node may not know the latest configuration yet (§6).
-// This is safe: Raft counts only the votes of the data directories that the configuration
-// lists. A server that has lost its disk learns the reason when it asks to join (see
-// Admission).
-func (s *Server) admit(peer rpc.Identity) error {
-	configuration, committed := s.configuration()
-	if committed && configuration.Excludes(peer.Node, peer.Instance) {
-		return &rpc.Refusal{Code: rpc.Removed, Message: removedMessage(peer.Node)}
-	}
-	return nil
-}
-
-// isMember reports whether Raft's configuration lists a peer with its data directory, or with any if
-// Instance is zero. A node that has just joined knows no configuration until the leader connects to it.
-func (s *Server) isMember(peer rpc.Identity) (member, known bool) {
-	configuration, _ := s.configuration()
-	m, ok := configuration.Member(peer.Node)
-	anyInstance := peer.Instance == raft.InstanceID{}
-	return ok && (anyInstance || m.Instance == peer.Instance), len(configuration.Members) > 0
-}
-
-func (s *Server) isVoter(id raft.NodeID) bool {
-	configuration, _ := s.configuration()
-	return configuration.IsVoter(id)
-}
-
-// idInUse is the part of wrongInstance that all versions send.
-const idInUse = "is already a member with another data directory"
-
-func wrongInstance(id raft.NodeID) string {
-	return fmt.Sprintf("node %d %s: start it with that directory, or give a new node a different ID; "+
-		"if the directory is lost, remove node %[1]d from the cluster, which needs a majority, and this node joins", id, idInUse)
-}
-
-func removedMessage(id raft.NodeID) string {
-	return fmt.Sprintf("node %d was removed from this cluster and cannot rejoin with its current data directory: "+
-		"to add it again, set that directory aside, and let it join as a new node", id)
-}
-
-// refused is called when a peer rejects a connection.
-func (s *Server) refused(peer raft.NodeID, refusal *rpc.Refusal) {
-	if refusal.Code == rpc.Removed {
-		notify(s.rejected)
-	}
-	if tellOwner := s.cfg.RPC.OnRefused; tellOwner != nil {
-		tellOwner(peer, refusal)
-	}
-}
-
-// receiving tells the Raft node that a peer is alive: a part of a long message has arrived.
-func (s *Server) receiving(peer raft.NodeID) {
-	if m := s.member.Load(); m != nil {
-		m.node.Receiving(peer)
-	}
-}
-
-// connectionLost tells the Raft node that the connection to a peer broke: its process may
-// have ended.
-func (s *Server) connectionLost(peer raft.NodeID) {
-	if s.closing.Load() {
-		s.lostWhileClosing.Store(peer, true)
-	}
-	if m := s.member.Load(); m != nil {
-		m.node.ConnectionLost(peer)
-	}
 }

@@ -69,3 +69,19 @@ func (l *loop) quietTicks() int {
 		return quiet / 2
 	}
 }
+
+func (l *loop) tick() {
+	l.now++
+	l.core.Tick()
+}
+
+// afterTicks does the work that depends on time: it ends or repeats requests, and checks the state machine
+// and the disk.
+func (l *loop) afterTicks() {
+	l.waiters.endIfDone(&l.node.abandoned, l.waitsFor)
+	l.reads.endIfDone(l.waitsFor)
+	l.reads.ask(l.core)
+	l.reads.refuse(l.core)
+	l.checkMachine()
+	l.checkFullDisk()
+}

@@ -83,6 +83,53 @@ func (b *inbox) take(spare inputs) inputs {
 	return in
 }
 
+func (b *inbox) propose(proposals []*proposal) error {
+	return b.add(func(next *inputs) {
+		next.proposals = append(next.proposals, proposals...)
+	})
+}
+
+func (b *inbox) read(r *readWaiter) error {
+	return b.add(func(next *inputs) {
+		next.reads = append(next.reads, r)
+	})
+}
+
+// deliver queues messages until the limit is reached, and drops the others: Raft tolerates lost
+// messages, but a process that runs out of memory dies. The last one may exceed the limit.
+// Otherwise an entry that is larger than the limit would never arrive.
+//
+// It also drops InstallSnapshot: such a message is useless without its data, which arrives
+// through the receiver. The receiver tells the loop.
+func (b *inbox) deliver(messages []raft.Message) {
+	_ = b.add(func(next *inputs) {
+		for _, m := range messages {
+			if _, ok := m.Body.(*raft.InstallSnapshot); ok {
+				continue
+			}
+			if next.messageBytes < b.maxBytes {
+				next.messages = append(next.messages, m)
+				next.messageBytes += m.Size()
+			}
+		}
+	})
+}
+
+// written reports durable writes, and delivers the messages that this node sent to
+// itself and that waited for them.
+func (b *inbox) written(id raft.WriteID, toSelf []raft.Message) {
+	_ = b.add(func(next *inputs) {
+		next.written = max(next.written, id)
+		next.messages = append(next.messages, toSelf...)
+	})
+}
+
+func (b *inbox) applied(i raft.Index) {
+	_ = b.add(func(next *inputs) {
+		next.applied = max(next.applied, i)
+	})
+}
+
 // hasRequests reports whether proposals or reads have arrived since the last take.
 func (b *inbox) hasRequests() bool {
 	b.mu.Lock()
@@ -112,38 +159,6 @@ func (b *inbox) close() {
 	b.next = inputs{}
 }
 
-// deliver queues messages until the limit is reached, and drops the others: Raft tolerates lost
-// messages, but a process that runs out of memory dies. The last one may exceed the limit.
-// Otherwise an entry that is larger than the limit would never arrive.
-//
-// It also drops InstallSnapshot: such a message is useless without its data, which arrives
-// through the receiver. The receiver tells the loop.
-func (b *inbox) deliver(messages []raft.Message) {
-	_ = b.add(func(next *inputs) {
-		for _, m := range messages {
-			if _, ok := m.Body.(*raft.InstallSnapshot); ok {
-				continue
-			}
-			if next.messageBytes < b.maxBytes {
-				next.messages = append(next.messages, m)
-				next.messageBytes += m.Size()
-			}
-		}
-	})
-}
-
-func (b *inbox) propose(proposals []*proposal) error {
-	return b.add(func(next *inputs) {
-		next.proposals = append(next.proposals, proposals...)
-	})
-}
-
-func (b *inbox) read(r *readWaiter) error {
-	return b.add(func(next *inputs) {
-		next.reads = append(next.reads, r)
-	})
-}
-
 func (b *inbox) askStatus(reply chan<- raft.Status) error {
 	return b.add(func(next *inputs) {
 		next.statuses = append(next.statuses, reply)
@@ -159,21 +174,6 @@ func (b *inbox) connectionLost(id raft.NodeID) {
 func (b *inbox) receivingFrom(id raft.NodeID) {
 	_ = b.add(func(next *inputs) {
 		next.receiving = append(next.receiving, id)
-	})
-}
-
-// written reports durable writes, and delivers the messages that this node sent to
-// itself and that waited for them.
-func (b *inbox) written(id raft.WriteID, toSelf []raft.Message) {
-	_ = b.add(func(next *inputs) {
-		next.written = max(next.written, id)
-		next.messages = append(next.messages, toSelf...)
-	})
-}
-
-func (b *inbox) applied(i raft.Index) {
-	_ = b.add(func(next *inputs) {
-		next.applied = max(next.applied, i)
 	})
 }
 

@@ -88,24 +88,9 @@ func (l *loop) advance(clock *clock, in inputs) {
 		l.tick()
 	}
 	if due || quiet > 0 {
-		l.waiters.endIfDone(&l.node.abandoned, l.waitsFor)
-		l.reads.endIfDone(l.waitsFor)
-		l.reads.ask(l.core)
-		l.reads.refuse(l.core)
-		l.checkMachine()
-		l.checkFullDisk()
+		l.afterTicks()
 	}
 	l.node.abandoned.prune(raft.Index(l.node.appliedIndex.Load()), l.core.Role() == raft.Leader)
-}
-
-func (l *loop) tick() {
-	l.now++
-	l.core.Tick()
-}
-
-// clientsWait reports whether any proposals or reads of this node's clients are waiting.
-func (l *loop) clientsWait() bool {
-	return l.reads.waiting > 0 || l.waiters.any() || l.node.inbox.hasRequests()
 }
 
 // deliver passes the inputs of one turn to the core. Completed writes and applied
@@ -154,37 +139,34 @@ func (l *loop) deliver(in inputs) {
 	}
 }
 
-// propose appends all proposals of this turn in one batch.
-func (l *loop) propose(proposals []*proposal) {
-	l.commands = l.commands[:0]
-	accepted := proposals[:0]
-	room := l.waiters.capacity()
-	for _, p := range proposals {
-		tooLarge := raft.CheckSize("the command", len(p.command), raft.MaxEntryData)
-		switch {
-		case p.endIfDone():
-		case tooLarge != nil: // it would fail the whole batch
-			p.finish(Outcome{Err: tooLarge})
-		case len(accepted) >= room:
-			p.finish(Outcome{Err: raft.ErrBusy})
-		default:
-			accepted = append(accepted, p)
-			l.commands = append(l.commands, p.command)
-		}
+// step passes a message to the core.
+func (l *loop) step(m raft.Message) {
+	if l.mayStep(m) {
+		l.core.Step(m)
+		l.noteApplied(m)
 	}
-	if len(accepted) == 0 {
+}
+
+// propose appends all proposals of this turn to the log, in one batch.
+func (l *loop) propose(proposals []*proposal) {
+	proposals = l.acceptable(proposals)
+	if len(proposals) == 0 {
 		return
+	}
+	l.commands = l.commands[:0]
+	for _, p := range proposals {
+		l.commands = append(l.commands, p.command)
 	}
 	first, err := l.core.Propose(l.commands...)
 	clear(l.commands)
 	if err != nil {
 		o := Outcome{Err: err}
-		for _, p := range accepted {
+		for _, p := range proposals {
 			p.finish(o)
 		}
 		return
 	}
-	l.waiters.add(first, accepted)
+	l.waiters.add(first, proposals)
 }
 
 // processOutput distributes the core's output to the goroutines that carry it out. It

@@ -86,6 +86,55 @@ type Node struct {
 
 var _ Proposer = (*Node)(nil)
 
+// Propose replicates one command. It returns the result of the state machine, or one of the
+// errors of [Proposer].
+func (n *Node) Propose(ctx context.Context, command []byte) (any, error) {
+	o := n.ProposeAll(ctx, [][]byte{command})[0]
+	return o.Result, o.Err
+}
+
+// ProposeAll replicates commands; see [Proposer].
+func (n *Node) ProposeAll(ctx context.Context, commands [][]byte) []Outcome {
+	outcomes := make([]Outcome, len(commands))
+	proposals := make([]*proposal, len(commands))
+	for i, command := range commands {
+		proposals[i] = n.proposals.get(ctx, command)
+	}
+	if err := n.inbox.propose(proposals); err != nil {
+		for i := range outcomes {
+			outcomes[i].Err = err
+		}
+		return outcomes
+	}
+	// Commands are usually applied in their order. If this goroutine waits for the last one
+	// first, it wakes up only once.
+	for i, p := range slices.Backward(proposals) {
+		outcomes[i] = n.proposals.await(p)
+	}
+	return outcomes
+}
+
+// ReadIndex waits until a linearizable read can be served from this node's state
+// machine; see [Proposer].
+func (n *Node) ReadIndex(ctx context.Context) (raft.Index, error) {
+	r, ok := n.readWaiters.Get().(*readWaiter)
+	if !ok {
+		r = &readWaiter{done: make(chan readOutcome, 1)}
+	}
+	r.ctx = ctx
+	if err := n.inbox.read(r); err != nil {
+		return 0, err
+	}
+	o := <-r.done
+	r.ctx = nil
+	n.readWaiters.Put(r) // no other goroutine uses it any more
+	return o.index, o.err
+}
+
+// Deliver queues messages from the network, in order. It does not block: messages that
+// do not fit into the inbox are dropped.
+func (n *Node) Deliver(messages []raft.Message) { n.inbox.deliver(messages) }
+
 // Start reads the stored state from the log store and the state machine, and starts the
 // node. The caller must call Stop when it no longer needs the node.
 func Start(cfg Config) (*Node, error) {
@@ -166,10 +215,6 @@ func (n *Node) newCore() (*raft.Core, error) {
 	return core, err
 }
 
-// Deliver queues messages from the network, in order. It does not block: messages that
-// do not fit into the inbox are dropped.
-func (n *Node) Deliver(messages []raft.Message) { n.inbox.deliver(messages) }
-
 // ConnectionLost tells the core that the connection to a peer broke, so that it can
 // start an election early if the peer was the leader. Config.IgnoreConnectionLoss
 // disables it.
@@ -189,51 +234,6 @@ func (n *Node) SetRoom(room raft.Room) { n.inbox.setRoom(room) }
 
 // CheckRoom reports whether there is room for more data; see [Proposer].
 func (n *Node) CheckRoom() error { return n.view.Load().room }
-
-// Propose replicates one command. It returns the result of the state machine, or one of the
-// errors of [Proposer].
-func (n *Node) Propose(ctx context.Context, command []byte) (any, error) {
-	o := n.ProposeAll(ctx, [][]byte{command})[0]
-	return o.Result, o.Err
-}
-
-// ProposeAll replicates commands; see [Proposer].
-func (n *Node) ProposeAll(ctx context.Context, commands [][]byte) []Outcome {
-	outcomes := make([]Outcome, len(commands))
-	proposals := make([]*proposal, len(commands))
-	for i, command := range commands {
-		proposals[i] = n.proposals.get(ctx, command)
-	}
-	if err := n.inbox.propose(proposals); err != nil {
-		for i := range outcomes {
-			outcomes[i].Err = err
-		}
-		return outcomes
-	}
-	// Commands are usually applied in their order. If this goroutine waits for the last one
-	// first, it wakes up only once.
-	for i, p := range slices.Backward(proposals) {
-		outcomes[i] = n.proposals.await(p)
-	}
-	return outcomes
-}
-
-// ReadIndex waits until a linearizable read can be served from this node's state
-// machine; see [Proposer].
-func (n *Node) ReadIndex(ctx context.Context) (raft.Index, error) {
-	r, ok := n.readWaiters.Get().(*readWaiter)
-	if !ok {
-		r = &readWaiter{done: make(chan readOutcome, 1)}
-	}
-	r.ctx = ctx
-	if err := n.inbox.read(r); err != nil {
-		return 0, err
-	}
-	o := <-r.done
-	r.ctx = nil
-	n.readWaiters.Put(r) // no other goroutine uses it any more
-	return o.index, o.err
-}
 
 // wait waits for the result of a request to the loop. When it returns early, the
 // request stays in progress.

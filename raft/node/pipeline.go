@@ -145,11 +145,16 @@ func (n *Node) syncMarkers(jobs []markerJob) error {
 			return fmt.Errorf("writing the log's tail marker failed: %w", err)
 		}
 	}
-	if len(all.toPeers) > 0 {
-		n.cfg.Transport.Send(all.toPeers)
-	}
-	n.inbox.written(all.last, all.toSelf)
+	n.reportDurable(all)
 	return nil
+}
+
+// reportDurable sends the messages that have waited for a batch, and tells the loop that the batch is durable.
+func (n *Node) reportDurable(saved markerJob) {
+	if len(saved.toPeers) > 0 {
+		n.cfg.Transport.Send(saved.toPeers)
+	}
+	n.inbox.written(saved.last, saved.toSelf)
 }
 
 // applyJob is a range of committed entries. If install is set, the job instead installs a
@@ -157,19 +162,6 @@ func (n *Node) syncMarkers(jobs []markerJob) error {
 type applyJob struct {
 	apply   raft.Apply
 	install *incomingSnapshot
-}
-
-const (
-	// maxLoadForApply limits, in bytes, how much the applier reads from the log at a time.
-	maxLoadForApply = 4 << 20
-	// maxLoadedEntries limits the entries in one read of the applier or the loader. Short entries need
-	// several times their size in memory.
-	maxLoadedEntries = 8192
-)
-
-// readLog reads the first entries of a range.
-func (n *Node) readLog(first, last raft.Index, maxBytes int) ([]raft.Entry, error) {
-	return n.cfg.Log.Entries(first, min(last, first+maxLoadedEntries-1), maxBytes)
 }
 
 // applyJobs is the applier.
@@ -191,6 +183,33 @@ func (n *Node) applyJobs(jobs []applyJob) error {
 	return nil
 }
 
+// applyBatch applies entries and passes the results to the waiting proposals.
+func (n *Node) applyBatch(entries []raft.Entry) error {
+	results, err := n.cfg.StateMachine.Apply(entries)
+	if err != nil {
+		return fmt.Errorf("applying entries %d to %d failed: %w", entries[0].Index, entries[len(entries)-1].Index, err)
+	}
+	n.loop.waiters.applying.applied(entries[0].Index, results)
+	last := entries[len(entries)-1].Index
+	n.appliedIndex.Store(uint64(last))
+	n.inbox.applied(last)
+	n.compactor.applied(entries)
+	return nil
+}
+
+const (
+	// maxLoadForApply limits, in bytes, how much the applier reads from the log at a time.
+	maxLoadForApply = 4 << 20
+	// maxLoadedEntries limits the entries in one read of the applier or the loader. Short entries need
+	// several times their size in memory.
+	maxLoadedEntries = 8192
+)
+
+// readLog reads the first entries of a range.
+func (n *Node) readLog(first, last raft.Index, maxBytes int) ([]raft.Entry, error) {
+	return n.cfg.Log.Entries(first, min(last, first+maxLoadedEntries-1), maxBytes)
+}
+
 // applyFromLog applies entries that the core no longer has in memory.
 func (n *Node) applyFromLog(apply raft.Apply) error {
 	for next := apply.First; next <= apply.Last && !n.isStopping(); {
@@ -206,20 +225,6 @@ func (n *Node) applyFromLog(apply raft.Apply) error {
 		}
 		next = entries[len(entries)-1].Index + 1
 	}
-	return nil
-}
-
-// applyBatch applies entries and passes the results to the waiting proposals.
-func (n *Node) applyBatch(entries []raft.Entry) error {
-	results, err := n.cfg.StateMachine.Apply(entries)
-	if err != nil {
-		return fmt.Errorf("applying entries %d to %d failed: %w", entries[0].Index, entries[len(entries)-1].Index, err)
-	}
-	n.loop.waiters.applying.applied(entries[0].Index, results)
-	last := entries[len(entries)-1].Index
-	n.appliedIndex.Store(uint64(last))
-	n.inbox.applied(last)
-	n.compactor.applied(entries)
 	return nil
 }
 

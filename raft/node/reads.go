@@ -2,9 +2,7 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
-	"slices"
 
 	"balsa/raft"
 )
@@ -80,84 +78,6 @@ func (r *reads) ask(core *raft.Core) {
 	core.ReadIndex(r.nextID)
 }
 
-// finish ends one of the waiting reads. The caller removes it from its list.
-func (r *reads) finish(w *readWaiter, o readOutcome) {
-	r.waiting--
-	w.done <- o
-}
-
-// endIfDone finishes the reads whose contexts have ended. waitsFor describes why an entry is not applied.
-func (r *reads) endIfDone(waitsFor func(raft.Index) string) {
-	r.deleteFunc(func(w *readWaiter, confirmed raft.Index) bool {
-		switch err := w.ctx.Err(); {
-		case err == nil:
-			return false
-		case confirmed == 0:
-			r.finish(w, readOutcome{err: fmt.Errorf("%w (%w)", ErrNoQuorum, err)})
-		default:
-			r.finish(w, readOutcome{err: lateRead{fmt.Errorf("%w: %s (%w)", ErrNotApplied, waitsFor(confirmed), err)}})
-		}
-		return true
-	})
-}
-
-// lateRead adds ErrNoQuorum to an error but not to its text: [Proposer] promises that error whenever the
-// context of a read ends.
-type lateRead struct{ error }
-
-func (e lateRead) Is(target error) bool { return target == ErrNoQuorum }
-func (e lateRead) Unwrap() error        { return e.error }
-
-// stop finishes all reads, because the node stops.
-func (r *reads) stop() {
-	r.deleteFunc(func(w *readWaiter, _ raft.Index) bool {
-		r.finish(w, readOutcome{err: ErrStopped})
-		return true
-	})
-}
-
-// deleteFunc removes the reads that it reports as finished. It passes their read index, or zero if they
-// have none yet.
-func (r *reads) deleteFunc(finished func(w *readWaiter, confirmed raft.Index) bool) {
-	unconfirmed := func(w *readWaiter) bool { return finished(w, 0) }
-	r.queued = slices.DeleteFunc(r.queued, unconfirmed)
-	for id, waiters := range r.requested {
-		r.requested[id] = slices.DeleteFunc(waiters, unconfirmed)
-	}
-	for i, c := range r.confirmed {
-		r.confirmed[i].waiters = slices.DeleteFunc(c.waiters, func(w *readWaiter) bool { return finished(w, c.index) })
-	}
-}
-
-// ticksBehind is how long a node must lack committed entries before it refuses reads: two
-// heartbeat intervals.
-const ticksBehind = 2 * raft.DefaultHeartbeatTicks
-
-// refuse fails the confirmed reads that wait for an entry which the leader does not send,
-// because the disk of this node is full. Their callers can then ask another node. The loop
-// calls it in each tick.
-func (r *reads) refuse(core *raft.Core) {
-	last, behind := core.LeftBehindAt()
-	if r.behind++; !behind {
-		r.behind = 0
-	}
-	if r.behind < ticksBehind {
-		return
-	}
-	kept := r.confirmed[:0]
-	for _, c := range r.confirmed {
-		if c.index <= last {
-			kept = append(kept, c)
-			continue
-		}
-		for _, w := range c.waiters {
-			r.finish(w, readOutcome{err: ErrLeftBehind})
-		}
-	}
-	clear(r.confirmed[len(kept):])
-	r.confirmed = kept
-}
-
 // results processes the core's results.
 //
 // Pitfall 68 cannot happen here: each read has one outcome and one channel for it, and
@@ -192,4 +112,10 @@ func (r *reads) applied(i raft.Index) {
 	}
 	clear(r.confirmed[len(kept):])
 	r.confirmed = kept
+}
+
+// finish ends one of the waiting reads. The caller removes it from its list.
+func (r *reads) finish(w *readWaiter, o readOutcome) {
+	r.waiting--
+	w.done <- o
 }

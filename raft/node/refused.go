@@ -17,12 +17,10 @@ type refusedMessages struct {
 // sends one by mistake often sends thousands.
 const refusalLogInterval = time.Minute
 
-// step passes a message to the core, unless the guard refuses it.
-func (l *loop) step(m raft.Message) {
-	if l.diverged == nil && !l.refuses(m, l.guard.Check(m)) && !l.holdForComparison(m) {
-		l.core.Step(m)
-		l.noteApplied(m)
-	}
+// mayStep reports whether a message can go to the core now. The guard may refuse it, or it may have to wait for
+// a comparison: see compare.go.
+func (l *loop) mayStep(m raft.Message) bool {
+	return l.diverged == nil && !l.refuses(m, l.guard.Check(m)) && !l.holdForComparison(m)
 }
 
 // refuses handles the guard's result for a message, and reports whether it is an error.

@@ -20,24 +20,6 @@ type proposal struct {
 
 func (p *proposal) finish(o Outcome) { p.done <- o }
 
-// endIfDone finishes the proposal if its context has ended, and reports whether it has.
-func (p *proposal) endIfDone() bool {
-	if p.ctx.Err() == nil {
-		return false
-	}
-	p.finish(Outcome{Err: abandoned(p.ctx)})
-	return true
-}
-
-// abandoned returns the error of an accepted request whose context has ended. It does not wrap the
-// cause of the context, which can be any error, also one that means that nothing was done.
-func abandoned(ctx context.Context) error { return fmt.Errorf("%w: %w", ErrOutcomeUnknown, ctx.Err()) }
-
-// stop finishes the proposal because the node stops.
-func (p *proposal) stop() {
-	p.finish(Outcome{Err: fmt.Errorf("%w: the node stopped", ErrOutcomeUnknown)})
-}
-
 // proposalPool reuses proposals and their channels.
 type proposalPool struct{ pool sync.Pool }
 
@@ -80,12 +62,6 @@ type waiters struct {
 	// applying are the proposals whose entries are being applied.
 	applying applying
 }
-
-// capacity returns how many more proposals can be added.
-func (w *waiters) capacity() int { return w.max - len(w.current) - len(w.earlier) }
-
-// any reports whether a proposal waits.
-func (w *waiters) any() bool { return w.capacity() < w.max || w.applying.any() }
 
 // add registers proposals whose entries were appended from first on.
 func (w *waiters) add(first raft.EntryID, proposals []*proposal) {
@@ -136,32 +112,30 @@ func (w *waiters) apply(last raft.Index) {
 	})
 }
 
-// endIfDone finishes the proposals whose contexts have ended, and records their entries. waitsFor
-// describes why an entry is not applied.
-func (w *waiters) endIfDone(entries *abandonedEntries, waitsFor func(raft.Index) string) {
-	ended := func(waiting waiter) bool {
-		if waiting.proposal.ctx.Err() == nil {
-			return false
-		}
-		entries.add(waiting.id.Index, len(waiting.proposal.command)) // before its caller can send the next one
-		waiting.proposal.finish(Outcome{Err: fmt.Errorf("%w, because %s", abandoned(waiting.proposal.ctx), waitsFor(waiting.id.Index))})
-		return true
-	}
-	w.current = slices.DeleteFunc(w.current, ended)
-	w.earlier = slices.DeleteFunc(w.earlier, ended)
-	w.applying.deleteFunc(ended)
+// applying are the proposals whose entries are being applied. The applier and the loop share
+// them: if the state machine is slow, the loop must still end those that are due. The one
+// that removes a proposal finishes it.
+type applying struct {
+	mu      sync.Mutex
+	waiting []waiter
 }
 
-// stop finishes all proposals, because the node stops.
-func (w *waiters) stop() {
-	for _, waiting := range slices.Concat(w.current, w.earlier) {
-		waiting.proposal.stop()
-	}
-	w.applying.deleteFunc(func(waiting waiter) bool {
-		waiting.proposal.stop()
+// applied passes the results of entries, beginning with index first, to their proposals.
+func (a *applying) applied(first raft.Index, results []any) {
+	a.deleteFunc(func(w waiter) bool {
+		if w.id.Index < first || w.id.Index >= first+raft.Index(len(results)) {
+			return false
+		}
+		w.proposal.finish(Outcome{Result: results[w.id.Index-first]}) // rule:client.applied §5.3
 		return true
 	})
 }
+
+// capacity returns how many more proposals can be added.
+func (w *waiters) capacity() int { return w.max - len(w.current) - len(w.earlier) }
+
+// any reports whether a proposal waits.
+func (w *waiters) any() bool { return w.capacity() < w.max || w.applying.any() }
 
 // covered removes the proposals that wait for an index up to i, after a snapshot has
 // replaced those entries. The snapshot does not show whether it contains the effect of
@@ -178,14 +152,6 @@ func (w *waiters) covered(i raft.Index) {
 	w.earlier = slices.DeleteFunc(w.earlier, covered)
 }
 
-// applying are the proposals whose entries are being applied. The applier and the loop share
-// them: if the state machine is slow, the loop must still end those that are due. The one
-// that removes a proposal finishes it.
-type applying struct {
-	mu      sync.Mutex
-	waiting []waiter
-}
-
 func (a *applying) any() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -196,15 +162,4 @@ func (a *applying) deleteFunc(finished func(waiter) bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.waiting = slices.DeleteFunc(a.waiting, finished)
-}
-
-// applied passes the results of entries, beginning with index first, to their proposals.
-func (a *applying) applied(first raft.Index, results []any) {
-	a.deleteFunc(func(w waiter) bool {
-		if w.id.Index < first || w.id.Index >= first+raft.Index(len(results)) {
-			return false
-		}
-		w.proposal.finish(Outcome{Result: results[w.id.Index-first]}) // rule:client.applied §5.3
-		return true
-	})
 }

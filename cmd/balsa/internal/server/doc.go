@@ -27,12 +27,12 @@
 //	config.go      the settings and their validation
 //	server.go      starting and stopping
 //	raft_node.go   the Raft node and its store, once this server is a member
+//	peers.go       requests from other nodes
 //	listen.go      opening the ports
 //	descriptors.go dividing the file descriptors among files and connections
 //	memory.go      dividing the memory; garbage.go and malloc.go limit the process
 //	state.go       opening the state store
 //	log.go         opening the log
-//	peers.go       requests from other nodes
 //	members.go     membership changes and leadership transfers
 //	diverged.go    a node whose log conflicts with the leader's
 //	cluster.go     the status of the cluster; notes.go adds the autopilot's notes

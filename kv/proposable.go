@@ -1,0 +1,34 @@
+package kv
+
+import (
+	"context"
+
+	"balsa/raft/node"
+)
+
+// proposable returns the commands that may enter the log, and sets the outcomes of the others. It checks every
+// command, because all nodes stop at a command in the log that they do not know.
+func (s *Store) proposable(ctx context.Context, submissions []*submission) []*submission {
+	if err := s.awaitCompaction(ctx, submissions); err != nil {
+		setOutcome(submissions, outcomeOf(node.Outcome{Err: err}))
+		return nil
+	}
+	known := make([]*submission, 0, len(submissions))
+	for _, sub := range submissions {
+		c, err := decodeCommand(sub.encoded)
+		if err != nil {
+			sub.outcome = outcome{code: outcomeUnknownCommand}
+			continue
+		}
+		err = s.awaitVersion(ctx, c.version())
+		if err == nil && c.needsRoom() {
+			err = s.proposer.CheckRoom()
+		}
+		if err != nil {
+			sub.outcome = outcomeOf(node.Outcome{Err: err})
+			continue
+		}
+		known = append(known, sub)
+	}
+	return known
+}
