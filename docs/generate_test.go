@@ -1,5 +1,4 @@
-// "go generate ./docs" writes all generated pages. The last step takes about half an hour; to leave
-// it out, add "-skip matrix". The tests of the pages are in the folder internal.
+// "go generate ./docs" writes all generated pages. The tests of the pages are in the folder internal.
 package docs_test
 
 //go:generate go test ../cmd/balsa/internal/cli -run TestCommandReferenceIsCurrent -update
@@ -9,4 +8,3 @@ package docs_test
 //go:generate go test ../cmd/balsa-lab/internal/intro -run TestChapterIsCurrent -update
 //go:generate go test ../raft/mutants -run TestMutantsPageIsCurrent -rewrite
 //go:generate go test ../raft/sim -run TestScenarioPageIsCurrent -update
-//go:generate go -C .. run ./cmd/balsa-mutants/matrix

@@ -14,7 +14,7 @@ import (
 // long series of coincidences would show to a client.
 func TestRaftKeepsItsInvariants(t *testing.T) {
 	t.Parallel()
-	const runs = 120 // docs/design/fault-matrix.md shows what the first 40 find
+	const runs = 120 // cmd/balsa-mutants/matrix shows what the first 40 find
 	first := seed()
 	for i := range uint64(runs) {
 		if _, err := sim.Run(sim.Options{Seed: first + i}); err != nil {

@@ -44,7 +44,7 @@ func TestFigures(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const remedy = "run go generate -skip matrix ./docs"
+	const remedy = "run go generate ./docs"
 	committed, err := fs.Glob(os.DirFS(root), "docs/book/figures/[^.]*.svg")
 	if err != nil || len(committed) == 0 {
 		t.Errorf("found no figures: %v", err)

@@ -32,7 +32,7 @@
 //	TEST_LEVEL=night go test ./raft/mutants -timeout 0              kill all
 //	TEST_LEVEL=night go test ./raft/mutants -run Killed/figure-8 -v kill one, and show the violation
 //	TEST_LEVEL=night go test ./raft/mutants -run Killed//scenario   prove the exercises
-//	go run ./cmd/balsa-mutants/matrix                  write docs/design/fault-matrix.md
+//	go run ./cmd/balsa-mutants/matrix                               print which faults expose which bugs
 //	go run ./cmd/balsa-mutants/run figure-8 ./cmd/balsa sim --trace
 //
 // # Checks

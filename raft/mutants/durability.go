@@ -3,7 +3,7 @@ package mutants
 // durabilityMutants let a crash erase state that other servers rely on (thesis 3.8).
 var durabilityMutants = []Mutant{
 	{
-		Name: "vote-sent-before-durable", Rule: "vote.persist", Source: "M1",
+		Name: "vote-sent-before-durable", Rule: "vote.persist",
 		File:     "raft/election.go",
 		Old:      `	c.sendAfterWrite(candidate, c.currentTerm, &RequestVoteReply{Granted: true}) // rule:vote.persist`,
 		New:      `	c.send(candidate, &RequestVoteReply{Granted: true}) // rule:vote.persist`,
@@ -11,7 +11,7 @@ var durabilityMutants = []Mutant{
 		KilledBy: and(replayed("vote.persist", "Vote Durability"), simulated("Term Durability|Vote Durability", 10, "any")),
 	},
 	{
-		Name: "vote-not-written", Rule: "vote.persist", Source: "M1",
+		Name: "vote-not-written", Rule: "vote.persist",
 		File: "raft/election.go",
 		Old: `	c.votedFor = candidate
 	c.hardStateDirty = true`,
@@ -20,7 +20,7 @@ var durabilityMutants = []Mutant{
 		KilledBy: and(simulated("Vote Durability", 10, "any"), explored("elections", "Vote Durability")),
 	},
 	{
-		Name: "vote-ignored-on-restart", Rule: "vote.persist", Source: "M1",
+		Name: "vote-ignored-on-restart", Rule: "vote.persist",
 		File:     "raft/core.go",
 		Old:      `		votedFor:    state.HardState.VotedFor,`,
 		New:      ``,
@@ -29,7 +29,7 @@ var durabilityMutants = []Mutant{
 		KilledBy: explored("elections", "One Vote"),
 	},
 	{
-		Name: "vote-request-sent-before-durable", Rule: "term.persist", Source: "M2",
+		Name: "vote-request-sent-before-durable", Rule: "term.persist",
 		File:     "raft/election.go",
 		Old:      `		c.sendAfterWrite(id, c.currentTerm, request) // rule:term.persist`,
 		New:      `		c.out.Send = append(c.out.Send, Message{From: c.id, To: id, Term: c.currentTerm, Body: request}) // rule:term.persist`,
@@ -38,7 +38,7 @@ var durabilityMutants = []Mutant{
 		KilledBy: simulated("Term Durability", 10, "any"),
 	},
 	{
-		Name: "term-sent-before-durable", Rule: "term.persist", Source: "M2",
+		Name: "term-sent-before-durable", Rule: "term.persist",
 		File: "raft/host.go",
 		Old: `	if c.durableTerm < c.currentTerm {
 		c.sendAfterWrite(to, term, body)
@@ -51,7 +51,7 @@ var durabilityMutants = []Mutant{
 		KilledBy: and(replayed("term.persist", "Term Durability"), simulated("Term Durability", 10, "any")),
 	},
 	{
-		Name: "term-not-written", Rule: "term.persist", Source: "M2",
+		Name: "term-not-written", Rule: "term.persist",
 		File: "raft/core.go",
 		Old: `		c.hardStateDirty = true
 		c.verifiedIndex`,
@@ -61,7 +61,7 @@ var durabilityMutants = []Mutant{
 		KilledBy: simulated("Term Durability|Vote Durability", 20, "any"),
 	},
 	{
-		Name: "entries-acknowledged-before-durable", Rule: "log.persist", Source: "M25",
+		Name: "entries-acknowledged-before-durable", Rule: "log.persist",
 		File:     "raft/follower.go",
 		Old:      `	c.answer(leader, reply, appended) // rule:log.persist`,
 		New:      `	c.answer(leader, reply, false) // rule:log.persist`,
@@ -70,7 +70,7 @@ var durabilityMutants = []Mutant{
 		KilledBy: and(replayed("log.persist", "Durability"), simulated("Durability", 10, "any")),
 	},
 	{
-		Name: "heartbeat-reply-acknowledges-unsynced-entries", Rule: "log.persist", Source: "M25",
+		Name: "heartbeat-reply-acknowledges-unsynced-entries", Rule: "log.persist",
 		File:     "raft/follower.go",
 		Old:      `		reply.MatchIndex = min(lastNew, c.log.durable)`,
 		New:      `		reply.MatchIndex = lastNew`,
@@ -110,7 +110,7 @@ var durabilityMutants = []Mutant{
 		KilledBy: simulated("Durability", 10, "any"),
 	},
 	{
-		Name: "applies-unsynced-entries", Rule: "apply.order", Source: "M41",
+		Name: "applies-unsynced-entries", Rule: "apply.order",
 		File:     "raft/host.go",
 		Old:      `	end := min(c.commitIndex, c.log.durable)`,
 		New:      `	end := c.commitIndex`,

@@ -19,7 +19,7 @@ var electionMutants = []Mutant{
 		KilledBy: tested("raft", "TestNewerTermIsAdopted", "after AppendEntriesReply"),
 	},
 	{
-		Name: "vote-kept-in-next-term", Rule: "term.adopt", Source: "M26",
+		Name: "vote-kept-in-next-term", Rule: "term.adopt",
 		File:     "raft/core.go",
 		Old:      `		c.currentTerm, c.votedFor = term, None`,
 		New:      `		c.currentTerm = term`,
@@ -27,7 +27,7 @@ var electionMutants = []Mutant{
 		KilledBy: and(replayed("term.adopt", "Liveness"), simulated("Liveness", 20, "any")),
 	},
 	{
-		Name: "append-of-old-term-accepted", Rule: "term.reject", Source: "M17",
+		Name: "append-of-old-term-accepted", Rule: "term.reject",
 		File: "raft/core.go",
 		Old: `	case *AppendEntries: // rule:term.reject §5.1
 		c.send(m.From, &AppendEntriesReply{})`,
@@ -67,7 +67,7 @@ var electionMutants = []Mutant{
 		KilledBy: and(replayed("term.monotonic", "Term Durability"), simulated("Term Durability|Assertion", 10, "any")),
 	},
 	{
-		Name: "old-votes-are-counted", Rule: "reply.term", Source: "M8",
+		Name: "old-votes-are-counted", Rule: "reply.term",
 		File: "raft/core.go",
 		Old:  `	default: // rule:reply.term`,
 		New: `	case *RequestVoteReply:
@@ -79,7 +79,7 @@ var electionMutants = []Mutant{
 		KilledBy: and(simulated("Election Quorum", 40, "any"), explored("elections", "Election Safety")),
 	},
 	{
-		Name: "old-acknowledgements-are-counted", Rule: "reply.term", Source: "M24",
+		Name: "old-acknowledgements-are-counted", Rule: "reply.term",
 		File: "raft/core.go",
 		Old:  `	default: // rule:reply.term`,
 		New: `	case *AppendEntriesReply:
@@ -140,7 +140,7 @@ var electionMutants = []Mutant{
 		KilledBy: and(replayed("elect.retry", "Liveness"), simulated("Liveness", 120, "any")),
 	},
 	{
-		Name: "half-is-a-majority", Rule: "elect.majority", Source: "M7",
+		Name: "half-is-a-majority", Rule: "elect.majority",
 		File:     "raft/quorum.go",
 		Old:      `	need := len(m)/2 + 1`,
 		New:      `	need := (len(m) + 1) / 2`,
@@ -149,7 +149,7 @@ var electionMutants = []Mutant{
 		KilledBy: and(replayed("elect.majority", "Election Quorum"), consequence(safety+"|Liveness", 20, "any")),
 	},
 	{
-		Name: "one-vote-too-few", Rule: "elect.majority", Source: "M7",
+		Name: "one-vote-too-few", Rule: "elect.majority",
 		File:     "raft/quorum.go",
 		Old:      `	need := len(m)/2 + 1`,
 		New:      `	need := max(1, len(m)/2)`,
@@ -158,7 +158,7 @@ var electionMutants = []Mutant{
 		KilledBy: consequence(safety, 20, "any"),
 	},
 	{
-		Name: "duplicate-votes-are-counted", Rule: "elect.majority", Source: "M5",
+		Name: "duplicate-votes-are-counted", Rule: "elect.majority",
 		File: "raft/election.go",
 		Old: `	if _, voted := c.votesReceived[m.From]; !voted {
 		c.votesReceived[m.From] = reply.Granted
@@ -175,7 +175,7 @@ var electionMutants = []Mutant{
 		KilledBy: and(consequence(safety, 60, "duplicate,leader-failure,partition"), explored("five-voters", "Election Safety")),
 	},
 	{
-		Name: "prevotes-count-as-votes", Rule: "elect.majority", Source: "M6",
+		Name: "prevotes-count-as-votes", Rule: "elect.majority",
 		File: "raft/election.go",
 		Old: `	c.votesReceived = map[NodeID]bool{}
 	c.resetElectionTimer() // rule`,
@@ -207,7 +207,7 @@ var electionMutants = []Mutant{
 		KilledBy: tested("raft", "TestNewLeaderSendsAppendEntriesAtOnce", "has been elected and all messages have arrived"),
 	},
 	{
-		Name: "vote-cleared-on-step-down", Rule: "elect.yield", Source: "M4",
+		Name: "vote-cleared-on-step-down", Rule: "elect.yield",
 		File:     "raft/core.go",
 		Old:      `	case term > c.currentTerm:`,
 		New:      `	case term >= c.currentTerm:`,
@@ -224,7 +224,7 @@ var electionMutants = []Mutant{
 		KilledBy: tested("raft", "TestCandidateKeepsVoteWhenYielding", "is candidate"),
 	},
 	{
-		Name: "votes-for-every-candidate", Rule: "vote.once", Source: "M3",
+		Name: "votes-for-every-candidate", Rule: "vote.once",
 		File:     "raft/election.go",
 		Old:      `		c.votedFor == None // rule:vote.once`,
 		New:      `		c.leader == None // rule:vote.once`,
@@ -233,7 +233,7 @@ var electionMutants = []Mutant{
 		KilledBy: and(replayed("vote.once", "One Vote"), consequence(safety, 20, "any"), explored("elections", "One Vote")),
 	},
 	{
-		Name: "candidates-vote-for-others", Rule: "vote.once", Source: "M9",
+		Name: "candidates-vote-for-others", Rule: "vote.once",
 		File:     "raft/election.go",
 		Old:      `		c.votedFor == None // rule:vote.once`,
 		New:      `		c.votedFor == None || c.role >= Candidate // rule:vote.once`,
@@ -242,7 +242,7 @@ var electionMutants = []Mutant{
 		KilledBy: consequence(safety, 40, "any"),
 	},
 	{
-		Name: "vote-cleared-by-heartbeat", Rule: "vote.once", Source: "M4",
+		Name: "vote-cleared-by-heartbeat", Rule: "vote.once",
 		File: "raft/follower.go",
 		Old: `		c.failReads()
 		c.leader = leader`,
@@ -254,7 +254,7 @@ var electionMutants = []Mutant{
 		KilledBy: simulated("One Vote", 20, "any"),
 	},
 	{
-		Name: "vote-ignores-log", Rule: "vote.uptodate", Source: "M10",
+		Name: "vote-ignores-log", Rule: "vote.uptodate",
 		File:     "raft/election.go",
 		Old:      `	return lastLog.Term > mine.Term || // rule:vote.uptodate`,
 		New:      `	return true || // rule:vote.uptodate`,
@@ -263,7 +263,7 @@ var electionMutants = []Mutant{
 		KilledBy: and(consequence(safety, 20, "any"), explored("elections", "Leader Completeness")),
 	},
 	{
-		Name: "longest-log-wins", Rule: "vote.uptodate", Source: "M11",
+		Name: "longest-log-wins", Rule: "vote.uptodate",
 		File: "raft/election.go",
 		Old: `	return lastLog.Term > mine.Term || // rule:vote.uptodate §5.4.1
 		lastLog.Term == mine.Term && lastLog.Index >= mine.Index`,
@@ -274,7 +274,7 @@ var electionMutants = []Mutant{
 		KilledBy: and(replayed("vote.uptodate", "Leader Completeness"), explored("three-terms", "Leader Completeness")),
 	},
 	{
-		Name: "vote-ignores-last-index", Rule: "vote.uptodate", Source: "M12",
+		Name: "vote-ignores-last-index", Rule: "vote.uptodate",
 		File: "raft/election.go",
 		Old: `	return lastLog.Term > mine.Term || // rule:vote.uptodate §5.4.1
 		lastLog.Term == mine.Term && lastLog.Index >= mine.Index`,
@@ -305,7 +305,7 @@ var electionMutants = []Mutant{
 		KilledBy: simulated("One Vote|Core", 20, "any"),
 	},
 	{
-		Name: "votes-despite-live-leader", Rule: "member.disrupt", Source: "M39",
+		Name: "votes-despite-live-leader", Rule: "member.disrupt",
 		File:     "raft/pre_vote.go",
 		Old:      `		c.leader != None && c.electionElapsed < c.cfg.ElectionTicks // rule:member.disrupt`,
 		New:      `		false // rule:member.disrupt`,

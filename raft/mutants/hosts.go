@@ -4,7 +4,7 @@ package mutants
 // store, which perform the core's I/O.
 var hostMutants = []Mutant{
 	{
-		Name: "messages-sent-before-write", Rule: "log.persist", Source: "M25",
+		Name: "messages-sent-before-write", Rule: "log.persist",
 		File: "raft/node/pipeline.go",
 		Old: `	if len(writes) > 0 {
 		if err := n.cfg.Log.Save(writes); err != nil {`,
@@ -27,7 +27,7 @@ var hostMutants = []Mutant{
 		KilledBy: tested("raft/node", "TestAcknowledgementWaitsForMarker", "answers, durable"),
 	},
 	{
-		Name: "write-without-sync", Rule: "log.persist", Source: "M25",
+		Name: "write-without-sync", Rule: "log.persist",
 		File:     "raft/logstore/save.go",
 		Old:      `s.commit(pebble.Sync)`,
 		New:      `s.commit(pebble.NoSync)`,
@@ -35,7 +35,7 @@ var hostMutants = []Mutant{
 		KilledBy: tested("raft/logstore", "TestSavedStateSurvivesPowerFailure", "FAIL"),
 	},
 	{
-		Name: "vote-stored-only-with-new-term", Rule: "vote.persist", Source: "M1",
+		Name: "vote-stored-only-with-new-term", Rule: "vote.persist",
 		File:     "raft/logstore/save.go",
 		Old:      `	if hs == x.hard {`,
 		New:      `	if hs.CurrentTerm == x.hard.CurrentTerm {`,
@@ -92,7 +92,7 @@ var hostMutants = []Mutant{
 		KilledBy: tested("raft/node", "TestProposalReturnsResultAndReplicates", "FAIL"),
 	},
 	{
-		Name: "proposal-identified-by-index", Rule: "client.match", Source: "M38",
+		Name: "proposal-identified-by-index", Rule: "client.match",
 		File:     "raft/host.go",
 		Old:      `	return !known || term == id.Term // rule:client.match`,
 		New:      `	return !known || term >= id.Term // rule:client.match`,
@@ -100,7 +100,7 @@ var hostMutants = []Mutant{
 		KilledBy: tested("raft/node", "TestOverwrittenProposalIsDropped", "FAIL"),
 	},
 	{
-		Name: "proposals-dropped-on-step-down", Rule: "client.match", Source: "M37",
+		Name: "proposals-dropped-on-step-down", Rule: "client.match",
 		File: "raft/node/loop.go",
 		Old:  `		l.publish()`,
 		New: `		if l.core.Role() != raft.Leader {
@@ -123,7 +123,7 @@ var hostMutants = []Mutant{
 	},
 	{
 		Name: "result-depends-on-batch", Rule: "apply.deterministic",
-		File:     "kv/apply.go",
+		File:     "kv/batch_scratch.go",
 		Old:      `	if current, ok := s.batch.touched[string(key)]; ok {`,
 		New:      `	if current, ok := s.batch.touched[string(key)]; ok && false {`,
 		Why:      "A compare-and-set does not see earlier changes in the same batch, so nodes that batch entries differently get different states.",
@@ -188,7 +188,7 @@ var hostMutants = []Mutant{
 	},
 	{
 		Name: "unchecked-command-proposed", Rule: "apply.known", Source: "rabbitmq/ra#205",
-		File: "kv/submit.go",
+		File: "kv/proposable.go",
 		Old: `		if err != nil {
 			sub.outcome = outcome{code: outcomeUnknownCommand}`,
 		New: `		if err != nil && false {

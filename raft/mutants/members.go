@@ -45,7 +45,7 @@ var snapshotMutants = []Mutant{
 		KilledBy: tested("kv", "TestSnapshotLabelMatchesContent", "FAIL"),
 	},
 	{
-		Name: "stale-snapshot-installed", Rule: "snap.stale", Source: "M31",
+		Name: "stale-snapshot-installed", Rule: "snap.stale",
 		File: "raft/snapshot.go",
 		Old: `	case s.Last.Index <= c.commitIndex: // rule:snap.stale §7
 		c.trace(Event{Kind: EventSnapshotIgnored, Entry: s.Last, Cause: "nothing new"})
@@ -56,7 +56,7 @@ var snapshotMutants = []Mutant{
 		KilledBy: and(replayed("snap.stale", "Snapshots"), simulated("Snapshots", 10, "any")),
 	},
 	{
-		Name: "snapshot-drops-later-entries", Rule: "snap.suffix", Source: "M31c",
+		Name: "snapshot-drops-later-entries", Rule: "snap.suffix",
 		File: "raft/snapshot.go",
 		Old:  `	case c.log.matches(s.Last): // rule:snap.suffix`,
 		New:  `	case c.log.lastID() == s.Last: // rule:snap.suffix`,
@@ -117,7 +117,7 @@ var snapshotMutants = []Mutant{
 // chapter 4).
 var memberMutants = []Mutant{
 	{
-		Name: "replaced-disk-still-counts", Rule: "member.disk", Source: "M2",
+		Name: "replaced-disk-still-counts", Rule: "member.disk",
 		File:     "raft/instance.go",
 		Old:      `		return ok && m.Instance != InstanceID{} && m.Instance != member.Instance // rule:member.disk`,
 		New:      `		return ok && m.Instance != InstanceID{} && m.Instance == InstanceID{} && m.Instance != member.Instance // rule:member.disk`,
@@ -134,7 +134,7 @@ var memberMutants = []Mutant{
 		KilledBy: simulated("Campaign", 100, "members,wipe,partition"),
 	},
 	{
-		Name: "two-changes-at-once", Rule: "member.one", Source: "M32",
+		Name: "two-changes-at-once", Rule: "member.one",
 		File:     "raft/change.go",
 		Old:      `	if latest.Index > c.commitIndex || latest.Configuration.Joint() { // rule:member.one`,
 		New:      `	if latest.Configuration.Joint() { // rule:member.one`,
@@ -143,7 +143,7 @@ var memberMutants = []Mutant{
 		KilledBy: and(simulated("Configuration", 40, "any"), explored("shrinking", "Configuration")),
 	},
 	{
-		Name: "change-before-commit-in-current-term", Rule: "member.ownterm", Source: "M33",
+		Name: "change-before-commit-in-current-term", Rule: "member.ownterm",
 		File:     "raft/change.go",
 		Old:      `	if term, _ := c.log.term(c.commitIndex); term != c.currentTerm { // rule:member.ownterm`,
 		New:      `	if false { // rule:member.ownterm`,
@@ -251,7 +251,7 @@ var memberMutants = []Mutant{
 		KilledBy: simulated("Assertion|Durability|Election Quorum|Confirmation", 10, "any"),
 	},
 	{
-		Name: "truncation-keeps-configuration", Rule: "member.on-append", Source: "M40",
+		Name: "truncation-keeps-configuration", Rule: "member.on-append",
 		File: "raft/log.go",
 		Old: `	for n := len(l.configurations); n > 0 && l.configurations[n-1].Index > kept; n-- {
 		l.configurations = l.configurations[:n-1]
@@ -261,7 +261,7 @@ var memberMutants = []Mutant{
 		KilledBy: tested("raft", "TestTruncationRestoresConfiguration", "want 3"),
 	},
 	{
-		Name: "truncation-keeps-quorum", Rule: "member.on-append", Source: "M40",
+		Name: "truncation-keeps-quorum", Rule: "member.on-append",
 		File: "raft/follower.go",
 		Old: `	c.log.truncateFrom(i)
 	c.configurationChanged()`,
@@ -270,7 +270,7 @@ var memberMutants = []Mutant{
 		KilledBy: tested("raft", "TestTruncationRestoresQuorum", "with two votes of three"),
 	},
 	{
-		Name: "removed-servers-are-still-counted", Rule: "member.on-append", Source: "M43",
+		Name: "removed-servers-are-still-counted", Rule: "member.on-append",
 		File: "raft/core.go",
 		Old:  `	c.quorum = configuration.quorum()`,
 		New: `	if c.quorum[0] == nil || len(configuration.Voters()) >= len(c.quorum[0]) {

@@ -16,9 +16,7 @@ type Mutant struct {
 	Name string
 	// Rule is the rule in docs/design/rules.md that the bug breaks.
 	Rule string
-	// Source is where the bug was found or described before, if anywhere. A number such as
-	// M4 groups the mutants of one well-known mistake, so that a test notices if the last
-	// of them is removed.
+	// Source is where the bug was found or described before, if anywhere.
 	Source string
 	// File is the path of the file to change, relative to the module root. Old must occur
 	// in it exactly once and is replaced by New.

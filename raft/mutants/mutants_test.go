@@ -4,7 +4,6 @@ import (
 	"compress/flate"
 	"encoding/base64"
 	"flag"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -64,26 +63,6 @@ func TestRulesAndMutantsMatch(t *testing.T) {
 	}
 	for rule := range unbroken {
 		t.Errorf("no mutant breaks rule %s", rule)
-	}
-}
-
-// The known mistakes are M1 to M43, M31b and M31c.
-func TestKnownMistakesAreCovered(t *testing.T) {
-	mentioned := " "
-	for _, m := range All() {
-		mentioned += m.Source + " "
-	}
-	for _, e := range slices.Concat(NotExpressed, Equivalent) {
-		mentioned += strings.NewReplacer(",", " ", ":", " ").Replace(e.Entry) + " "
-	}
-	entries := []string{"M31b", "M31c"}
-	for i := range 43 {
-		entries = append(entries, fmt.Sprintf("M%d", i+1))
-	}
-	for _, entry := range entries {
-		if !strings.Contains(mentioned, " "+entry+" ") {
-			t.Errorf("%s has no mutant: add one, or a reason in missing.go", entry)
-		}
 	}
 }
 

@@ -3,7 +3,7 @@ package mutants
 // readMutants let a read miss earlier writes (§8, thesis 6.4).
 var readMutants = []Mutant{
 	{
-		Name: "read-before-commit-in-current-term", Rule: "read.ownterm", Source: "M29",
+		Name: "read-before-commit-in-current-term", Rule: "read.ownterm",
 		File: "raft/read.go",
 		Old: `	if term, _ := c.log.term(c.commitIndex); term != c.currentTerm { // rule:read.ownterm thesis 6.4
 		return
@@ -23,7 +23,7 @@ var readMutants = []Mutant{
 		KilledBy: simulated("Linearizable Reads", 10, "any"),
 	},
 	{
-		Name: "follower-reads-at-own-commit-index", Rule: "read.index", Source: "M42",
+		Name: "follower-reads-at-own-commit-index", Rule: "read.index",
 		File:     "raft/follower_reads.go",
 		Old:      `	c.out.Reads = append(c.out.Reads, ReadResult{ID: reply.ID, Index: reply.Index})`,
 		New:      `	c.out.Reads = append(c.out.Reads, ReadResult{ID: reply.ID, Index: c.commitIndex})`,
@@ -32,7 +32,7 @@ var readMutants = []Mutant{
 		KilledBy: simulated("Linearizable Reads", 10, "any"),
 	},
 	{
-		Name: "reads-without-quorum", Rule: "read.quorum", Source: "M27",
+		Name: "reads-without-quorum", Rule: "read.quorum",
 		File: "raft/read.go",
 		Old: `	c.reads = leaderReads{
 		confirming:`,
@@ -47,7 +47,7 @@ var readMutants = []Mutant{
 		KilledBy: and(simulated("Confirmation", 10, "any"), explored("reads", "Linearizable Reads")),
 	},
 	{
-		Name: "earlier-round-confirms-read", Rule: "read.quorum", Source: "M28",
+		Name: "earlier-round-confirms-read", Rule: "read.quorum",
 		File:     "raft/read.go",
 		Old:      `		round:      c.round + 1,   // rule:read.quorum`,
 		New:      `		round:      c.round, // rule:read.quorum`,
@@ -56,7 +56,7 @@ var readMutants = []Mutant{
 		KilledBy: and(simulated("Confirmation", 10, "any"), explored("reads-and-heartbeats", "Linearizable Reads")),
 	},
 	{
-		Name: "round-number-reused", Rule: "read.quorum", Source: "M30",
+		Name: "round-number-reused", Rule: "read.quorum",
 		File: "raft/confirm.go",
 		Old:  `	c.round++`,
 		New: `	if c.round == 0 || len(c.reads.confirming) == 0 {
@@ -84,7 +84,7 @@ var readMutants = []Mutant{
 		KilledBy: tested("raft", "TestConflictWithCommittedEntryIsDetected", "the conflict is not detected"),
 	},
 	{
-		Name: "read-does-not-wait-for-apply", Rule: "read.wait", Source: "M42",
+		Name: "read-does-not-wait-for-apply", Rule: "read.wait",
 		File:     "raft/node/reads.go",
 		Old:      `		if c.index > i { // rule:read.wait`,
 		New:      `		if false { // rule:read.wait`,

@@ -12,7 +12,7 @@ var logMutants = []Mutant{
 		KilledBy: and(replayed("append.heartbeat", "Liveness"), simulated("Liveness", 10, "any")),
 	},
 	{
-		Name: "heartbeats-are-not-checked", Rule: "append.heartbeat", Source: "M19",
+		Name: "heartbeats-are-not-checked", Rule: "append.heartbeat",
 		File: "raft/follower.go",
 		Old:  `	if !c.log.matches(request.Prev) { // rule:append.consistency`,
 		New: `	if len(request.Entries) == 0 {
@@ -24,7 +24,7 @@ var logMutants = []Mutant{
 		KilledBy: explored("heartbeats", "State Machine Safety"),
 	},
 	{
-		Name: "previous-term-is-not-compared", Rule: "append.consistency", Source: "M16",
+		Name: "previous-term-is-not-compared", Rule: "append.consistency",
 		File:     "raft/follower.go",
 		Old:      `	if !c.log.matches(request.Prev) { // rule:append.consistency`,
 		New:      `	if request.Prev.Index > c.log.last { // rule:append.consistency`,
@@ -33,7 +33,7 @@ var logMutants = []Mutant{
 		KilledBy: and(replayed("append.consistency", "Log Matching"), explored("three-terms", "Log Matching")),
 	},
 	{
-		Name: "every-append-truncates-log", Rule: "append.truncate", Source: "M15",
+		Name: "every-append-truncates-log", Rule: "append.truncate",
 		File: "raft/follower.go",
 		Old:  `	appended := c.appendMissing(request.Entries)`,
 		New: `	if request.Prev.Index >= c.log.start.Index && request.Prev.Index < c.log.last {
@@ -45,7 +45,7 @@ var logMutants = []Mutant{
 		KilledBy: and(replayed("append.truncate", "Core"), consequence(safety+"|Assertion", 10, "any")),
 	},
 	{
-		Name: "compacted-entries-appended-again", Rule: "append.new", Source: "M31b",
+		Name: "compacted-entries-appended-again", Rule: "append.new",
 		File: "raft/follower.go",
 		Old: `		if c.log.matches(e.ID()) {
 			continue
@@ -88,7 +88,7 @@ var logMutants = []Mutant{
 		KilledBy: tested("raft", "TestSubmittedEntriesDoNotChange", "FAIL"),
 	},
 	{
-		Name: "follower-commits-unverified-entries", Rule: "append.commit", Source: "M18",
+		Name: "follower-commits-unverified-entries", Rule: "append.commit",
 		File: "raft/follower.go",
 		Old: `	verified := c.noteVerified(lastNew)             // verified.go
 	c.commitTo(min(request.LeaderCommit, verified)) // rule:append.commit`,
@@ -116,7 +116,7 @@ var logMutants = []Mutant{
 		KilledBy: tested("raft", "TestReadReplyCommitsOnlyVerifiedEntries", "commitIndex = 3, want 1"),
 	},
 	{
-		Name: "reply-acknowledges-whole-log", Rule: "append.reply", Source: "M23",
+		Name: "reply-acknowledges-whole-log", Rule: "append.reply",
 		File: "raft/follower.go",
 		Old:  `	reply.Success, reply.MatchIndex = true, lastNew // rule:append.reply`,
 		New: `	lastNew = c.log.last
@@ -126,7 +126,7 @@ var logMutants = []Mutant{
 		KilledBy: simulated("Match Index|Durability", 25, "any"),
 	},
 	{
-		Name: "match-index-is-last-sent", Rule: "append.reply", Source: "M22",
+		Name: "match-index-is-last-sent", Rule: "append.reply",
 		File:     "raft/leader.go",
 		Old:      `	p.acknowledged(reply.MatchIndex, c.log.start.Index)`,
 		New:      `	p.acknowledged(p.next-1, c.log.start.Index)`,
@@ -183,7 +183,7 @@ var logMutants = []Mutant{
 		KilledBy: consequence(safety, 20, "any"),
 	},
 	{
-		Name: "match-index-decreases", Rule: "match.monotonic", Source: "M21",
+		Name: "match-index-decreases", Rule: "match.monotonic",
 		File:     "raft/progress.go",
 		Old:      `	p.match = max(p.match, i) // rule:match.monotonic`,
 		New:      `	p.match = i // rule:match.monotonic`,
@@ -217,7 +217,7 @@ var logMutants = []Mutant{
 // commitMutants commit or apply the wrong entries (§5.3, §5.4.2).
 var commitMutants = []Mutant{
 	{
-		Name: "one-copy-too-few", Rule: "commit.majority", Source: "M14",
+		Name: "one-copy-too-few", Rule: "commit.majority",
 		File:     "raft/quorum.go",
 		Old:      `	return values[(len(values)-1)/2]`,
 		New:      `	return values[min(len(values)-1, (len(values)+1)/2)]`,
@@ -226,7 +226,7 @@ var commitMutants = []Mutant{
 		KilledBy: consequence(safety, 30, "any"),
 	},
 	{
-		Name: "half-of-the-copies-commit", Rule: "commit.majority", Source: "M14",
+		Name: "half-of-the-copies-commit", Rule: "commit.majority",
 		File: "raft/quorum.go",
 		Old: `	// In ascending order, the values from position (n-1)/2 on are more than half of all
 	// n.
@@ -245,7 +245,7 @@ var commitMutants = []Mutant{
 		KilledBy: simulated("Durability|Confirmation", 100, "any"),
 	},
 	{
-		Name: "figure-8", Rule: "commit.ownterm", Source: "M13",
+		Name: "figure-8", Rule: "commit.ownterm",
 		File: "raft/leader.go",
 		Old: `	if term, _ := c.log.term(n); term != c.currentTerm { // rule:commit.ownterm §5.4.2
 		return
@@ -257,7 +257,7 @@ var commitMutants = []Mutant{
 		KilledBy: and(replayed("commit.ownterm", "Leader Completeness"), explored("figure-8", "Leader Completeness")),
 	},
 	{
-		Name: "commit-index-decreases", Rule: "commit.monotonic", Source: "M20",
+		Name: "commit-index-decreases", Rule: "commit.monotonic",
 		File:     "raft/follower.go",
 		Old:      `	if i <= c.commitIndex { // rule:commit.monotonic`,
 		New:      `	if i == c.commitIndex { // rule:commit.monotonic`,
@@ -275,7 +275,7 @@ var commitMutants = []Mutant{
 		KilledBy: and(replayed("commit.noop", "Core"), consequence("Liveness", 10, "any")),
 	},
 	{
-		Name: "entry-skipped", Rule: "apply.order", Source: "M41",
+		Name: "entry-skipped", Rule: "apply.order",
 		File:     "raft/host.go",
 		Old:      `	apply := Apply{First: c.applying + 1, Last: end} // rule:apply.order`,
 		New:      `	apply := Apply{First: min(c.applying+2, end), Last: end} // rule:apply.order`,
@@ -284,7 +284,7 @@ var commitMutants = []Mutant{
 		KilledBy: consequence(safety, 10, "any"),
 	},
 	{
-		Name: "applies-before-commit", Rule: "apply.order", Source: "M41",
+		Name: "applies-before-commit", Rule: "apply.order",
 		File:     "raft/host.go",
 		Old:      `	end := min(c.commitIndex, c.log.durable)`,
 		New:      `	end := c.log.durable`,

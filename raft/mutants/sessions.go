@@ -21,7 +21,7 @@ var sessionMutants = []Mutant{
 		KilledBy: simulated("Exactly Once", 10, "any"),
 	},
 	{
-		Name: "snapshot-lacks-sessions", Rule: "session.dedupe", Source: "M35",
+		Name: "snapshot-lacks-sessions", Rule: "session.dedupe",
 		File: "raft/sim/machine.go",
 		Old:  `	m.state = s.clone()`,
 		New: `	m.state = s.clone()
@@ -74,7 +74,7 @@ var sessionMutants = []Mutant{
 		KilledBy: tested("kv", "TestRequestWithoutSessionHasNoEffect", "FAIL"),
 	},
 	{
-		Name: "old-sessions-kept-after-snapshot", Rule: "session.dedupe", Source: "M35",
+		Name: "old-sessions-kept-after-snapshot", Rule: "session.dedupe",
 		File:     "kv/install.go",
 		Old:      `	s.forgetSessions() //`,
 		New:      `	//`,

@@ -4,7 +4,6 @@ import (
 	"embed"
 	"fmt"
 	"path"
-	"regexp"
 	"strings"
 
 	"balsa/raft/sim"
@@ -61,23 +60,18 @@ code with one bug each, and checks your solutions.
 	b.WriteString(simulatorChecksPage())
 	b.WriteString("\n## Known mistakes without a mutant\n\n| Mistake | Reason |\n|---|---|\n")
 	for _, e := range NotExpressed {
-		fmt.Fprintf(&b, "| %s | %s |\n", withoutNumber(e.Entry), e.Why)
+		fmt.Fprintf(&b, "| %s | %s |\n", e.Entry, e.Why)
 	}
 	b.WriteString("\n## Changes that are not bugs\n\nThese changes may alter a trace, but they violate no property.\n\n| Change | Reason |\n|---|---|\n")
 	for _, e := range Equivalent {
-		fmt.Fprintf(&b, "| %s | %s |\n", withoutNumber(e.Entry), e.Why)
+		fmt.Fprintf(&b, "| %s | %s |\n", e.Entry, e.Why)
 	}
 	return b.String()
 }
 
-var mistakeNumber = regexp.MustCompile(`^M\d+[a-z]?(: |$)`)
-
-// withoutNumber removes the number of a known mistake, which a reader cannot look up.
-func withoutNumber(text string) string { return mistakeNumber.ReplaceAllString(text, "") }
-
 // citation returns a sentence that names where the bug was described before, or "".
 func (m Mutant) citation() string {
-	if withoutNumber(m.Source) == "" {
+	if m.Source == "" {
 		return ""
 	}
 	return " Source: " + m.Source + "."

@@ -51,7 +51,7 @@ func TestQuotedFunctionsAreThoseOfTheSource(t *testing.T) {
 			}
 			current := fmt.Sprintf("%s%s:\n```go\n%s\n```\n", m[1], caption, q.code)
 			if current != match && !*update {
-				t.Errorf("%s: the excerpt of %s is out of date: run go generate -skip matrix ./docs, and check the text around it", file, cmp.Or(m[3], m[2]))
+				t.Errorf("%s: the excerpt of %s is out of date: run go generate ./docs, and check the text around it", file, cmp.Or(m[3], m[2]))
 			}
 			return current
 		})

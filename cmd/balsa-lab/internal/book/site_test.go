@@ -44,7 +44,7 @@ func TestLinksToRunsHaveTheSiteAddress(t *testing.T) {
 			return link
 		})
 		if text != old && (!*update || os.WriteFile(filepath.Join(root, file), []byte(text), 0o644) != nil) {
-			t.Errorf("%s has links to the lab that do not begin with %s: run go generate -skip matrix ./docs", file, site)
+			t.Errorf("%s has links to the lab that do not begin with %s: run go generate ./docs", file, site)
 		}
 	}
 	if links < 30 {

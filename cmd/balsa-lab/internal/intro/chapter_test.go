@@ -104,7 +104,7 @@ func TestChapterIsCurrent(t *testing.T) {
 			}
 		}
 		if got, err := platform.ReadText(file); err != nil || string(got) != want {
-			t.Errorf("docs/book/%s is out of date (%v): run go generate -skip matrix ./docs", name, err)
+			t.Errorf("docs/book/%s is out of date (%v): run go generate ./docs", name, err)
 		}
 	}
 }

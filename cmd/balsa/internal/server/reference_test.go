@@ -23,7 +23,7 @@ func TestReferenceListsServedMetrics(t *testing.T) {
 	for _, m := range served {
 		help, name, kind := m[1], m[2], m[3]
 		if !strings.HasPrefix(help, "Deprecated:") && !strings.Contains(string(page), "| `"+name+"` | "+kind+" |") {
-			t.Errorf("docs/reference/metrics.md does not list the %s %s: run go generate -skip matrix ./docs", kind, name)
+			t.Errorf("docs/reference/metrics.md does not list the %s %s: run go generate ./docs", kind, name)
 		}
 	}
 }
