@@ -1,0 +1,81 @@
+package docs_test
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// functionLink matches a link from a function or a method to its file.
+var functionLink = regexp.MustCompile("\\[`([\\w.]+)`\\]\\(\\.\\./\\.\\./(\\S+?\\.go)\\)")
+
+// stepsOfRequests returns the matches of functionLink in the page, in their order.
+func stepsOfRequests(t *testing.T) [][]string {
+	t.Helper()
+	steps := functionLink.FindAllStringSubmatch(readText(t, "design/requests.md"), -1)
+	if len(steps) < 80 {
+		t.Fatalf("found only %d functions in requests.md; has the form of its links changed?", len(steps))
+	}
+	return steps
+}
+
+func TestStepsOfRequestsAreInTheirFiles(t *testing.T) {
+	for _, step := range stepsOfRequests(t) {
+		if name, file := step[1], step[2]; !slices.Contains(functionsIn(t, "../"+file), name) {
+			t.Errorf("%s has no function %s: update its step in docs/design/requests.md", file, name)
+		}
+	}
+}
+
+func TestReadingOrdersFollowTheRequests(t *testing.T) {
+	visited := map[string][]string{} // the files of each package, in the order of their first steps
+	for _, step := range stepsOfRequests(t) {
+		if dir, name := path.Split(step[2]); dir != "cmd/balsa-mini/" && !slices.Contains(visited[dir], name) {
+			visited[dir] = append(visited[dir], name)
+		}
+	}
+	optional := regexp.MustCompile(`Read the other files|The extensions can be read`)
+	for dir, files := range visited {
+		_, order, _ := strings.Cut(readText(t, "../"+dir+"README.md"), "## Reading order")
+		order = optional.Split(order, 2)[0]
+		var listed []string
+		for _, row := range contentsRow.FindAllStringSubmatch(order, -1) {
+			if slices.Contains(files, row[2]) {
+				listed = append(listed, row[2])
+			}
+		}
+		if dir == "raft/" { // the core is read in the order of the paper
+			slices.Sort(files)
+			slices.Sort(listed)
+		}
+		if !slices.Equal(listed, files) {
+			t.Errorf("docs/design/requests.md visits %s, but the reading order of %s has %s", files, dir, listed)
+		}
+	}
+}
+
+// functionsIn returns the functions of a file, and its methods as TYPE.METHOD.
+func functionsIn(t *testing.T, file string) (names []string) {
+	t.Helper()
+	parsed, err := parser.ParseFile(token.NewFileSet(), file, readText(t, file), parser.SkipObjectResolution)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, declaration := range parsed.Decls {
+		switch f, ok := declaration.(*ast.FuncDecl); {
+		case !ok:
+		case f.Recv == nil:
+			names = append(names, f.Name.Name)
+		default:
+			receiver := strings.TrimPrefix(types.ExprString(f.Recv.List[0].Type), "*")
+			names = append(names, receiver+"."+f.Name.Name)
+		}
+	}
+	return names
+}
