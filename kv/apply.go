@@ -157,42 +157,14 @@ func (s *State) executeRequest(batch *pebble.Batch, i raft.Index, c command, o *
 // write adds the effect of a command that writes a key to the batch. Its entry has
 // index i.
 func (s *State) write(batch *pebble.Batch, i raft.Index, c command, o *outcome) error {
-	if c.owner != 0 && !s.canOwn(c.owner) {
-		*o = outcome{code: outcomeSessionEnded}
-		return nil
-	}
 	s.batch.key = storedKey(s.batch.key[:0], c.key)
-	var current keyVersion
-	if c.reads() || s.sessions.mayExpireAlone(c.key) {
-		var err error
-		if current, err = s.liveVersion(batch, i, c.key); err != nil {
-			return err
-		}
-	}
-	if c.kind.compares() && current.revision != c.expected {
-		*o = outcome{code: outcomeConflict, revision: current.revision}
-		return nil
-	}
-	// If the key already has a session of its own, the new one replaces it.
-	if c.lifetime != 0 && !current.expiresAlone() && s.sessions.expiring() >= maxExpiringKeys {
-		*o = outcome{code: outcomeTooManySessions}
-		return nil
-	}
-	if err := s.endAlone(batch, current); err != nil {
+	current, ok, err := s.mayWrite(batch, i, c, o)
+	if !ok {
 		return err
 	}
-	next := keyVersion{revision: i, owner: c.owner}
-	if c.lifetime != 0 {
-		if err := s.openSession(batch, i, c, o); err != nil {
-			return err
-		}
-		next.owner = i
-	}
-	if current.owner != 0 {
-		// Otherwise, a session that creates and deletes many keys would grow until it ends.
-		if err := batch.Delete(ownedKey(current.owner, c.key), nil); err != nil {
-			return err
-		}
+	next, err := s.nextVersion(batch, i, c, current, o)
+	if err != nil {
+		return err
 	}
 	*o = outcome{code: outcomeApplied, revision: i}
 	switch c.kind {

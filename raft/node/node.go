@@ -17,7 +17,7 @@
 //	                        |          |  Write, SendAfterWrite -> log writer -> marker writer
 //	                        |          |  Apply, Install ------------> applier
 //	                        |          |  Load ----------------------> loader
-//	                        |          |  SendSnapshot --> one sender per follower
+//	                        |          |  SendSnapshot --> one goroutine per snapshot
 //	                        +---- written, applied, loaded, ... ------+
 //
 //	log writer, applier --- progress ------> compactor --- compact up to here ---> inbox

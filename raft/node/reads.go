@@ -33,7 +33,7 @@ type reads struct {
 	confirmed []confirmedReads
 
 	lastApplied raft.Index
-	// behind is the number of ticks for which this node has lacked entries; see refuse.
+	// behind is the number of ticks for which this node has lacked entries; see failed_requests.go.
 	behind int
 }
 
