@@ -18,7 +18,7 @@ var functionLink = regexp.MustCompile("\\[`([\\w.]+)`\\]\\(\\.\\./\\.\\./(\\S+?\
 // stepsOfRequests returns the matches of functionLink in the page, in their order.
 func stepsOfRequests(t *testing.T) [][]string {
 	t.Helper()
-	steps := functionLink.FindAllStringSubmatch(readText(t, "design/requests.md"), -1)
+	steps := functionLink.FindAllStringSubmatch(readText(t, "book/requests.md"), -1)
 	if len(steps) < 80 {
 		t.Fatalf("found only %d functions in requests.md; has the form of its links changed?", len(steps))
 	}
@@ -28,7 +28,7 @@ func stepsOfRequests(t *testing.T) [][]string {
 func TestStepsOfRequestsAreInTheirFiles(t *testing.T) {
 	for _, step := range stepsOfRequests(t) {
 		if name, file := step[1], step[2]; !slices.Contains(functionsIn(t, "../"+file), name) {
-			t.Errorf("%s has no function %s: update its step in docs/design/requests.md", file, name)
+			t.Errorf("%s has no function %s: update its step in docs/book/requests.md", file, name)
 		}
 	}
 }
@@ -55,7 +55,7 @@ func TestReadingOrdersFollowTheRequests(t *testing.T) {
 			slices.Sort(listed)
 		}
 		if !slices.Equal(listed, files) {
-			t.Errorf("docs/design/requests.md visits %s, but the reading order of %s has %s", files, dir, listed)
+			t.Errorf("docs/book/requests.md visits %s, but the reading order of %s has %s", files, dir, listed)
 		}
 	}
 }
