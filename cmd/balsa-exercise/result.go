@@ -122,28 +122,3 @@ func (r *result) printFailure(out io.Writer) {
 		fmt.Fprintf(out, "\nTo get a hint:\n  %s\n", r.folder.Command("hint"))
 	}
 }
-
-// maxSteps limits the steps that are printed. The link has all.
-const maxSteps = 40
-
-func printRun(out io.Writer, f *judge.Failure) {
-	fmt.Fprintf(out, "\nThe run: %s. Messages that are not listed are lost or late; 3/t2 is entry 3 of term 2.\n", f.Run)
-	first := max(0, len(f.Steps)-maxSteps)
-	if first > 0 {
-		fmt.Fprintf(out, "     (%d earlier steps)\n", first)
-	}
-	for i, s := range f.Steps[first:] {
-		fmt.Fprintf(out, "%3d. %s\n       %s\n", first+i+1, s.Event, describeResult(s))
-	}
-	fmt.Fprintf(out, "\nAt the end:\n  %s\n", strings.Join(f.Servers, "\n  "))
-	if f.Output != "" {
-		fmt.Fprintf(out, "\nIn this run, your code has printed:\n%s\n", strings.TrimRight(f.Output, "\n"))
-	}
-}
-
-func describeResult(s judge.Step) string {
-	if s.Line == "" || strings.Contains(s.Result, s.Line) {
-		return s.Result
-	}
-	return s.Result + " (" + s.Line + ")"
-}

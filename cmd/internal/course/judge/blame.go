@@ -90,6 +90,8 @@ func blameStep(s step, r *rule) blame {
 		return blame{corrected: passes}
 	case adoptsTerm, termGrows, oldTerm, oldAppend:
 		return blame{corrected: passes, about: []string{"CurrentTerm"}, first: true, values: []value{term, role}}
+	case heedsCandidates:
+		return blame{corrected: passes, first: true}
 	case forgetsVote:
 		return blame{values: []value{term}}
 	case oneVote:
@@ -110,7 +112,7 @@ func blameStep(s step, r *rule) blame {
 		return blame{corrected: passes, values: []value{role, sends}}
 	case leaderSends:
 		return blame{values: []value{sends}}
-	case candidateCounts:
+	case candidateCounts, leadsOnce:
 		return blame{values: []value{role}}
 	case resetsTimer:
 		return blame{corrected: func(other step) bool { return other.resets > 0 && vote(other) == vote(s) }, about: []string{"Entries"}, except: "Prev"}

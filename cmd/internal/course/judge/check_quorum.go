@@ -14,12 +14,26 @@ import (
 // heartbeatsPerTimeout is the number of heartbeats that take at least an election timeout.
 const heartbeatsPerTimeout = (electionTicks + heartbeatTicks - 1) / heartbeatTicks
 
-var keepsLeading = &rule{2, "", "A leader steps down only for a newer term, or if no majority has replied for an " +
-	"election timeout (CheckQuorum, chapter 8). In this check, that is 4 calls of HeartbeatTimeout. " +
-	"A rejection is a reply, too, and each new leader counts from 0."}
+// longTime is a number of heartbeats. A server does not know its host, so its timeout may be that of package node,
+// which has up to 100 heartbeats.
+const longTime = 105
+
+var (
+	keepsLeading = &rule{2, "", "A leader steps down only for a newer term, or if no majority has replied for an " +
+		"election timeout (CheckQuorum, chapter 8). In this check, that is at least 4 calls of HeartbeatTimeout. " +
+		"A rejection is a reply, too, and each new leader counts from 0."}
+	leadsOnce = &rule{2, "Election Safety", "A leader that steps down becomes a follower. It can lead again only " +
+		"in a new term, because the votes of the old one have been used."}
+	heedsCandidates = &rule{2, "", "A server adopts the newer term of a RequestVote, even if it leads or has just " +
+		"heard from a leader. Chapter 8 shows that it is safe to ignore such a request, but the course leaves that " +
+		"rule out, as it does PreVote."}
+)
 
 // contact is what a leader has heard in its term.
 type contact struct {
+	term raft.Term
+	// again is set if the server has led this term before.
+	again bool
 	// heartbeats counts its heartbeats, and replied has that count at each follower's latest reply.
 	heartbeats int
 	replied    map[raft.NodeID]int
@@ -38,7 +52,11 @@ func (s step) trackContact() {
 	}
 	switch led := s.before.Role == raft.Leader; {
 	case leads && !led:
-		s.c.contacts[s.now.ID] = &contact{replied: map[raft.NodeID]int{}}
+		s.c.contacts[s.now.ID] = &contact{
+			term:    s.now.CurrentTerm,
+			again:   leader != nil && leader.term == s.now.CurrentTerm,
+			replied: map[raft.NodeID]int{},
+		}
 	case leads && s.move.kind == appendReply && s.received.Term == s.now.CurrentTerm:
 		leader.replied[s.received.From] = leader.heartbeats
 	case led && !leads && s.received.Term <= s.before.CurrentTerm:
@@ -75,7 +93,7 @@ func (c *cluster) hasLostMajority(id raft.NodeID) bool {
 func (c *cluster) failEarlyStepDown(id raft.NodeID) {
 	if step, silence := c.stepDownOf(id); step > 0 && silence < heartbeatsPerTimeout {
 		f := keepsLeading.broken("%s steps down, although it has seen no newer term, and has been without a majority "+
-			"for only %d of %d heartbeats", id, silence, heartbeatsPerTimeout)
+			"for only %d of at least %d heartbeats", id, silence, heartbeatsPerTimeout)
 		c.failAfter(step, f.at(step, changes(role)))
 	}
 }
@@ -88,4 +106,31 @@ func (c *cluster) reelect(id raft.NodeID, group ...raft.NodeID) {
 		c.failEarlyStepDown(id)
 		c.expect(c.leads(id), wins, "%s has stepped down, and does not win the next election", id)
 	}
+}
+
+// cutOff lets a leader hear nothing until it steps down, or for so long that it never will.
+func (c *cluster) cutOff(leader raft.NodeID) {
+	for range longTime {
+		c.heartbeat(leader)
+	}
+	c.delay()
+}
+
+// leadsForLong checks that a leader stays while the smallest majority replies.
+func leadsForLong(c *cluster) {
+	c.elect(n1, n2)
+	c.commit(n1, n2)
+	for range longTime {
+		c.heartbeat(n1)
+		c.settle(n1, n2)
+	}
+	c.failEarlyStepDown(n1)
+}
+
+// sticksToLeader reports whether a server has ignored a RequestVote, perhaps because it knows a leader.
+func (s step) sticksToLeader() bool {
+	before, now := &s.before, s.now
+	hasHeard := slices.ContainsFunc(s.c.moves, func(m move) bool { return m.kind == appendEntries && m.to == now.ID })
+	return s.move.kind == requestVote && (before.Role == raft.Leader || before.Role == raft.Follower && hasHeard) &&
+		now.CurrentTerm == before.CurrentTerm && now.Role == before.Role && !s.grants()
 }

@@ -22,9 +22,10 @@ var soonest = checkquorum.Design{Heartbeats: heartbeatsPerTimeout}
 
 func checkQuorumDesigns() []checkquorum.Design {
 	all := []checkquorum.Design{
-		soonest, {Heartbeats: 4, Periodic: true}, {Heartbeats: 5}, {Heartbeats: 6}, {Heartbeats: 9},
+		soonest, {Heartbeats: 4, Campaigns: true}, {Heartbeats: 50, Periodic: true}, {Heartbeats: 4, Periodic: true},
+		{Heartbeats: 5}, {Heartbeats: 6}, {Heartbeats: 9}, {Heartbeats: 50, Campaigns: true}, {Heartbeats: 100},
 	}
-	return all[:level.Pick(1, 1, len(all))]
+	return all[:level.Pick(1, 3, len(all))]
 }
 
 func TestCheckQuorumPasses(t *testing.T) {
@@ -67,8 +68,8 @@ func (l touchy) Receive(m raft.Message) {
 
 func TestEarlyStepDownIsNamed(t *testing.T) {
 	for want, create := range map[string]constructor{
-		"only 3 of 4 heartbeats": checkquorum.Design{Heartbeats: heartbeatsPerTimeout - 1}.Add(onefile.New),
-		"only 0 of 4 heartbeats": func(s *course.State, h course.Host) course.Server {
+		"only 3 of at least 4 heartbeats": checkquorum.Design{Heartbeats: heartbeatsPerTimeout - 1}.Add(onefile.New),
+		"only 0 of at least 4 heartbeats": func(s *course.State, h course.Host) course.Server {
 			return touchy{onefile.New(s, h), s}
 		},
 	} {
@@ -80,6 +81,132 @@ func TestEarlyStepDownIsNamed(t *testing.T) {
 	}
 	if want := fmt.Sprint(heartbeatsPerTimeout, " calls"); !strings.Contains(keepsLeading.text, want) {
 		t.Errorf("the rule does not mention %s", want)
+	}
+}
+
+// resigning is a server that does something else, too, when it steps down in HeartbeatTimeout.
+type resigning struct {
+	course.Server
+	*course.State
+	course.Host
+	also  func(*resigning)
+	reads []uint64
+}
+
+func (r *resigning) Read(id uint64) {
+	r.reads = append(r.reads, id)
+	r.Server.Read(id)
+}
+
+func (r *resigning) HeartbeatTimeout() {
+	if r.Server.HeartbeatTimeout(); r.Role != raft.Leader {
+		r.also(r)
+		r.Save()
+	}
+}
+
+// forgetful is a leader that counts its heartbeats, and notes no replies.
+type forgetful struct {
+	course.Server
+	state *course.State
+	left  int
+}
+
+func (f *forgetful) HeartbeatTimeout() {
+	f.Server.HeartbeatTimeout()
+	if f.left--; f.left <= 0 {
+		f.state.Role = raft.Follower
+	}
+}
+
+// A student may choose any timeout from that of the check to the longest one of the real store.
+var timeouts = []int{heartbeatsPerTimeout, 8, 50, 100}
+
+func TestMistakesInCheckQuorumAreFoundWithAnyTimeout(t *testing.T) {
+	mistakes := map[*rule]func(*resigning){
+		oneVote:   func(r *resigning) { r.VotedFor = raft.None },
+		keepsLog:  func(r *resigning) { r.Log = r.Log[:max(1, r.CommitIndex)+1] },
+		leadsOnce: func(r *resigning) { r.Role = raft.Candidate },
+		freshReads: func(r *resigning) {
+			for _, id := range r.reads {
+				r.AnswerRead(id, r.CommitIndex)
+			}
+		},
+	}
+	for _, timeout := range timeouts {
+		want := func(broken *rule, create constructor) {
+			if r := check(create, 0); r.Failure == nil || r.Failure.Rule != broken.text || r.Failure.Link == "" {
+				t.Errorf("after %d heartbeats: want the rule %q: %s", timeout, broken.text, show(r))
+			}
+		}
+		for broken, also := range mistakes {
+			want(broken, func(s *course.State, h course.Host) course.Server {
+				server := checkquorum.Design{Heartbeats: timeout}.Add(onefile.New)(s, h)
+				return &resigning{Server: server, State: s, Host: h, also: also}
+			})
+		}
+		want(keepsLeading, func(s *course.State, h course.Host) course.Server {
+			return &forgetful{onefile.New(s, h), s, timeout}
+		})
+	}
+}
+
+// failing is a store that fails its latest request when it steps down in HeartbeatTimeout.
+type failing struct {
+	course.Store
+	state *course.State
+	host  course.StoreHost
+	open  uint64
+}
+
+func (f *failing) Request(id uint64, c course.Command) {
+	f.open = id
+	f.Store.Request(id, c)
+}
+
+func (f *failing) HeartbeatTimeout() {
+	if f.Store.HeartbeatTimeout(); f.state.Role != raft.Leader && f.open != 0 {
+		f.host.Fail(f.open)
+	}
+}
+
+func TestStepDownMustNotFailRequests(t *testing.T) {
+	for _, timeout := range timeouts {
+		useStore(frugal.NewStore)
+		create := checkquorum.Design{Heartbeats: timeout}.Add(sim.CourseServer)
+		sim.CourseServer = func(s *course.State, h course.Host) course.Server {
+			return &failing{Store: create(s, h).(course.Store), state: s, host: h.(course.StoreHost)}
+		}
+		r := Check(StoreExercise, Seeds{1, 0}, func(int) {}, func(run func()) { run() })
+		if r.Failure == nil || r.Failure.Rule != failsSurely.text {
+			t.Errorf("after %d heartbeats: %s", timeout, show(r))
+		}
+	}
+}
+
+// loyal is a server that ignores requests for votes while it leads, or while it follows a leader.
+type loyal struct {
+	course.Server
+	state *course.State
+	role  raft.Role
+	heard bool
+}
+
+func (l *loyal) Receive(m raft.Message) {
+	l.heard = l.heard || kindOf(m) == appendEntries || l.state.Role == raft.Leader
+	if kindOf(m) != requestVote || l.state.Role != l.role || !l.heard {
+		l.Server.Receive(m)
+	}
+}
+
+func TestStickingToLeaderIsExcludedButNotCalledUnsafe(t *testing.T) {
+	for _, role := range []raft.Role{raft.Leader, raft.Follower} {
+		r := check(soonest.Add(func(s *course.State, h course.Host) course.Server {
+			return &loyal{Server: onefile.New(s, h), state: s, role: role}
+		}), 5)
+		if f := r.Failure; f == nil || f.Rule != heedsCandidates.text || f.Guarantee != "" {
+			t.Errorf("as a %s: %s", role, show(r))
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package judge
 
 import (
 	"fmt"
+	"slices"
 
 	"balsa/raft/sim"
 )
@@ -42,7 +43,8 @@ func (c *cluster) actsWithHalf() string {
 	}
 	c.commit(n1, n2, n3)
 	c.act(sim.Read, n1)
-	if c.limit(n1, n2, 9, never); c.failure == nil && c.unanswered(n1) == nil {
+	c.limit(n1, n2, 9, never)
+	if c.failure == nil && slices.ContainsFunc(c.hand.Requests(), isAnsweredRead) {
 		return "answers a read"
 	}
 	c.reelect(n1, n1, n2, n3)

@@ -155,6 +155,13 @@ var readCases = []testCase{
 		c.finishReads(n1, n1, n2, n3)
 		c.readFromMinority(old...)
 	}},
+	{"a read from a leader that is cut off for a long time", 3, func(c *cluster) {
+		c.establish()
+		c.replace()
+		c.act(sim.Read, n1)
+		c.cutOff(n1)
+		c.read(n3, n2, n3)
+	}},
 }
 
 // readsWith loses the messages of a single read, and then those of several. No later request makes up for them.

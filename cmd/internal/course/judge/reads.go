@@ -68,6 +68,8 @@ func (c *cluster) finishReads(leader raft.NodeID, group ...raft.NodeID) {
 	c.await(leader, group, func() *failure { return c.unanswered(leader) })
 }
 
+func isAnsweredRead(r sim.Request) bool { return r.Kind == sim.Get && r.Outcome == sim.Done }
+
 // unanswered returns a failure unless a leader has answered all reads of its term.
 func (c *cluster) unanswered(leader raft.NodeID) *failure {
 	if c.store != nil {
@@ -75,7 +77,7 @@ func (c *cluster) unanswered(leader raft.NodeID) *failure {
 	}
 	answered, lastAnswer := map[int]bool{}, 0 // by step
 	for _, r := range c.hand.Requests() {
-		if r.Kind == sim.Get && r.Outcome == sim.Done && r.Node == int(leader) {
+		if isAnsweredRead(r) && r.Node == int(leader) {
 			answered[r.Began], lastAnswer = true, max(lastAnswer, r.Ended)
 		}
 	}

@@ -70,7 +70,7 @@ func explain(c *cluster, stage int, source string, replay func(func())) *Failure
 	if g, _ := sim.GuaranteeOf(r.protects); g != nil {
 		f.Summary, f.Guarantee = fmt.Sprintf("Your server puts the guarantee %q at risk.", g.Title), g.Name
 	}
-	if v := c.failure.violation; v != nil && !c.failure.earlyCommit {
+	if v := c.failure.violation; v != nil && !c.failure.harmless {
 		if g, _ := sim.GuaranteeOf(v.Rule); g != nil {
 			f.Summary, f.Guarantee = "Your server "+sim.Consequence(v.Rule)+".", g.Name
 		}

@@ -51,7 +51,7 @@ var Stages = []Stage{
 
 // laterHints are the rules that the first hint of their stage does not cover, by the index of the hint that does.
 var laterHints = [][]*rule{
-	1: {adoptsTerm, forgetsVote, oldTerm, termGrows, oneVote, checksPrev, keepsEntries, reportsMatch,
+	1: {adoptsTerm, heedsCandidates, forgetsVote, oldTerm, termGrows, oneVote, checksPrev, keepsEntries, reportsMatch,
 		restriction, sendsLastLog, executesOnce, repeatsResult, sendsSnapshot,
 		prevInRange, acceptsPrev, removesConflict, appendsUnchanged, keepsLog, answersAppend, reportsPrev,
 		commitsKnown, leaderFirst, commitsIfAccepted},

@@ -116,6 +116,16 @@ var clientCases = []testCase{
 		c.apply(n1, n2)
 		c.finishRequests(n1, n1, n2, n3)
 	}},
+	{"a request to a leader that is then cut off for a long time", 3, func(c *cluster) {
+		c.elect(n1, n2)
+		c.commit(n1, n2, n3)
+		c.request(n1, ann)
+		c.ask(n1, n2)
+		c.cutOff(n1)
+		c.apply(n1)
+		c.elect(n2, n3)
+		c.serve(n2, c.nodes, bob)
+	}},
 }
 
 // requestsWith loses the messages of several requests and a read. No later request makes up for them.

@@ -88,6 +88,10 @@ func (s step) explainViolation(f *failure) {
 		f.rule = leaderSends
 	case f.rule == needsMajority && s.before.Role == raft.Follower:
 		f.rule = candidateCounts
+	case f.rule == needsMajority && s.c.contacts[s.now.ID].again:
+		f.rule = leadsOnce
+		f.harmless = true
+		f.detail = fmt.Sprintf("%s has stepped down, and now wins term %d a second time", s.now.ID, s.now.CurrentTerm)
 	case f.rule == unknownInSafety && slices.Contains(s.c.oldCommits, f.violation.CausedAt):
 		f.rule = ownTerm
 	case f.rule != unknownInReplication:
@@ -98,7 +102,7 @@ func (s step) explainViolation(f *failure) {
 	case violation == "Match Index" && !maps.Equal(s.now.MatchIndex, s.before.MatchIndex):
 		f.rule = tracksMatch
 	case violation == "State Machine Safety" && !leads:
-		f.earlyCommit = s.c.leadersCommit < s.now.CommitIndex && s.now.CommitIndex <= lastOf(s.now).Index
+		f.harmless = s.c.leadersCommit < s.now.CommitIndex && s.now.CommitIndex <= lastOf(s.now).Index
 		s.explainCommit(f)
 	}
 }

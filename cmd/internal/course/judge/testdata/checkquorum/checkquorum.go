@@ -12,6 +12,8 @@ type Design struct {
 	Heartbeats int
 	// Periodic makes the leader check only once in that many heartbeats, as etcd does.
 	Periodic bool
+	// Campaigns makes a leader that steps down start an election at once.
+	Campaigns bool
 }
 
 type constructor = func(*course.State, course.Host) course.Server
@@ -70,7 +72,9 @@ func (s *server) HeartbeatTimeout() {
 	}
 	checks := !s.design.Periodic || s.heartbeats%s.design.Heartbeats == 0
 	if checks && 2*heard <= len(s.state.Peers)+1 {
-		s.state.Role = raft.Follower
+		if s.state.Role = raft.Follower; s.design.Campaigns {
+			s.ElectionTimeout()
+		}
 		return
 	}
 	s.Server.HeartbeatTimeout()
