@@ -24,7 +24,7 @@ type exercise struct {
 }
 
 // exercises has one exercise for each rule in Figure 2 and in sections 5.4 and 6 to 8 of the
-// paper, in reading order.
+// paper, in reading order, and then for the three rules of chapter 8.
 var exercises = []exercise{
 	{
 		Rule: "append.heartbeat", Mutant: "no-heartbeats",
@@ -371,5 +371,39 @@ var exercises = []exercise{
 		How:     "A new leader must append an entry of its own term at once, even if there is nothing to write: an EntryNoop. When that is committed, so are all entries before it.",
 		Doc:     "becomeLeader starts this server's leadership. It sets every nextIndex to just past the\nend of its log (Figure 2). The first round of messages announces the new leader.",
 		Spoiler: "A new leader appends one",
+	},
+	{
+		Rule: "prevote.term", Mutant: "prevote-recorded-as-vote",
+		Read:  []string{"docs/book/08-timing.md#the-server-that-comes-back"},
+		Title: "A poll changes a vote",
+		Report: "A server has voted for the leader of its term. Another server merely asks whether it could win the " +
+			"next term, and afterwards the first one has voted for two servers in one term.",
+		How: "The answer to a PreVote promises nothing, so it must leave votedFor as it is.",
+		Doc: "answerPreVote replies whether this server would vote for the sender in the term of the\nrequest.",
+	},
+	{
+		Rule: "member.disrupt", Mutant: "votes-despite-live-leader",
+		Read: []string{
+			"docs/book/08-timing.md#the-server-that-cannot-hear-the-leader",
+			"docs/book/08-timing.md#choosing-the-timeout",
+		},
+		Title:   "One broken link deposes a healthy leader",
+		Outcome: "n3 has won with the vote of n2, although n2 had just heard from its leader n1.",
+		Report: "One follower cannot reach the leader, but all other links work. The leader has a majority, and is " +
+			"replaced all the same. The servers that still hear it should prevent that.",
+		How: "A server must ignore the request if it knows a leader, and electionElapsed is still below ElectionTicks. " +
+			"Requests with Transfer remain the exception.",
+		Doc: "sticksToLeader reports whether m is a vote request that must be ignored.",
+	},
+	{
+		Rule: "elect.check-quorum", Mutant: "no-check-quorum",
+		Read:    []string{"docs/book/08-timing.md#the-leader-that-should-go"},
+		Title:   "A leader that can commit nothing blocks the cluster",
+		Outcome: "n1 has had no reply for more than three election timeouts, and still leads.",
+		Report: "The leader's messages arrive, but all replies to it are lost, so it commits nothing. The other two " +
+			"servers are a majority, but they keep hearing their leader, and never elect another.",
+		How: "If `now` is two election timeouts past lastContact, tickLeader must step down: call becomeFollower " +
+			"with the current term, and return.",
+		Doc: "tickLeader advances the leader's time by one tick.",
 	},
 }

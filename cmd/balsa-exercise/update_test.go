@@ -82,13 +82,21 @@ func TestSolutionsOfReleasesAreCarriedOver(t *testing.T) {
 	level.CI(t)
 	releases := []string{"ce76c38", "fe347baa", "e68a2cf2", "8c431278", "16fe39fd", "98f9eeec", "d5ad7eba", "ff462dbd"}
 	releases = level.Pick(nil, []string{releases[0], releases[len(releases)-1]}, releases)
+	compared := 0
 	for _, e := range exercises {
 		f := startSolved(t, e.Rule)
 		today := newListing([]byte(readFile(t, filepath.Join(root, f.Mutant.File))))
 		for _, commit := range releases {
+			if err := exec.Command("git", "cat-file", "-e", commit).Run(); err != nil {
+				t.Skipf("needs the releases: Git does not find commit %s (%v)", commit, err)
+			}
+			if exec.Command("git", "grep", "-qF", `Rule: "`+e.Rule+`"`, commit, "--", ":/*exercises.go").Run() != nil {
+				continue // the release lacks this exercise
+			}
+			compared++
 			solution, err := exec.Command("git", "show", commit+":"+f.Mutant.File).Output()
 			if err != nil {
-				t.Skipf("needs the releases: Git does not find commit %s (%v)", commit, err)
+				t.Fatal(err)
 			}
 			writeFile(t, f.path(f.Mutant.File), string(windowsText(solution)))
 			writeBaseOfRelease(t, f, commit, solution)
@@ -104,6 +112,9 @@ func TestSolutionsOfReleasesAreCarriedOver(t *testing.T) {
 				t.Errorf("%s of %s: %v\n%s", e.Rule, commit, err, out)
 			}
 		}
+	}
+	if compared < 30*len(releases) {
+		t.Errorf("found only %d exercises in %d releases", compared, len(releases))
 	}
 }
 

@@ -302,7 +302,7 @@ var electionMutants = []Mutant{
 	c.sendInTerm(m.From, m.Term, &RequestVoteReply{PreVote: true, Granted: true})`,
 		Why:      "A server records a PreVote as its vote in the current term.",
 		Lab:      "stale-timeout-now/5",
-		KilledBy: simulated("One Vote|Core", 20, "any"),
+		KilledBy: and(replayed("prevote.term", "One Vote|Core"), simulated("One Vote|Core", 20, "any")),
 	},
 	{
 		Name: "votes-despite-live-leader", Rule: "member.disrupt",
@@ -310,14 +310,21 @@ var electionMutants = []Mutant{
 		Old:      `		c.leader != None && c.electionElapsed < c.cfg.ElectionTicks // rule:member.disrupt`,
 		New:      `		false // rule:member.disrupt`,
 		Why:      "A server votes while it hears from a leader, so a removed or partly disconnected server can depose a healthy leader.",
-		KilledBy: simulated("Liveness", 20, "any"),
+		KilledBy: and(replayed("member.disrupt", "Liveness"), simulated("Liveness", 20, "any")),
 	},
 	{
 		Name: "no-check-quorum", Rule: "elect.check-quorum",
-		File:     "raft/leader.go",
-		Old:      `	if c.now-c.lastContact() >= uint64(2*c.cfg.ElectionTicks) { // rule:elect.check-quorum`,
-		New:      `	if false { // rule:elect.check-quorum`,
+		File: "raft/leader.go",
+		Old: `	if c.now-c.lastContact() >= uint64(2*c.cfg.ElectionTicks) { // rule:elect.check-quorum thesis 6.2
+		// A leader without a quorum can commit nothing, and the other servers have
+		// probably elected a new leader.
+		c.trace(Event{Kind: EventQuorumLost})
+		c.becomeFollower(c.currentTerm, None)
+		return
+	}
+	c.tickTransfer()`,
+		New:      `	c.tickTransfer()`,
 		Why:      "A leader that receives no replies does not step down, so its heartbeats keep the others from electing a leader that can commit.",
-		KilledBy: scripted("check-quorum", "FAIL"),
+		KilledBy: replayed("elect.check-quorum", "Liveness"),
 	},
 }

@@ -24,7 +24,7 @@ func (w *world) checkFalseHints(group []*node) {
 		w.until(w.now+pause, nil)
 	}
 	if w.stats.Leaders > leaders {
-		w.violated(liveness, "a false notification of a lost connection deposed a leader")
+		w.violated(liveness, "a server that only believed the leader to be dead has deposed it")
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"balsa/raft"
+	"balsa/raft/check"
 )
 
 // Time limits for the recovery of a cluster without faults, in minimum election timeouts.
@@ -14,6 +15,8 @@ const (
 	electionBound = 20
 	// quietBound is for how long after that no server may start an election.
 	quietBound = 20
+	// stepDownBound is the time after which a leader without replies must have stepped down.
+	stepDownBound = 3
 	// snapshotBound is the time allowed for sending a snapshot to each server that needs
 	// one: the leader waits before it retries.
 	snapshotBound = 10
@@ -28,6 +31,9 @@ const (
 // recover completely.
 func (w *world) recovery() {
 	if w.failure != nil || w.options.stage > 0 { // the course has a check of its own, by hand
+		return
+	}
+	if w.checkLeadersHaveQuorum(); w.failure != nil {
 		return
 	}
 	w.faultsActive = false
@@ -84,6 +90,26 @@ func (w *world) recovery() {
 	w.checkChange(remaining)
 	if w.failure == nil {
 		w.stats.Recovery.Recovered++
+	}
+}
+
+// checkLeadersHaveQuorum checks CheckQuorum at the end of a run by hand. The recovery repairs all links of such a
+// run, and would hide a leader that blocks the cluster.
+func (w *world) checkLeadersHaveQuorum() {
+	for _, n := range w.nodes {
+		if w.hand == nil || !n.up || n.core.Role() != raft.Leader {
+			continue
+		}
+		s, bound := n.core.Status(), stepDownBound*w.options.Core.ElectionTicks
+		hasReplied := func(m raft.Member) bool {
+			return !slices.ContainsFunc(s.Peers, func(p raft.PeerStatus) bool {
+				return p.ID == m.ID && p.TicksSinceReply > bound
+			})
+		}
+		if !check.Quorum(s.Configuration, hasReplied) {
+			w.violated(liveness, fmt.Sprintf("%s still leads, although no majority has replied for %d election timeouts",
+				n.id, stepDownBound))
+		}
 	}
 }
 
