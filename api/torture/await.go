@@ -42,7 +42,8 @@ func (r *Run) await(ctx context.Context, attempt func() error) error {
 		if ctx.Err() != nil {
 			return err
 		} else if waiting.Err() != nil {
-			return fmt.Errorf("%w; if the store needs more than %v to start, raise --recovery-timeout", err, r.cfg.RecoveryTimeout)
+			return fmt.Errorf("%w%s; if the store needs more than %v to start, raise --recovery-timeout",
+				err, r.cluster.whereToLook(), r.cfg.RecoveryTimeout)
 		}
 	}
 }

@@ -26,6 +26,7 @@ type cluster struct {
 	watchdog     *watchdog
 	drivers      driverSet
 	logger       *slog.Logger
+	logPrefix    string
 	givenUp      []*member // see expected
 	withoutDisks error     // why the nodes cannot lose power, although all faults were requested
 	// running ends when the cluster is closed.
@@ -136,13 +137,21 @@ func (c *cluster) disturb(affects func(direction) bool, delay time.Duration) (*d
 }
 
 func (c *cluster) createLogs(cfg *Config) (err error) {
-	prefix := cmp.Or(cfg.LogPrefix, filepath.Join(c.placeholders.dir, "log"))
+	c.logPrefix = cmp.Or(cfg.LogPrefix, filepath.Join(c.placeholders.dir, "log"))
 	for _, m := range c.members {
-		if m.log, err = os.OpenFile(fmt.Sprintf("%s.node%d.log", prefix, m.id), os.O_RDWR|os.O_CREATE|os.O_TRUNC|os.O_APPEND, 0o644); err != nil {
+		if m.log, err = os.OpenFile(fmt.Sprintf("%s.node%d.log", c.logPrefix, m.id), os.O_RDWR|os.O_CREATE|os.O_TRUNC|os.O_APPEND, 0o644); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// whereToLook returns advice for nodes that do not answer. The cluster may be nil.
+func (c *cluster) whereToLook() string {
+	if c == nil {
+		return ""
+	}
+	return "; the reason may be in the nodes' logs, " + c.logPrefix + ".node*.log"
 }
 
 const notePrefix = "--- torture, "
@@ -203,13 +212,16 @@ func (c *cluster) removeProcesses(m *member) (wasKilled bool) {
 	return wasKilled
 }
 
-// unexpectedEnd explains the end of a node with the last line that it has logged after begin.
+// maxLastOutput is how much of a log is searched for the reason of an end, in bytes. A usage can be long.
+const maxLastOutput = 64 << 10
+
+// unexpectedEnd explains the end of a node with a line that it has logged after begin.
 func (m *member) unexpectedEnd(exit error, begin int64) error {
 	if exit == nil {
 		exit = errors.New("exit status 0; a node must stay in the foreground")
 	}
 	end, _ := m.log.Seek(0, io.SeekEnd)
-	begin = max(begin, end-2*maxLastLine)
+	begin = max(begin, end-maxLastOutput)
 	tail, _ := io.ReadAll(io.NewSectionReader(m.log, begin, end-begin))
 	var last lastLine
 	for line := range bytes.Lines(tail) {

@@ -43,15 +43,22 @@ func TestPlaceholders(t *testing.T) {
 func TestInvalidNodesAreRefused(t *testing.T) {
 	t.Parallel()
 	const driver, idle = `while read -r _; do echo '{"outcome":"failed"}'; done`, "sleep 600"
+	logs := filepath.Join(t.TempDir(), "run")
 	for want, cfg := range map[string]Config{
-		"give it --api-addr {api}":             {Nodes: []string{idle}},
-		"{proxy1} leads nowhere":               {Nodes: []string{idle + " # {proxy}"}, Driver: driver},
-		"let node 1 listen on {gossip}":        {Nodes: []string{idle + " # {api} {gossip-proxy}"}, Driver: driver},
-		"a partition needs proxies":            {Nodes: []string{idle}, Driver: driver, Faults: []string{"partition"}},
-		`invalid fault "crash"`:                {Nodes: []string{idle}, Driver: driver, Faults: []string{"crash"}},
-		"--faults needs --node":                {Driver: driver, Faults: []string{"kill"}},
-		"node 2 ended by itself":               {Nodes: []string{idle, "false"}, Driver: driver},
-		`(exit status 3: no \u001b[1mdisk)`:    {Nodes: []string{`echo hello; printf 'no \033[1mdisk\n' >&2; exit 3`}, Driver: driver},
+		"give it --api-addr {api}":          {Nodes: []string{idle}},
+		"{proxy1} leads nowhere":            {Nodes: []string{idle + " # {proxy}"}, Driver: driver},
+		"let node 1 listen on {gossip}":     {Nodes: []string{idle + " # {api} {gossip-proxy}"}, Driver: driver},
+		"a partition needs proxies":         {Nodes: []string{idle}, Driver: driver, Faults: []string{"partition"}},
+		`invalid fault "crash"`:             {Nodes: []string{idle}, Driver: driver, Faults: []string{"crash"}},
+		"--faults needs --node":             {Driver: driver, Faults: []string{"kill"}},
+		"node 2 ended by itself":            {Nodes: []string{idle, "false"}, Driver: driver},
+		`(exit status 3: no \u001b[1mdisk)`: {Nodes: []string{`echo hello; printf 'no \033[1mdisk\n' >&2; exit 3`}, Driver: driver},
+		"(exit status 1: Error: no disk)": {
+			Nodes: []string{`printf 'Error: no disk\nUsage:\n'; yes '  --flag' | head -n 500; echo Flags:; exit 1`}, Driver: driver,
+		},
+		"the nodes' logs, " + logs + ".node*.log": {
+			Nodes: []string{idle}, Driver: driver, LogPrefix: logs, RecoveryTimeout: time.Millisecond,
+		},
 		"a node must stay in the foreground":   {Nodes: []string{idle + " &"}, Driver: driver},
 		"log.node1.log: no such file or direc": {Nodes: []string{idle}, Driver: driver, LogPrefix: filepath.Join(t.TempDir(), "no", "log")},
 	} {

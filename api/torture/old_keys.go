@@ -158,7 +158,8 @@ func (r *Run) addWrite(isAlone bool, written func(*worker, *key)) {
 			return done
 		},
 		giveUp: func(*worker) {
-			r.addProblem("no write succeeded at the end, after the last fault; if the store needs longer, raise --recovery-timeout")
+			r.addProblem("no write succeeded at the end, after the last fault; " +
+				"if the store needs longer, raise --recovery-timeout" + r.cluster.whereToLook())
 			if k.hasPendingWrite.Load() {
 				r.addLeftovers(k.name)
 			}

@@ -26,7 +26,8 @@ func (r *Run) awaitRecovery(after *nemesis) bool {
 		works = r.awaitTasks(timeout, 0)
 	}
 	if !works {
-		r.abort(fmt.Errorf("the store did not read and write again within %v after this fault: %s; if it needs longer, raise --recovery-timeout", timeout, after.name))
+		r.abort(fmt.Errorf("the store did not read and write again within %v after this fault: %s; "+
+			"if it needs longer, raise --recovery-timeout%s", timeout, after.name, r.cluster.whereToLook()))
 	}
 	return r.working.Err() == nil
 }
@@ -66,7 +67,7 @@ func (r *Run) awaitAllNodes(ctx context.Context, deadline time.Time) {
 			r.cluster.stopExpecting()
 			r.reserveOnce(&r.lateNodes, reservation{
 				fmt.Sprintf("%s within %v after %s", missing, r.cfg.RecoveryTimeout, when),
-				"a node may not have come back; if it needs longer, raise --recovery-timeout",
+				"a node may not have come back" + r.cluster.whereToLook() + "; if it needs longer, raise --recovery-timeout",
 			})
 			return
 		}

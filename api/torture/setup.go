@@ -36,7 +36,8 @@ func (r *Run) setUp(run context.Context) error {
 	case failure == nil:
 		failure = errors.New("it did not end")
 	}
-	return fmt.Errorf("torture: --setup did not succeed within the --recovery-timeout of %v: %w", r.cfg.RecoveryTimeout, failure)
+	return fmt.Errorf("torture: --setup did not succeed within the --recovery-timeout of %v: %w%s",
+		r.cfg.RecoveryTimeout, failure, r.cluster.whereToLook())
 }
 
 func (r *Run) runSetup(ctx context.Context) error {

@@ -3,10 +3,7 @@ package torture
 import (
 	"bytes"
 	"fmt"
-	"slices"
 	"sync"
-
-	"balsa/kv/history"
 )
 
 // stderrTail keeps the last line of a process's standard error, which usually explains a failure.
@@ -37,7 +34,8 @@ func (s *stderrTail) nextRequest() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.isNew {
-		s.line, s.isNew = &lastLine{bytes.Clone(s.line.text)}, false
+		s.line = &lastLine{text: s.line.text}
+		s.isNew = false
 	}
 }
 
@@ -66,24 +64,3 @@ func (e errorWithLine) Error() string {
 	}
 	return e.error.Error()
 }
-
-// lastLine keeps the last line that is not blank. It omits the middle of a long one, because errors have
-// their type at the beginning, and their cause often at the end.
-type lastLine struct{ text []byte }
-
-// maxLastLine limits the length of the line, in bytes.
-const maxLastLine = 500
-
-func (l *lastLine) Write(b []byte) (int, error) {
-	l.text = append(l.text, b...)
-	complete := bytes.TrimRight(l.text, " \t\r\n")
-	line := l.text[bytes.LastIndexByte(complete, '\n')+1:]
-	if len(line) > maxLastLine {
-		const omitted, kept = " ... ", maxLastLine/2 - 3
-		line = slices.Concat(line[:kept], []byte(omitted), line[len(line)-kept:])
-	}
-	l.text = bytes.Clone(line)
-	return len(b), nil
-}
-
-func (l *lastLine) String() string { return history.Printable(string(bytes.TrimSpace(l.text))) }

@@ -307,6 +307,10 @@ func (t *Torture) report(r torture.Report) error {
 			result = short // the details have been printed
 		}
 	}
+	if errors.Is(result, torture.ErrViolated) && t.Config.Driver != "" && (r.Faults == nil || r.Faults.Injected == 0) {
+		result = fmt.Errorf("%w, or the driver is wrong: this run has injected no fault, so check the driver first, "+
+			"with --check-driver and against the operations above", result)
+	}
 	if r.OK == 0 && t.Remedy != "" {
 		result = fmt.Errorf("%w; %s", result, t.Remedy)
 	}
