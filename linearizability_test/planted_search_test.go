@@ -7,6 +7,7 @@ const (
 	threeFounders = "During/life_of_three_founders"
 	oneFounder    = "During/life_of_one_founder"
 	tooFewCopies  = "before a majority has stored it"
+	idSentTwice   = "sends the read ID .* twice"
 	wrongEnding   = "but its outcome was recorded as|taken effect twice"
 )
 
@@ -22,7 +23,21 @@ var plantedForSearch = []plantedBug{
 	}},
 	{randomFaults, tooFewCopies, keepsMatchIndex},
 	{"RaftKeepsItsInvariants", "Match Index|broken invariant: match", keepsMatchIndex},
-	{randomFaults, contradiction, mutants.Mutant{
+	{randomFaults, idSentTwice, mutants.Mutant{
+		Name: "repeated-read-keeps-id", File: "raft/node/reads.go",
+		Old: `		if result.Failed {`,
+		New: `		if result.Failed && result.ID == r.nextID {
+			r.nextID--
+		}
+		if result.Failed {`,
+	}},
+	{randomFaults, "different states|cannot read its state", mutants.Mutant{
+		Name: "snapshot-continues-after-disk-error", File: "kv/sink.go",
+		Old: `	err := k.r.clear() // if this fails, Receive tries again
+	*k = *newSink(k.r, progress{id: k.id, snapshot: k.snapshot}, k.size)`,
+		New: `	var err error`,
+	}},
+	{randomFaults, idSentTwice, mutants.Mutant{
 		Name: "read-reuses-free-id", Source: "etcd-io/etcd#20418", File: "raft/node/reads.go",
 		Old: `	r.nextID++
 	r.requested[r.nextID] = r.queued
@@ -135,6 +150,20 @@ var plantedForSearch = []plantedBug{
 		Name: "retry-hides-unknown-outcome", File: "api/client/do.go",
 		Old: `cmp.Or(lost, reason, err)`,
 		New: `cmp.Or(reason, lost, err)`,
+	}},
+	{threeFounders, contradiction, mutants.Mutant{
+		Name: "write-without-session-repeated", File: "api/client/errors.go",
+		Old: `	if r.writes && connected {
+		e.Kind, e.retryable = ErrOutcomeUnknown, r.repeatable()`,
+		New: `	if r.writes && connected {
+		e.Kind = ErrOutcomeUnknown`,
+	}},
+	{threeFounders, contradiction, mutants.Mutant{
+		Name: "batch-without-session-repeated", File: "api/client/batch.go",
+		Old: ` && o.request.repeatable()
+		return operationResult{err: &own}`,
+		New: `
+		return operationResult{err: &own}`,
 	}},
 }
 

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"balsa/api/client"
 	"balsa/api/load"
 	"balsa/kv/history"
 	"balsa/linearizability_test/internal/routes"
@@ -58,7 +59,33 @@ func (s *testRun) startRouteClients(seed uint64) *routeClients {
 			r.ListExactly(r.ctx, lister, r.RandomKey(rng, 1))
 		}
 	})
+	r.putWithoutSessions(s, rand.New(rand.NewPCG(seed, 1)))
 	return r
+}
+
+// putWithoutSessions starts a client like that of "balsa put". It must not repeat a write whose response is lost.
+func (r *routeClients) putWithoutSessions(s *testRun, rng *rand.Rand) {
+	c, err := client.New(client.Config{
+		Addresses:       s.addresses(),
+		TLS:             s.secrets.client,
+		Token:           s.secrets.token,
+		Timeout:         s.load.timeout,
+		WithoutSessions: true,
+	})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	r.running.Go(func() {
+		defer c.Close()
+		for ; r.ctx.Err() == nil; load.Pause(r.ctx, r.pause) {
+			var puts sync.WaitGroup
+			for range 1 + rng.IntN(3) { // concurrent writes share a batch
+				key, value := r.RandomKey(rng, 2), r.NewValue(rng)
+				puts.Go(func() { r.PutWith(r.ctx, c, key, value) })
+			}
+			puts.Wait()
+		}
+	})
 }
 
 func (r *routeClients) endpoint(p *process) routes.Node {

@@ -2,9 +2,11 @@ package routes
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 
+	"balsa/api/client"
 	"balsa/api/wire"
 	"balsa/kv/history"
 )
@@ -87,4 +89,20 @@ func (c call) operation() wire.TxnOperation {
 		op.Op, op.Value = wire.OpPut, new(expand(c.Value))
 	}
 	return op
+}
+
+// PutWith writes a value with the Go client, which decides by itself whether it may send the write again.
+func (cs *Clients) PutWith(ctx context.Context, c *client.Client, key, value history.Text) {
+	put := cs.Begin(Route{}, history.Input{Kind: history.Put, Key: key, Value: value}, "")
+	defer put.End()
+	put.pending.AnsweredBy("the Go client (Put)")
+	switch revision, err := c.Put(ctx, []byte(key), []byte(expand(value))); {
+	case err == nil:
+		put.out = history.Output{Outcome: history.OK, Revision: revision}
+		cs.known.add(key, version{revision, true, value})
+	case errors.Is(err, client.ErrOutcomeUnknown):
+		put.out = history.Output{Outcome: history.Unknown}
+	default:
+		put.out = history.Output{Outcome: history.Failed}
+	}
 }

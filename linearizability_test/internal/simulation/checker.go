@@ -25,6 +25,8 @@ type checker struct {
 	leaders map[raft.Term]raft.NodeID
 	// votes contains the latest vote that each server has sent.
 	votes map[raft.NodeID]raft.HardState
+	// reads are the IDs that servers have sent in a ReadIndex, before and after restarts.
+	reads map[sentRead]bool
 	// acknowledged are the acknowledged writes to keys that do not change any more.
 	acknowledged map[string]acknowledged
 }
@@ -34,10 +36,16 @@ type acknowledged struct {
 	revision uint64
 }
 
+type sentRead struct {
+	from raft.NodeID
+	id   uint64
+}
+
 func newChecker(w *world) *checker {
 	return &checker{
 		w: w, entries: map[raft.Index]raft.Entry{}, leaders: map[raft.Term]raft.NodeID{},
 		acknowledged: map[string]acknowledged{}, votes: map[raft.NodeID]raft.HardState{},
+		reads:   map[sentRead]bool{},
 		onDisks: copies{holders: map[raft.EntryID][]raft.NodeID{}, configurations: map[raft.EntryID]raft.Configuration{}},
 	}
 }
@@ -82,6 +90,15 @@ func (c *checker) sent(p *process, m raft.Message) {
 	defer c.mu.Unlock()
 	if isVote(m) && !p.stopped.Load() {
 		c.votes[p.id] = raft.HardState{CurrentTerm: m.Term, VotedFor: m.To}
+	}
+	// A stale read needs a late reply and a write at just the right times, but its cause shows every time.
+	if request, ok := m.Body.(*raft.ReadIndex); ok && !p.stopped.Load() {
+		read := sentRead{p.id, request.ID}
+		if c.reads[read] {
+			c.w.fail("n%d sends the read ID %d twice, so a late reply to the first request could answer the second",
+				p.id, request.ID)
+		}
+		c.reads[read] = true
 	}
 }
 

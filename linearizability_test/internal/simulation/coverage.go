@@ -62,6 +62,7 @@ func (s *Coverage) Missing() []string {
 		"former leaders elected":                s.recalls.Load(),
 		"messages held back":                    s.heldMessages.Load(),
 		"snapshots installed":                   s.snapshots.Load(),
+		"disk errors in a snapshot":             s.failuresInReceived.Load(),
 		"changes of leader":                     s.leaderChanges.Load(),
 		"membership changes":                    s.changes.Load(),
 		"disk failures":                         s.diskFailures.Load(),

@@ -19,7 +19,6 @@ type fault func(w *world, victim *process)
 var allFaults = []fault{
 	(*world).powerFails,
 	(*world).powerFailsAtWrite,
-	(*world).powerFailsAtSnapshot,
 	(*world).powerFailsEverywhere,
 	(*world).killed,
 	(*world).stopped,
@@ -64,9 +63,17 @@ func (w *world) powerFailsAtWrite(p *process) {
 	p.crashAtOperation([]string{"", "data/log", "data/state"}[w.below(3)], w.below(40), w.unsynced())
 }
 
-func (w *world) powerFailsAtSnapshot(*process) {
-	for _, p := range w.running() {
-		p.crashAtOperation("received", w.below(15), w.unsynced())
+// disturbSnapshot sometimes lets the disk or the power fail while a server stores the snapshot that it has just
+// accepted. At a random time, such a fault would hardly ever meet a snapshot.
+func (w *world) disturbSnapshot(p *process) {
+	if !w.plan.disturbsSnapshots || w.healing.Load() || w.aim.Load() != nil { // an aim may wait for this snapshot
+		return
+	}
+	switch w.below(6) {
+	case 0, 1: // a small table is created, written and synced
+		p.failAtOperation("received", w.below(3), 0, pick(w.source(), syscall.EIO, syscall.ENOSPC))
+	case 2: // the progress file is written and renamed after it
+		p.crashAtOperation("received", w.below(10), w.unsynced())
 	}
 }
 
@@ -117,12 +124,8 @@ func (w *world) diskIsFull(p *process) { w.failDisk(p, syscall.ENOSPC) }
 // the memory of that process is never freed: see world.leaked.
 func (w *world) failDisk(p *process, cause error) {
 	switch {
-	case w.below(2) == 0:
+	case w.below(4) > 0:
 		p.failAtOperation("data/state", w.below(10), w.unsynced(), cause)
-	case w.below(3) > 0:
-		for _, p := range w.running() { // any of them may receive a snapshot
-			p.failAtOperation("received", w.below(10), w.unsynced(), cause)
-		}
 	case w.logFailed.CompareAndSwap(false, true):
 		p.failAtOperation("data/log", w.below(20), w.unsynced(), cause)
 	}

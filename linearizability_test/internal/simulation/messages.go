@@ -127,9 +127,6 @@ func (t transport) SendSnapshot(ctx context.Context, offer node.SnapshotOffer, s
 		if err := to.node.SnapshotChunk(ctx, offer.ID, chunk); err != nil {
 			return err
 		}
-		if !chunk.Last {
-			t.p.w.happens(t.p, sendsSnapshot)
-		}
 		if t.p.w.net.breaksNow() {
 			t.p.w.seen.brokenSnapshots.Add(1)
 			return errBroken // the chunk has arrived, but the reply is lost

@@ -33,6 +33,7 @@ type plan struct {
 	audits  bool // see audit.go
 	// crashesInRecovery makes the power fail during some starts, and after some snapshots.
 	crashesInRecovery bool
+	disturbsSnapshots bool // see world.disturbSnapshot
 
 	tail, tailBytes, maxLog, memTable int
 	limits                            raft.Config
@@ -46,7 +47,8 @@ func randomPlan(rng *rand.Rand) plan {
 	p := plan{
 		voters: pick(rng, 1, 2, 3, 3, 3, 5, 5, 5), spares: 2, fewestVoters: pick(rng, 1, 2, 3),
 		checkTimeout: 10 * time.Second, aftermath: time.Second, expiringKeys: 4, crashesInRecovery: true,
-		usesRPC: rng.IntN(2) == 0, audits: rng.IntN(4) == 0,
+		disturbsSnapshots: true,
+		usesRPC:           rng.IntN(2) == 0, audits: rng.IntN(4) == 0,
 		diskDelay: pick[time.Duration](rng, 0, 500, 500, 5000) * time.Microsecond,
 		clients:   3 + rng.IntN(5), keys: 2 + rng.IntN(4),
 		thinkTime: pick[time.Duration](rng, 200, 400, 1000) * time.Millisecond, largeValue: pick(rng, 600, 600, 600, 600, 6_000, 6_000, 6_000, 120_000),

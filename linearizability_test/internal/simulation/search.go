@@ -2,6 +2,8 @@ package simulation
 
 import (
 	"context"
+	"slices"
+	"sync"
 	"time"
 
 	"balsa/raft"
@@ -185,15 +187,30 @@ func (w *world) leaderSoon(besides raft.NodeID) *process {
 	return nil
 }
 
-// leaveBehind keeps a server away while the others write more than their logs keep.
+// leaveBehind keeps a follower away while the others write more than their logs keep. Without the leader, they would
+// spend that time on an election.
 func (w *world) leaveBehind() {
-	if p := w.anyProcess(w.source()); p != nil {
-		w.load.quiet.Store(false)
-		w.isolated(p)
-		w.startBurst(120)
-		time.Sleep(500 * time.Millisecond)
-		w.cutOff()
+	leader := w.leaderSoon(raft.None)
+	if leader == nil {
+		return
 	}
+	_, configuration := leader.node.Configuration()
+	followers := slices.DeleteFunc(configuration.Voters(), func(id raft.NodeID) bool { return id == leader.id })
+	if len(followers) == 0 || w.plan.maxLog > 100 { // to fill a long log would slow the search down
+		return
+	}
+	w.load.quiet.Store(false)
+	w.cutOff(pick(w.source(), followers...))
+	w.startBurst(40)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	var writes sync.WaitGroup
+	for range w.plan.maxLog + w.plan.tail { // the clients are too slow for that
+		writes.Go(func() { _, _ = leader.store.Put(ctx, []byte("filler"), nil) })
+	}
+	writes.Wait()
+	time.Sleep(100 * time.Millisecond) // for the compaction
+	w.cutOff()
 }
 
 // leaveFarBehind also makes the state so large that a snapshot has several parts. That is slow, so only some runs

@@ -103,6 +103,26 @@ func (t transportOf) Send(messages []raft.Message) {
 	}
 }
 
+func (t transportOf) SendSnapshot(
+	ctx context.Context, offer node.SnapshotOffer, source node.SnapshotSource, sent func(uint64),
+) error {
+	return t.Transport.SendSnapshot(ctx, offer, sourceOf{source, t.p}, sent)
+}
+
+// sourceOf is a snapshot that a process sends.
+type sourceOf struct {
+	node.SnapshotSource
+	p *process
+}
+
+func (s sourceOf) Next() (node.Chunk, error) {
+	chunk, err := s.SnapshotSource.Next()
+	if err == nil && chunk.Offset > 0 {
+		s.p.w.happens(s.p, sendsSnapshot)
+	}
+	return chunk, err
+}
+
 // proposerOf is the node of a process. It counts the ways in which open writes end.
 type proposerOf struct {
 	*node.Node
@@ -144,6 +164,12 @@ func (m machineOf) Apply(entries []raft.Entry) ([]any, error) {
 		m.p.w.checker.applied(m.p, entries)
 	}
 	return results, err
+}
+
+func (m machineOf) Receive(offer node.SnapshotOffer) (node.SnapshotSink, error) {
+	sink, err := m.State.Receive(offer)
+	m.p.w.disturbSnapshot(m.p)
+	return sink, err
 }
 
 func (m machineOf) Install(sink node.SnapshotSink) error {
