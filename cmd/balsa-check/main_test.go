@@ -89,8 +89,8 @@ func TestProgramContainsNoServer(t *testing.T) {
 func TestViolationWithoutFaultPointsToDriver(t *testing.T) {
 	const forgetful = `while read -r _; do echo '{"outcome":"ok","found":false}'; done`
 	var errs strings.Builder
-	arguments := []string{"torture", "--driver", forgetful, "--duration", "1s", "--visualize", ""}
-	code := run(arguments, nil, io.Discard, &errs)
+	t.Chdir(t.TempDir())
+	code := run([]string{"torture", "--driver", forgetful, "--duration", "5m"}, nil, io.Discard, &errs)
 	if code != 1 || !strings.Contains(errs.String(), "check the driver first") {
 		t.Errorf("exit code %d: %s", code, &errs)
 	}
