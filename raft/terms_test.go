@@ -126,3 +126,35 @@ func TestElectionTimeoutIsRandomizedEachTime(t *testing.T) {
 		}
 	}
 }
+
+// Rules: member.disrupt.
+func TestServerSticksToLeaderForOneTimeout(t *testing.T) {
+	for name, preVote := range map[string]bool{"a PreVote": true, "a real RequestVote": false} {
+		s := newServer(t, 1, 3, 1)
+		s.receive(2, 2, &AppendEntries{Prev: EntryID{1, 1}})
+		s.electionTimeout = 2 * s.cfg.ElectionTicks // so that it still knows its leader at the end
+		request := &RequestVote{PreVote: preVote, LastLog: EntryID{1, 1}}
+		for tick := range s.cfg.ElectionTicks {
+			if len(s.receive(3, 3, request)) > 0 {
+				t.Fatalf("%s arrives %d ticks after a heartbeat, and it is answered", name, tick)
+			}
+			s.Tick()
+		}
+		if len(s.receive(3, 3, request)) == 0 {
+			t.Errorf("%s arrives ElectionTicks after the last heartbeat, and it is still ignored", name)
+		}
+	}
+}
+
+// Rules: elect.check-quorum.
+func TestLeaderWithoutQuorumStepsDownInItsTerm(t *testing.T) {
+	s := newServer(t, 1, 3, 1)
+	s.becomeLeaderOf(3)
+	term := s.currentTerm
+	for range 2*s.cfg.ElectionTicks + 1 {
+		s.Tick()
+	}
+	if s.role != Follower || s.currentTerm != term {
+		t.Errorf("the leader of term %d gets no replies, and is a %s in term %d", term, s.role, s.currentTerm)
+	}
+}

@@ -383,16 +383,13 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "member.disrupt", Mutant: "votes-despite-live-leader",
-		Read: []string{
-			"docs/book/08-timing.md#the-server-that-cannot-hear-the-leader",
-			"docs/book/08-timing.md#choosing-the-timeout",
-		},
+		Read:    []string{"docs/book/08-timing.md#the-server-that-cannot-hear-the-leader"},
 		Title:   "One broken link deposes a healthy leader",
 		Outcome: "n3 has won with the vote of n2, although n2 had just heard from its leader n1.",
 		Report: "One follower cannot reach the leader, but all other links work. The leader has a majority, and is " +
-			"replaced all the same. The servers that still hear it should prevent that.",
-		How: "A server must ignore the request if it knows a leader, and electionElapsed is still below ElectionTicks. " +
-			"Requests with Transfer remain the exception.",
+			"replaced all the same. The servers that still hear it should prevent that, unless the leader itself " +
+			"has handed over: requests with Transfer must still be answered.",
+		How: "A server must ignore the request if it knows a leader, and electionElapsed is still below ElectionTicks.",
 		Doc: "sticksToLeader reports whether m is a vote request that must be ignored.",
 	},
 	{
@@ -401,8 +398,9 @@ var exercises = []exercise{
 		Title:   "A leader that can commit nothing blocks the cluster",
 		Outcome: "n1 has had no reply for more than three election timeouts, and still leads.",
 		Report: "The leader's messages arrive, but all replies to it are lost, so it commits nothing. The other two " +
-			"servers are a majority, but they keep hearing their leader, and never elect another.",
-		How: "If `now` is two election timeouts past lastContact, tickLeader must step down: call becomeFollower " +
+			"servers are a majority, but they keep hearing their leader, and never elect another. The leader " +
+			"should give up after the longest election timeout, twice ElectionTicks. QuietTicks relies on that.",
+		How: "If `now` is twice ElectionTicks past lastContact, tickLeader must step down: call becomeFollower " +
 			"with the current term, and return.",
 		Doc: "tickLeader advances the leader's time by one tick.",
 	},

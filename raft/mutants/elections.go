@@ -306,11 +306,12 @@ var electionMutants = []Mutant{
 	},
 	{
 		Name: "votes-despite-live-leader", Rule: "member.disrupt",
-		File:     "raft/pre_vote.go",
-		Old:      `		c.leader != None && c.electionElapsed < c.cfg.ElectionTicks // rule:member.disrupt`,
-		New:      `		false // rule:member.disrupt`,
-		Why:      "A server votes while it hears from a leader, so a removed or partly disconnected server can depose a healthy leader.",
-		KilledBy: and(replayed("member.disrupt", "Liveness"), simulated("Liveness", 20, "any")),
+		File: "raft/pre_vote.go",
+		Old:  `		c.leader != None && c.electionElapsed < c.cfg.ElectionTicks // rule:member.disrupt`,
+		New:  `		false // rule:member.disrupt`,
+		Why:  "A server votes while it hears from a leader, so a removed or partly disconnected server can depose a healthy leader.",
+		KilledBy: and(replayed("member.disrupt", "Liveness"), simulated("Liveness", 20, "any"),
+			tested("raft", "TestServerSticksToLeaderForOneTimeout", "it is answered")),
 	},
 	{
 		Name: "no-check-quorum", Rule: "elect.check-quorum",
@@ -323,8 +324,9 @@ var electionMutants = []Mutant{
 		return
 	}
 	c.tickTransfer()`,
-		New:      `	c.tickTransfer()`,
-		Why:      "A leader that receives no replies does not step down, so its heartbeats keep the others from electing a leader that can commit.",
-		KilledBy: replayed("elect.check-quorum", "Liveness"),
+		New: `	c.tickTransfer()`,
+		Why: "A leader that receives no replies does not step down, so its heartbeats keep the others from electing a leader that can commit.",
+		KilledBy: and(replayed("elect.check-quorum", "Liveness"),
+			tested("raft", "TestLeaderWithoutQuorumStepsDownInItsTerm", "is a leader")),
 	},
 }

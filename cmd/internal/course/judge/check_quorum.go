@@ -92,8 +92,8 @@ func (c *cluster) hasLostMajority(id raft.NodeID) bool {
 // failEarlyStepDown ends the run if a leader has stepped down sooner than CheckQuorum allows.
 func (c *cluster) failEarlyStepDown(id raft.NodeID) {
 	if step, silence := c.stepDownOf(id); step > 0 && silence < heartbeatsPerTimeout {
-		f := keepsLeading.broken("%s steps down, although it has seen no newer term, and has been without a majority "+
-			"for only %d of at least %d heartbeats", id, silence, heartbeatsPerTimeout)
+		f := keepsLeading.broken("%s steps down, although it has seen no newer term, and it last heard from a "+
+			"majority only %d heartbeat(s) ago", id, silence)
 		c.failAfter(step, f.at(step, changes(role)))
 	}
 }

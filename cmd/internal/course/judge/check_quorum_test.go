@@ -68,8 +68,8 @@ func (l touchy) Receive(m raft.Message) {
 
 func TestEarlyStepDownIsNamed(t *testing.T) {
 	for want, create := range map[string]constructor{
-		"only 3 of at least 4 heartbeats": checkquorum.Design{Heartbeats: heartbeatsPerTimeout - 1}.Add(onefile.New),
-		"only 0 of at least 4 heartbeats": func(s *course.State, h course.Host) course.Server {
+		"only 3 heartbeat(s) ago": checkquorum.Design{Heartbeats: heartbeatsPerTimeout - 1}.Add(onefile.New),
+		"only 0 heartbeat(s) ago": func(s *course.State, h course.Host) course.Server {
 			return touchy{onefile.New(s, h), s}
 		},
 	} {
@@ -105,16 +105,23 @@ func (r *resigning) HeartbeatTimeout() {
 	}
 }
 
-// forgetful is a leader that counts its heartbeats, and notes no replies.
+// forgetful is a leader that counts its heartbeats, and begins again only for one kind of message.
 type forgetful struct {
 	course.Server
-	state *course.State
-	left  int
+	state            *course.State
+	resetBy          string
+	timeout, silence int
+}
+
+func (f *forgetful) Receive(m raft.Message) {
+	if f.Server.Receive(m); kindOf(m) == f.resetBy {
+		f.silence = 0
+	}
 }
 
 func (f *forgetful) HeartbeatTimeout() {
 	f.Server.HeartbeatTimeout()
-	if f.left--; f.left <= 0 {
+	if f.silence++; f.silence >= f.timeout {
 		f.state.Role = raft.Follower
 	}
 }
@@ -145,9 +152,11 @@ func TestMistakesInCheckQuorumAreFoundWithAnyTimeout(t *testing.T) {
 				return &resigning{Server: server, State: s, Host: h, also: also}
 			})
 		}
-		want(keepsLeading, func(s *course.State, h course.Host) course.Server {
-			return &forgetful{onefile.New(s, h), s, timeout}
-		})
+		for _, kind := range []string{voteReply, appendReply} {
+			want(keepsLeading, func(s *course.State, h course.Host) course.Server {
+				return &forgetful{Server: onefile.New(s, h), state: s, resetBy: kind, timeout: timeout}
+			})
+		}
 	}
 }
 
