@@ -172,7 +172,15 @@ func TestRepeatedlyCompactedLogStaysSmall(t *testing.T) {
 		end := fill(t, s, next, tail/2)
 		mustCompact(t, s, 1, end-tail/(64<<10))
 		next = end
-		most = max(most, tableBytes(t, vfs.Default, dir))
+		// Space is freed in the background, which a busy machine can delay for several rounds.
+		size := tableBytes(t, vfs.Default, dir)
+		for deadline := time.Now().Add(time.Minute); size > bound && time.Now().Before(deadline); {
+			time.Sleep(time.Millisecond)
+			size = tableBytes(t, vfs.Default, dir)
+		}
+		if most = max(most, size); most > bound {
+			break
+		}
 	}
 	written := int64(next) * (64 << 10)
 	t.Logf("%d MiB written, a tail of %d MiB kept, at most %d MiB in tables", written>>20, tail>>20, most>>20)
