@@ -77,10 +77,12 @@ func writeBaseOfRelease(t *testing.T, f folder, commit string, solution []byte) 
 	writeFile(t, f.path(baseFile), string(base))
 }
 
-// Package compat does the same for one exercise, with the programs of the releases.
+// Package compat does the same for one exercise, with folders that the releases wrote.
 func TestSolutionsOfReleasesAreCarriedOver(t *testing.T) {
 	level.CI(t)
-	releases := []string{"ce76c38", "fe347baa", "e68a2cf2", "8c431278", "16fe39fd", "98f9eeec", "d5ad7eba", "ff462dbd"}
+	releases := []string{
+		"ce76c38", "fe347baa", "e68a2cf2", "8c431278", "16fe39fd", "98f9eeec", "d5ad7eba", "ff462dbd", "a4aba3ee",
+	}
 	releases = level.Pick(nil, []string{releases[0], releases[len(releases)-1]}, releases)
 	compared := 0
 	for _, e := range exercises {

@@ -16,24 +16,15 @@ import (
 )
 
 // names is a set of names that scripts and programs can depend on. Each begins with its kind, as in
-// "flag serve --id". They are collected from outside, so the same code works for every release.
+// "flag serve --id". They are collected from outside, so the same code works for the last release.
 type names map[string]bool
 
-// namesFile has the names of all releases.
+// namesFile has the names of the last release.
 const namesFile = "testdata/names.txt"
 
 func (s names) add(words ...string) { s[strings.Join(words, " ")] = true }
 
 func (s names) String() string { return strings.Join(slices.Sorted(maps.Keys(s)), "\n") + "\n" }
-
-// addTo adds the names to a sorted list in a file.
-func (s names) addTo(t *testing.T, file string) {
-	t.Helper()
-	for _, name := range lines(readFile(t, file)) {
-		s.add(name)
-	}
-	writeFile(t, file, s.String())
-}
 
 func collectNames(t *testing.T, program string) names {
 	s := names{}
@@ -100,7 +91,7 @@ func (s names) addCommand(t *testing.T, program string, path ...string) {
 	}
 }
 
-var problemURI = regexp.MustCompile(`(https://balsa\.dev)?/problems/[a-z0-9-]+`)
+var problemURI = regexp.MustCompile(`/problems/[a-z0-9-]+`)
 
 // addSpec adds the names in the OpenAPI document, and the pages that it does not list.
 func (s names) addSpec(t *testing.T, n *testcluster.Node) {
@@ -182,18 +173,13 @@ func (s names) addResults(t *testing.T, program string, nodes []*testcluster.Nod
 	writeFile(t, filepath.Join(dir, "violation.jsonl"), violation)
 	result := func(line string, flags ...string) {
 		args := strings.Fields(line)
-		if !s["command balsa "+args[0]] {
-			return
-		}
 		r := run(t, dir, program, slices.Concat(args, flags, []string{"--output", "json"})...)
 		s.add("exit", line+":", fmt.Sprint(r.code))
 		if r.stdout != "" {
 			s.addFields("output "+args[0]+" ", decode[any](t, r.stdout))
 		}
 	}
-	if s["command balsa txn"] {
-		waitForTransactions(t, nodes[0])
-	}
+	waitForTransactions(t, nodes[0])
 	for _, line := range []string{
 		"put key value --retry", "put key value --retry --if-revision 1", "get key", "get missing", "get",
 		"txn --put other=value --retry", "backup backup", "del key --retry", "remove 9", "status", "members",

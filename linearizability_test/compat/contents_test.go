@@ -2,7 +2,6 @@ package compat
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -86,16 +85,13 @@ func (c *contents) write(t *testing.T, n *testcluster.Node, prefix string) {
 }
 
 func (c *contents) save(t *testing.T, dir string) {
-	text, err := json.Marshal(c)
-	check(t, err)
-	writeFile(t, filepath.Join(dir, contentsFile), string(text))
+	writeFile(t, filepath.Join(dir, contentsFile), encode(t, c))
 }
 
-// unpack extracts an archive of a release into a new directory.
-func unpack(t *testing.T, archive string) (dir string, c contents) {
+// unpack extracts an archive that has a contentsFile.
+func (r release) unpack(t *testing.T, name string) (dir string, c contents) {
 	t.Helper()
-	dir = t.TempDir()
-	unzip(t, archive, dir)
+	dir = r.extract(t, name)
 	return dir, decode[contents](t, readFile(t, filepath.Join(dir, contentsFile)))
 }
 

@@ -1,16 +1,14 @@
-// Package compat contains the tests that compare balsa with its releases. They guard two promises:
-// a program written against a release keeps working, and the files of a release open in every
-// later version.
+// Package compat contains the tests that compare balsa with its releases. They guard two promises.
 //
-// Plain go test uses the files in testdata/COMMIT, which the released programs wrote. The lists
-// testdata/exported.txt and testdata/names.txt have each released name once. With TEST_LEVEL=ci, further tests
-// build the newest release and ce76c38 from the git history. With TEST_LEVEL=night, they build every release.
+// What the last release's manual shows keeps working. With TEST_LEVEL=ci, the tests build that release from the Git
+// history, run it in one cluster with today's nodes, and build its examples with today's packages. Its flags, routes,
+// fields and metrics are in testdata/names.txt. A break needs a step in CHANGELOG.md, and an entry in
+// testdata/removed-names.txt or in upgradeSteps.
 //
-// The files accepted-*.txt list the incompatible changes that docs/reference/upgrading.md describes. Any other
-// one fails a test. An exported Go name stays for good, so testdata/added-api.txt must give the
-// reason for each one that the newest release lacks.
+// What any release has stored opens whole. The archives in testdata/COMMIT were written by the released programs, so no
+// test builds an earlier release.
 //
-// To add a release, add a line to the list in releases_test.go, and record its files and names:
+// To add a release, add it to the list in releases_test.go, and record its files and names:
 //
 //	go test ./linearizability_test/compat -run Record -record COMMIT
 package compat

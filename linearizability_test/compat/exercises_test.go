@@ -44,34 +44,40 @@ func TestProgressOfReadersRemains(t *testing.T) {
 	})
 }
 
-// The release writes the folders, and its own code is the solution.
+// solvedArchive has a folder vote.once that the release wrote, with its own code as the solution. If the release has
+// them, the archive also has its solution of your-store, and in "host" its Python host.
+const solvedArchive = "solved.zip"
+
+func recordSolved(t *testing.T, program, module, archive string) {
+	dir := t.TempDir()
+	started := filepath.Join(module, "exercises") // ce76c38 has no --dir
+	check(t, os.RemoveAll(started))
+	mustRun(t, module, program, "exercise", "start", "vote.once")
+	check(t, os.CopyFS(dir, os.DirFS(started)))
+	check(t, os.RemoveAll(started))
+	writeFile(t, filepath.Join(dir, "vote.once/raft/election.go"), readFile(t, filepath.Join(module, "raft/election.go")))
+	writeFile(t, filepath.Join(dir, "vote.once/progress.json"), `{"Solved":true}`)
+	// By name, because the folders differ between the releases.
+	for name, pattern := range map[string]string{"your-store": "*/testdata/frugal/store.go", "host": "*/balsa_host.py"} {
+		if file := strings.TrimSpace(mustRun(t, module, "find", ".", "-path", pattern)); file != "" {
+			check(t, os.CopyFS(filepath.Join(dir, name), os.DirFS(filepath.Join(module, filepath.Dir(file)))))
+		}
+	}
+	zipDir(t, dir, archive)
+}
+
 func TestSolvedExercisesStillPass(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	check := func(t *testing.T, dir string, arguments ...string) {
 		mustRun(t, repository, "go", append([]string{"run", "./cmd/balsa-exercise", "check", "--dir", dir}, arguments...)...)
 	}
-	forEachRelease(t, releases[1:], func(t *testing.T, r release) {
-		dir, source := t.TempDir(), r.source(t)
-		started := filepath.Join(source, "exercises") // ce76c38 has no --dir
-		_ = os.RemoveAll(started)                     // left over from an earlier run
-		mustRun(t, source, r.program(t), "exercise", "start", "vote.once")
-		if err := os.CopyFS(dir, os.DirFS(started)); err != nil {
-			t.Fatal(err)
-		}
-		writeFile(t, filepath.Join(dir, "vote.once/raft/election.go"), readFile(t, filepath.Join(source, "raft/election.go")))
-		writeFile(t, filepath.Join(dir, "vote.once/progress.json"), `{"Solved":true}`)
-		check(t, dir, "vote.once")
+	forEachRelease(t, firstAndLast(releases[1:]), func(t *testing.T, r release) {
+		check(t, r.extract(t, solvedArchive), "vote.once")
 	})
 	forEachArchive(t, exercisesArchive, func(t *testing.T, dir string) { check(t, dir, "your-raft", "--seeds", "1-5") })
-	forEachRelease(t, releases[3:], func(t *testing.T, r release) {
-		dir, source := t.TempDir(), r.source(t)
-		// By name, because its folder differs between the releases.
-		solution := filepath.Join(source, strings.TrimSpace(mustRun(t, source, "find", ".", "-path", "*/testdata/frugal")))
-		if err := os.CopyFS(filepath.Join(dir, "your-store"), os.DirFS(solution)); err != nil {
-			t.Fatal(err)
-		}
-		check(t, dir, "your-store", "--seeds", "1-5")
+	forEachRelease(t, firstAndLast(releases[3:]), func(t *testing.T, r release) {
+		check(t, r.extract(t, solvedArchive), "your-store", "--seeds", "1-5")
 	})
 }
 
@@ -142,11 +148,9 @@ func TestProtocolOfCourseRemains(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	needPython(t)
-	forEachRelease(t, releases[3:], func(t *testing.T, r release) {
-		dir := t.TempDir()
-		unzip(t, r.file(pythonArchive), dir)
-		// By name, because its folder differs between the releases.
-		host := filepath.Join(r.source(t), strings.TrimSpace(mustRun(t, r.source(t), "find", ".", "-name", "balsa_host.py")))
+	forEachRelease(t, firstAndLast(releases[3:]), func(t *testing.T, r release) {
+		dir := r.extract(t, pythonArchive)
+		host := filepath.Join(r.extract(t, solvedArchive), "host", "balsa_host.py")
 		for _, exercise := range partsOfCourse(dir) {
 			writeFile(t, filepath.Join(dir, exercise, "program.json"), fmt.Sprintf(`{"command": ["python3", "-B", %q, %q]}`, host, exercise))
 			mustRun(t, repository, "go", "run", "./cmd/balsa-exercise", "check", exercise, "--seeds", "1", "--dir", dir)

@@ -18,10 +18,10 @@ func TestDataDirectoriesOpen(t *testing.T) {
 	forEachRelease(t, releases, func(t *testing.T, r release) {
 		for _, name := range []string{"stopped", "killed"} {
 			t.Run(name, func(t *testing.T) {
-				if r != newestRelease() {
+				if r != lastRelease() {
 					level.CI(t)
 				}
-				dir, c := unpack(t, r.file(name+".zip"))
+				dir, c := r.unpack(t, name+".zip")
 				n := startAlone(t, filepath.Join(dir, "data"))
 				check(t, c.verify(t, n))
 				if output := n.Output().String(); strings.Contains(output, "damaged") || strings.Contains(output, "recovery_target") {
@@ -64,7 +64,7 @@ func TestLossOfDataIsNoticed(t *testing.T) {
 func forEachFile(t *testing.T, pattern string, test func(t *testing.T, path string, c contents)) {
 	found := false
 	for _, r := range releases {
-		dir, c := unpack(t, r.file("files.zip"))
+		dir, c := r.unpack(t, "files.zip")
 		paths, err := fs.Glob(os.DirFS(dir), pattern)
 		check(t, err)
 		for _, path := range paths {

@@ -81,6 +81,13 @@ func decode[T any](t *testing.T, text string) (value T) {
 	return value
 }
 
+func encode(t *testing.T, value any) string {
+	t.Helper()
+	text, err := json.Marshal(value)
+	check(t, err)
+	return string(text)
+}
+
 func readFile(t *testing.T, path string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)

@@ -22,7 +22,7 @@ import (
 func TestFollowersOfOtherVersionCompactEarly(t *testing.T) {
 	level.CI(t)
 	nodes := testcluster.New(t, 3)
-	nodes[0].Program = newestRelease().program(t)
+	nodes[0].Program = lastRelease().program(t)
 	testcluster.Bootstrap(nodes)
 	waitUntilReady(t, nodes...)
 	for _, leader := range nodes[:2] {
@@ -53,7 +53,7 @@ func TestLeaderKnowsWhatFollowerOfOtherVersionHasApplied(t *testing.T) {
 	level.Alone(t) // the old node must stay the leader with the default timeouts
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	c := startMixedReplicas(ctx, t, newestRelease())
+	c := startMixedReplicas(ctx, t)
 
 	// A leader whose machine is stuck steps down only for a follower that is known to be ahead.
 	blocking, unblockThird := context.WithCancel(ctx)

@@ -8,15 +8,16 @@ import (
 	"strings"
 	"testing"
 
+	"balsa/kv"
 	"balsa/linearizability_test/testcluster"
 )
 
-// TestRecord writes testdata/COMMIT, and adds to the lists of names. It only runs with -record.
+// TestRecord writes testdata/COMMIT and, for the last release, the list of names. It only runs with -record.
 func TestRecord(t *testing.T) {
 	if *record == "" {
 		t.Skip("add -record COMMIT to write the test data of a release")
 	}
-	i := slices.IndexFunc(releases, func(r release) bool { return strings.HasPrefix(r.commit, *record) })
+	i := slices.IndexFunc(releases, func(r release) bool { return strings.HasPrefix(string(r), *record) })
 	if i < 0 {
 		t.Fatalf("%s is not a release: add it to the list in releases_test.go", *record)
 	}
@@ -28,13 +29,19 @@ func TestRecord(t *testing.T) {
 	})
 	t.Run("killed", func(t *testing.T) { recordDirectory(t, program, r.file("killed.zip"), (*testcluster.Process).Kill) })
 	t.Run("files", func(t *testing.T) { recordFiles(t, program, r.file("files.zip")) })
-	t.Run("names", func(t *testing.T) { collectNames(t, program).addTo(t, namesFile) })
+	t.Run("cluster", func(t *testing.T) { recordCluster(t, program, r.file(clusterArchive)) })
+	if r == lastRelease() {
+		t.Run("names", func(t *testing.T) { writeFile(t, namesFile, collectNames(t, program).String()) })
+	}
+	if slices.Contains(withOldEffects, r) {
+		t.Run("entries", func(t *testing.T) { recordOldEntries(t, r, kv.StateVersion(i+1)) })
+	}
+	if i > 0 {
+		t.Run("solved", func(t *testing.T) { recordSolved(t, program, r.source(t), r.file(solvedArchive)) })
+	}
 	if i < 2 {
 		return // the first two releases lack features that the following files need
 	}
-	t.Run("exported", func(t *testing.T) {
-		exportedNames(t, r.source(t), publicPackages(t, r.source(t))).addTo(t, exportedFile)
-	})
 	t.Run("secure", func(t *testing.T) { recordSecure(t, program, r.file(secureArchive)) })
 	t.Run("replica", func(t *testing.T) { recordReplica(t, r.source(t), r.file(replicaArchive)) })
 	t.Run("exercises", func(t *testing.T) { recordExercises(t, program, r.source(t), r.file(exercisesArchive)) })
@@ -63,6 +70,26 @@ func recordDirectory(t *testing.T, program, archive string, end func(*testcluste
 	}
 	end(n.Process)
 	check(t, os.Rename(n.Dir, filepath.Join(dir, "data")))
+	c.save(t, dir)
+	zipDir(t, dir, archive)
+}
+
+// clusterArchive has the data directories n1 to n3 of one cluster. Node 1 was stopped, node 2 was killed, and node 3
+// lacks the second half of the data.
+const clusterArchive = "cluster.zip"
+
+func recordCluster(t *testing.T, program, archive string) {
+	dir := t.TempDir()
+	nodes := startCluster(t, program, 3, shortLog(t, program)...)
+	var c contents
+	c.write(t, nodes[0], "first/")
+	nodes[2].Terminate()
+	c.write(t, nodes[0], "second/")
+	nodes[1].Kill()
+	nodes[0].Terminate()
+	for _, n := range nodes {
+		check(t, os.Rename(n.Dir, filepath.Join(dir, fmt.Sprint("n", n.ID))))
+	}
 	c.save(t, dir)
 	zipDir(t, dir, archive)
 }

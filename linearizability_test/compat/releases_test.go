@@ -15,31 +15,22 @@ import (
 
 // releases lists all releases, oldest first.
 var releases = []release{
-	{commit: "743903b13127fc8a23a9fbf0af0d17cb18e96173", stopAll: true},
-	{commit: "ce76c3820348d71674f90552895e8acc0298ebe5"},
-	{commit: "fe347baa965cab190991b63bb0825031c26d7f36"},
-	{commit: "e68a2cf200a4e6feaee09ad359cd80ed0062ed1a"},
-	{commit: "8c4312788ac7500f935a273c9eef89dce1022963"},
-	{commit: "16fe39fd18e5a84502d1a9db2d34831d2d8b30ba"},
-	{commit: "98f9eeecc9b7ae27f6ab05f9a7a47b2148b755ec"},
-	{commit: "d5ad7eba7018f20c429ec10ffea260bf881a09fc"},
-	{commit: "ff462dbd8b18c446bd1311b8f68321aa173a07f4"},
+	"743903b13127fc8a23a9fbf0af0d17cb18e96173",
+	"ce76c3820348d71674f90552895e8acc0298ebe5",
+	"fe347baa965cab190991b63bb0825031c26d7f36",
+	"e68a2cf200a4e6feaee09ad359cd80ed0062ed1a",
+	"8c4312788ac7500f935a273c9eef89dce1022963",
+	"16fe39fd18e5a84502d1a9db2d34831d2d8b30ba",
+	"98f9eeecc9b7ae27f6ab05f9a7a47b2148b755ec",
+	"d5ad7eba7018f20c429ec10ffea260bf881a09fc",
+	"ff462dbd8b18c446bd1311b8f68321aa173a07f4",
+	"a4aba3ee525b90b3ae1ffafef60ef2a4e5f02e6d",
 }
 
-// withVersion2 is the release that knows state version 2, and whose locks have no queue.
-var withVersion2 = releases[1]
-
-type release struct {
-	commit string
-	// stopAll means that its nodes cannot be in one cluster with those of later versions.
-	stopAll bool
-}
+// release is the hash of a released commit.
+type release string
 
 var record = flag.String("record", "", "write testdata/`COMMIT` again, with the program of that release")
-
-func init() {
-	flag.BoolFunc("releases", "the same as TEST_LEVEL=ci", func(string) error { return os.Setenv("TEST_LEVEL", "ci") })
-}
 
 // repository is the root of the module.
 const repository = "../.."
@@ -50,12 +41,20 @@ func modulePath(t *testing.T, dir string) string {
 	return strings.Fields(readFile(t, filepath.Join(dir, "go.mod")))[1]
 }
 
-func newestRelease() release { return releases[len(releases)-1] }
+func lastRelease() release { return releases[len(releases)-1] }
 
-func (r release) String() string { return r.commit[:7] }
+func (r release) String() string { return string(r[:7]) }
 
 // file returns the path of a file that belongs to the release.
 func (r release) file(name string) string { return filepath.Join("testdata", r.String(), name) }
+
+// extract returns a new directory with the contents of one of the release's archives.
+func (r release) extract(t *testing.T, name string) string {
+	t.Helper()
+	dir := t.TempDir()
+	unzip(t, r.file(name), dir)
+	return dir
+}
 
 func forEachRelease(t *testing.T, list []release, test func(*testing.T, release)) {
 	for _, r := range list {
@@ -63,38 +62,32 @@ func forEachRelease(t *testing.T, list []release, test func(*testing.T, release)
 	}
 }
 
+// firstAndLast leaves the releases in between to the level night, so that CI does not grow with each release.
+func firstAndLast(list []release) []release {
+	return level.Pick(nil, []release{list[0], list[len(list)-1]}, list)
+}
+
 // forEachArchive runs a test for each release that has this archive, with the directory into which
-// it is extracted. The newest release must have it.
+// it is extracted. The last release must have it.
 func forEachArchive(t *testing.T, name string, test func(t *testing.T, dir string)) {
 	for _, r := range releases {
-		if _, err := os.Stat(r.file(name)); err != nil && r != newestRelease() {
+		if _, err := os.Stat(r.file(name)); err != nil && r != lastRelease() {
 			continue
 		}
-		t.Run(r.String(), func(t *testing.T) {
-			dir := t.TempDir()
-			unzip(t, r.file(name), dir)
-			test(t, dir)
-		})
+		t.Run(r.String(), func(t *testing.T) { test(t, r.extract(t, name)) })
 	}
 }
 
 // source returns a directory with the source code of the release. It is the same in every run, so
 // that Go's build cache applies.
-//
-// To keep CI from growing with each release, source skips the test below level night, unless r is the newest release or
-// withVersion2, the oldest that can share a cluster with today's nodes. Call it in one subtest per release, or the skip
-// also drops the remaining releases.
 func (r release) source(t *testing.T) string {
 	t.Helper()
-	if r != newestRelease() && r != withVersion2 && *record == "" {
-		level.Night(t)
-	}
-	if err := exec.Command("git", "cat-file", "-e", r.commit+"^{commit}").Run(); err != nil {
+	if err := exec.Command("git", "cat-file", "-e", string(r)+"^{commit}").Run(); err != nil {
 		t.Skipf("needs the releases: Git does not find commit %s (%v); in a shallow clone, run git fetch --unshallow", r, err)
 	}
 	cache, err := os.UserCacheDir()
 	check(t, err)
-	dir := filepath.Join(cache, "balsa", r.commit)
+	dir := filepath.Join(cache, "balsa", string(r))
 	if _, err := os.Stat(dir); err == nil {
 		return dir
 	}
@@ -103,7 +96,7 @@ func (r release) source(t *testing.T) string {
 	check(t, err)
 	defer os.RemoveAll(partial)
 	archive := filepath.Join(t.TempDir(), "source.zip")
-	mustRun(t, repository, "git", "archive", "--output", archive, r.commit)
+	mustRun(t, repository, "git", "archive", "--output", archive, string(r))
 	unzip(t, archive, partial)
 	if err := os.Rename(partial, dir); !errors.Is(err, os.ErrExist) { // another test run was faster
 		check(t, err)

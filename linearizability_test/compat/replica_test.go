@@ -130,20 +130,11 @@ func TestDirectoriesOfReplicasAreRestored(t *testing.T) {
 	})
 }
 
-// forEachReleaseWithReplicas runs test with the source directory of each release that supports replicas.
-func forEachReleaseWithReplicas(t *testing.T, test func(t *testing.T, source string)) {
-	forEachRelease(t, releases[2:], func(t *testing.T, r release) { test(t, r.source(t)) })
-}
-
-// Today's replicas replace those of the release. The first one finds only old voters, so it cannot lead.
+// Today's replicas replace those of the last release. The first one finds only old voters, so it cannot lead.
 func TestReplicasOfReleaseAreReplaced(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
-	forEachReleaseWithReplicas(t, testReplacement)
-}
-
-func testReplacement(t *testing.T, source string) {
-	program := buildCounter(t, source)
+	program := buildCounter(t, lastRelease().source(t))
 	startOld := func(id int, seed string, flags ...string) (web, gossip string) {
 		a := testcluster.FreeAddresses(t, 3)
 		testcluster.Start(t, exec.Command(program, append(flags,
@@ -196,34 +187,31 @@ func TestReplicasFoundClusterWithThoseOfRelease(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	today := buildCounter(t, repository)
-	forEachReleaseWithReplicas(t, func(t *testing.T, source string) {
-		old := buildCounter(t, source)
-		for name, programs := range map[string][]string{
-			"node 1 is new": {today, old, old}, "node 1 is old": {old, today, today},
-			"node 3 is new": {old, old, today}, "node 3 is old": {today, today, old},
-		} {
-			t.Run(name, func(t *testing.T) {
-				a := testcluster.FreeAddresses(t, 9)
-				web, rpc, gossip := a[:3], a[3:6], a[6:]
-				for i, program := range programs {
-					testcluster.Start(t, exec.Command(program, "-id", strconv.Itoa(i+1), "-expect", "3", "-dir", t.TempDir(),
-						"-http", web[i], "-rpc", rpc[i], "-gossip", gossip[i], "-seed", gossip[0]))
-				}
-				for i, address := range web {
-					awaitCounter(t, address)
-					add(t, address, i+1)
-				}
-			})
-		}
-	})
+	old := buildCounter(t, lastRelease().source(t))
+	for name, programs := range map[string][]string{
+		"node 1 is new": {today, old, old}, "node 1 is old": {old, today, today},
+		"node 3 is new": {old, old, today}, "node 3 is old": {today, today, old},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := testcluster.FreeAddresses(t, 9)
+			web, rpc, gossip := a[:3], a[3:6], a[6:]
+			for i, program := range programs {
+				testcluster.Start(t, exec.Command(program, "-id", strconv.Itoa(i+1), "-expect", "3", "-dir", t.TempDir(),
+					"-http", web[i], "-rpc", rpc[i], "-gossip", gossip[i], "-seed", gossip[0]))
+			}
+			for i, address := range web {
+				awaitCounter(t, address)
+				add(t, address, i+1)
+			}
+		})
+	}
 }
 
-// The safeguards ask other nodes for facts. So their tests also run with nodes of the release.
+// The safeguards ask other nodes for facts. So their tests also run with nodes of the last release.
 func TestSafeguardsInMixedClusters(t *testing.T) {
 	level.CI(t)
-	forEachReleaseWithReplicas(t, func(t *testing.T, source string) {
-		programs := t.TempDir()
-		mustRun(t, source, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", programs, "./cmd/balsa", "./docs/example/counter")
-		mustRun(t, repository, "go", "test", "./linearizability_test/safeguards", "-count=1", "-timeout=10m", "-parallel=4", "-older", programs)
-	})
+	source := lastRelease().source(t)
+	programs := t.TempDir()
+	mustRun(t, source, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", programs, "./cmd/balsa", "./docs/example/counter")
+	mustRun(t, repository, "go", "test", "./linearizability_test/safeguards", "-count=1", "-timeout=10m", "-parallel=4", "-older", programs)
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -18,22 +19,14 @@ import (
 	"balsa/linearizability_test/testcluster"
 )
 
-// A cluster of a release is upgraded node by node under load. While it is mixed, a node of each
+// A cluster of the last release is upgraded node by node under load. While it is mixed, a node of each
 // version leads once and sends a snapshot to one of the other version.
 //
 // Fault 60.
 func TestRollingUpgrade(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
-	for _, r := range releases {
-		if !r.stopAll {
-			t.Run(r.String(), r.testRollingUpgrade)
-		}
-	}
-}
-
-func (r release) testRollingUpgrade(t *testing.T) {
-	program := r.program(t)
+	program := lastRelease().program(t)
 	nodes := startCluster(t, program, 3, shortLog(t, program)...)
 	var c contents
 	c.write(t, nodes[0], "")
@@ -72,28 +65,23 @@ func (r release) testRollingUpgrade(t *testing.T) {
 	}
 }
 
-// All nodes stop, each in another state, and start with today's program.
+// All nodes of a release have stopped, each in another state, and start with today's program.
 func TestUpgradeOfStoppedCluster(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
-	forEachRelease(t, releases, func(t *testing.T, r release) {
-		program := r.program(t)
-		nodes := startCluster(t, program, 3, shortLog(t, program)...)
-		var c contents
-		c.write(t, nodes[0], "first/")
-		nodes[2].Terminate()
-		c.write(t, nodes[0], "second/")
-		nodes[1].Kill()
-		nodes[0].Terminate()
+	forEachRelease(t, level.Pick(nil, append(releases[:3:3], lastRelease()), releases), func(t *testing.T, r release) {
+		dir, c := r.unpack(t, clusterArchive)
+		nodes := testcluster.New(t, 3)
+		nodes[0].Seeds = []string{nodes[1].Gossip}
+		for _, n := range nodes {
+			n.Dir = filepath.Join(dir, fmt.Sprint("n", n.ID))
+		}
 
 		// The killed node and the one that is behind must have all data without the third.
-		for _, n := range []*testcluster.Node{nodes[2], nodes[1]} {
-			n.Program = ""
-			n.Start()
-		}
+		nodes[2].Start()
+		nodes[1].Start()
 		waitUntilReady(t, nodes[1:]...)
 		check(t, c.verify(t, nodes[2]))
-		nodes[0].Program = ""
 		nodes[0].Start()
 		waitUntilReady(t, nodes...)
 		waitForTransactions(t, nodes[0])

@@ -18,7 +18,7 @@
 //	commands_test.go      running commands
 //	testdata/replica      the replica for these tests, which has the commands that the counter lacks
 //
-// With -older, the programs of a release run on some nodes of each cluster. Package compat uses that.
+// With -older, the programs of the last release run on some nodes of each cluster. Package compat uses that.
 package safeguards
 
 import (
@@ -28,7 +28,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"syscall"
 	"testing"
@@ -40,22 +39,21 @@ import (
 var faults = []struct {
 	name string
 	test func(fixture)
-	// mixed lists the programs that pass if only node 1 is new, or only node 1 is of a release. A replica
-	// of fe347baa lacks the safeguards, and reports nothing to others.
-	mixed []string
+	// mixed reports whether the fault is also tried if only node 1 is new, and if only node 1 is of the last release.
+	mixed bool
 }{
-	{"nodes move, and have no seeds", nodesMove, []string{"balsa"}},
-	{"follower needs a snapshot", followerNeedsSnapshot, []string{"balsa", "counter"}},
-	{"leader is frozen", leaderIsFrozen, nil},
-	{"copy of a running node", copyOfRunningNode, []string{"balsa", "counter"}},
-	{"old copy of a frozen node", oldCopyOfFrozenNode, nil},
-	{"diverged log", divergedLog, []string{"balsa"}},
-	{"diverged log and a snapshot", divergedSnapshot, []string{"balsa"}},
-	{"directory is moved, and moved back", directoryIsMovedBack, nil},
-	{"directory of the leader is deleted", leadersDirectoryIsDeleted, []string{"balsa"}},
-	{"other users can read the data", otherUsersCanRead, nil},
-	{"disk is full", diskIsFull, nil},
-	{"disk is full after a copy", diskIsFullAfterCopy, nil},
+	{"nodes move, and have no seeds", nodesMove, true},
+	{"follower needs a snapshot", followerNeedsSnapshot, true},
+	{"leader is frozen", leaderIsFrozen, false},
+	{"copy of a running node", copyOfRunningNode, true},
+	{"old copy of a frozen node", oldCopyOfFrozenNode, false},
+	{"diverged log", divergedLog, true},
+	{"diverged log and a snapshot", divergedSnapshot, true},
+	{"directory is moved, and moved back", directoryIsMovedBack, false},
+	{"directory of the leader is deleted", leadersDirectoryIsDeleted, true},
+	{"other users can read the data", otherUsersCanRead, false},
+	{"disk is full", diskIsFull, false},
+	{"disk is full after a copy", diskIsFullAfterCopy, false},
 }
 
 func TestSafeguards(t *testing.T) {
@@ -71,7 +69,7 @@ func TestSafeguards(t *testing.T) {
 			}
 			if *older == "" {
 				run(fault.name, path, path, path)
-			} else if old := filepath.Join(*older, p.name); slices.Contains(fault.mixed, p.name) {
+			} else if old := filepath.Join(*older, p.name); fault.mixed {
 				run(fault.name+"/node 1 is new", path, old, old)
 				run(fault.name+"/node 1 is old", old, path, path)
 			}
