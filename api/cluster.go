@@ -113,7 +113,6 @@ func (h *handler) status(ctx context.Context) (wire.ClusterStatus, error) {
 	if err != nil {
 		return status, h.readFailed(err)
 	}
-	addFormerNames(&status)
 	status.Voters = emptyIfNil(status.Voters)
 	status.Learners = emptyIfNil(status.Learners)
 	status.Members = emptyIfNil(status.Members)

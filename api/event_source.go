@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-
-	"balsa/kv"
 )
 
 // A browser's EventSource shows its page neither the status nor the headers of a response, gives up
@@ -42,29 +40,7 @@ func (response *watchResponse) writeFinalID(events *bytes.Buffer, status int) {
 
 // writeClusterID makes an EventSource name its cluster when it reconnects.
 func (response *watchResponse) writeClusterID(events *bytes.Buffer, revision uint64) {
-	if cluster := response.clusterID(); response.eventSource && cluster != "" && response.allNodesKnowClusterIDs() {
+	if cluster := response.clusterID(); response.eventSource && cluster != "" {
 		fmt.Fprintf(events, idEvent, fmt.Sprintf("%d@%s", revision, cluster), fmt.Sprintf(`{"revision":%d}`, revision))
 	}
-}
-
-// versioned is a [Store] that knows its state version.
-type versioned interface {
-	Version() (kv.StateVersion, error)
-}
-
-var _ versioned = (*kv.Store)(nil)
-
-// clusterIDsSince is the first state version whose nodes all accept REVISION@CLUSTER.
-const clusterIDsSince kv.StateVersion = 3
-
-// allNodesKnowClusterIDs is false during an upgrade: the browser may reconnect to an older node.
-func (response *watchResponse) allNodesKnowClusterIDs() bool {
-	if !response.upgraded {
-		store, _ := response.config.Store()
-		if store, ok := store.(versioned); ok {
-			version, err := store.Version()
-			response.upgraded = err == nil && version >= clusterIDsSince
-		}
-	}
-	return response.upgraded
 }

@@ -44,8 +44,8 @@ type watchResponse struct {
 	transfer transfer
 	// full reports whether that call has reached its limit, so that there may be more changes.
 	full bool
-	// eventSource and upgraded: see event_source.go.
-	eventSource, upgraded bool
+	// eventSource: see event_source.go.
+	eventSource bool
 	// behind is why this node may lack changes, or nil. It ends the watch when the client has
 	// got all that the node has.
 	behind error

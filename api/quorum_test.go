@@ -51,7 +51,6 @@ func TestLinearizableReadsNeedQuorum(t *testing.T) {
 		{method: "GET", path: "/api/consistent_read/missing"},
 		{method: "GET", path: "/api/kv/k"},
 		{method: "GET", path: "/api/kv/missing"},
-		{method: "GET", path: "/api/kv/k?consistency=lease"},
 		{method: "GET", path: "/api/kv/k", headers: []string{"If-None-Match", `"1"`}},
 		{method: "GET", path: "/api/kv/k", headers: []string{"If-Match", `"2"`}},
 		{method: "HEAD", path: "/api/kv/k"},

@@ -27,7 +27,7 @@ const (
 // Recency contains the parameters that decide how recent the result of a read must be. It
 // is exported because huma ignores other embedded types.
 type Recency struct {
-	Consistency string `query:"consistency" enum:"linearizable,stale,lease" default:"linearizable" doc:"linearizable: reflects every acknowledged write. stale: answers immediately from the local state. lease: a deprecated name for linearizable."`
+	Consistency string `query:"consistency" enum:"linearizable,stale" default:"linearizable" doc:"linearizable: reflects every acknowledged write. stale: answers immediately from the local state."`
 	MinRevision uint64 `query:"min_revision" doc:"Only with stale: wait until the local state contains the write with this revision. A client can read its own writes in this way, even without a leader." example:"12"`
 }
 
@@ -35,12 +35,11 @@ type Recency struct {
 const (
 	linearizable = "linearizable"
 	stale        = "stale"
-	lease        = "lease" // a deprecated name for linearizable
 )
 
 func (r Recency) check() error {
 	switch {
-	case r.Consistency != linearizable && r.Consistency != stale && r.Consistency != lease:
+	case r.Consistency != linearizable && r.Consistency != stale:
 		return newProblem(wire.InvalidRequest, "consistency must be linearizable or stale, not "+quoteShort(r.Consistency))
 	case r.Consistency != stale && r.MinRevision != 0:
 		return newProblem(wire.InvalidRequest, "min_revision requires consistency=stale: a linearizable read already sees every acknowledged write")

@@ -296,3 +296,14 @@ func TestChangedKeyIsRejected(t *testing.T) {
 	wantProblem(t, send(t, "DELETE", server.URL+"/api/members/2", "", wire.HeaderKeyLength, "12"), wire.InvalidRequest)
 	wantBody(t, send(t, "PUT", server.URL+"/api/kv/a%2F%2Fb", "v", wire.HeaderKeyLength, "4"), 200, `{"revision":1}`)
 }
+
+func TestTextReadsHaveAppliedIndexHeader(t *testing.T) {
+	server := serve(t, apitest.NewStore(t), &apitest.Cluster{})
+	send(t, "PUT", server.URL+"/api/kv/k", "value")
+	send(t, "PUT", server.URL+"/api/kv/other", "value")
+	for _, path := range []string{"/api/read/k", "/api/consistent_read/k"} {
+		if applied := send(t, "GET", server.URL+path, "").header.Get(wire.HeaderAppliedIndex); applied != "2" {
+			t.Errorf("%s: applied index %q, want 2", path, applied)
+		}
+	}
+}

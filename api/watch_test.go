@@ -320,21 +320,17 @@ func TestWatchStaysInItsCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startWatched(t, api.Config{ClusterID: func() string { return "new" }})
 		n.put("a", "1")
-		// Until all nodes are upgraded, the browser may reconnect to one that accepts only numbers.
 		stream := n.events("?cluster=old&prefix=b", eventSource("Last-Event-ID", "1@new")...)
 		stream.want(mark(1))
-		stream.want(mark(1))
-		n.store.RaiseVersion(t)
-		stream.want(mark(3))
-		stream.want("event: id\nid: 3@new\n" + `data: {"revision":3}`) // Firefox ignores an ID without data
+		stream.want("event: id\nid: 1@new\n" + `data: {"revision":1}`) // Firefox ignores an ID without data
 		n.put("b", "1")
-		stream.want("id: 4\n" + `data: {"revision":4,"changes":[{"key":"b","value":"1"}]}`)
-		stream.want("event: id\nid: 4@new\n" + `data: {"revision":4}`)
+		stream.want("id: 2\n" + `data: {"revision":2,"changes":[{"key":"b","value":"1"}]}`)
+		stream.want("event: id\nid: 2@new\n" + `data: {"revision":2}`)
 		n.wantFinalEnd(wire.OtherCluster, "", "Last-Event-ID", "1@old")
 		wantProblem(t, n.reply("?after=1&cluster=old"), wire.OtherCluster)
 		wantProblem(t, n.reply("?after=1&cluster="), wire.InvalidRequest)
 		wantProblem(t, n.reply("?after=1&wait=1s", wire.HeaderCluster, "old"), wire.OtherCluster)
-		wantBody(t, n.reply("?after=4&wait=0s&cluster=new"), 200, `{"revision":4,"changes":[]}`)
+		wantBody(t, n.reply("?after=2&wait=0s&cluster=new"), 200, `{"revision":2,"changes":[]}`)
 	})
 }
 

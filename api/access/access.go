@@ -11,9 +11,8 @@
 // name, which the cluster's CA has signed. Their rights apply to the whole store, and that of shop
 // only to the keys with its prefixes.
 //
-// Older nodes reject a file with prefixes, and keep the one that they have read before. If prefixes
-// could be added to a line, its client would remain unlimited there. So limited clients have tokens
-// and certificates of their own kind, which fit no line that an older node accepts.
+// Limited clients have tokens and certificates of their own kind, which fit no line without prefixes.
+// So neither a slip in editing nor a node with an outdated file can make such a client unlimited.
 package access
 
 import (

@@ -62,7 +62,6 @@ func TestUnclearPrefixesAreRejected(t *testing.T) {
 	}
 }
 
-// Older nodes keep a token unlimited if they reject the file that limits it.
 func TestNoEditChangesKindOfToken(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "tokens")
 	odd := access.Prefix{Bytes: "\xff \"#\\\n\ufeff"}

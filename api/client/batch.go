@@ -392,7 +392,7 @@ func (o *operation) failed(err *Error) operationResult {
 		own.retryable = err.retryable || err.Kind == ErrOutcomeUnknown && o.request.repeatable()
 		return operationResult{err: &own}
 	}
-	// An older version, or a proxy that does not let batches through. Nothing was executed.
+	// A proxy may not let batches through. Nothing was executed.
 	return operationResult{alone: true, batchRejected: true}
 }
 

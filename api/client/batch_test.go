@@ -187,7 +187,7 @@ func TestLostBatchWithoutSessionsHasUnknownOutcome(t *testing.T) {
 	}
 }
 
-// An older version does not know the endpoint, and a proxy may reject it.
+// A proxy may not know the endpoint, or reject it.
 func TestNodeWithoutBatchesGetsSingleRequests(t *testing.T) {
 	for _, status := range []int{http.StatusNotFound, http.StatusForbidden, http.StatusRequestEntityTooLarge} {
 		n := startBatchNode(t, apitest.NewStore(t), func(w http.ResponseWriter, _ *http.Request, _ http.Handler) { w.WriteHeader(status) })

@@ -150,11 +150,6 @@ type Config struct {
 	// WithoutBatches makes the client send each operation in a request of its own. It then
 	// uses up to as many connections as there are concurrent operations.
 	WithoutBatches bool
-	// Connections limits the idle connections to each node.
-	//
-	// Deprecated: Leave it 0. The client then keeps all connections that it has needed at the
-	// same time.
-	Connections int
 }
 
 // Client is a client of one cluster. It is safe for concurrent use.
@@ -215,10 +210,6 @@ func New(config Config) (*Client, error) {
 	if config.Token != "" {
 		c.authorization = "Bearer " + config.Token
 	}
-	idle := math.MaxInt // keep all connections that were in use at the same time
-	if config.Connections > 0 {
-		idle = config.Connections
-	}
 	c.open, c.stop = context.WithCancelCause(context.Background())
 	tcp := &net.Dialer{Timeout: connectTimeout}
 	c.http = &http.Client{
@@ -227,7 +218,7 @@ func New(config Config) (*Client, error) {
 			DialContext:         paced(net.DefaultResolver.LookupIPAddr, tcp.DialContext),
 			TLSClientConfig:     config.TLS.Clone(), // net/http changes it
 			TLSHandshakeTimeout: handshakeTimeout,
-			MaxIdleConnsPerHost: idle,
+			MaxIdleConnsPerHost: math.MaxInt, // keep all connections that were in use at the same time
 			// Less than the server's idle timeout, so that the server does not close a
 			// connection just when the client reuses it.
 			IdleConnTimeout: time.Minute,
@@ -367,8 +358,7 @@ func (c *Client) write(ctx context.Context, r request) (uint64, error) {
 // Status returns the cluster status as one node sees it.
 func (c *Client) Status(ctx context.Context) (wire.ClusterStatus, error) {
 	r := request{method: http.MethodGet, path: "/api/cluster"}
-	status, err := requestJSON(ctx, c, r, func(status wire.ClusterStatus) bool { return status.NodeID != 0 })
-	return withBothNames(status), err
+	return requestJSON(ctx, c, r, func(status wire.ClusterStatus) bool { return status.NodeID != 0 })
 }
 
 // View returns an overview of the cluster for operators, which one node has made from

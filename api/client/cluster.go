@@ -16,7 +16,7 @@ import (
 // cluster is the cluster that requests are meant for. Revisions and the numbers of sessions have a
 // meaning in only one cluster, so every request names it, and the nodes of other clusters refuse it.
 type cluster struct {
-	// id is nil until a node has sent one. Older versions do not. A restore changes it: see isReplaced.
+	// id is nil until a node has sent one. A restore changes it: see isReplaced.
 	id atomic.Pointer[string]
 }
 

@@ -168,15 +168,15 @@ func TestAddressesOfOtherClustersAreSkipped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ours, foreign := newNamed(t, "ours"), newNamed(t, "foreign")
 		first, third := new(address).set(ours), new(address).set(ours)
-		// An older version ignores the header, and sends none.
+		// A proxy removes the header in both directions.
 		withoutID := serveStore(ours.Store)
-		older := func(w http.ResponseWriter, r *http.Request) {
+		proxy := func(w http.ResponseWriter, r *http.Request) {
 			if third.cluster.Load() == nil {
 				cut(w, r)
 			}
 			withoutID(w, r)
 		}
-		c := pipedClient(t, client.Config{}, first.serve, foreign.ServeHTTP, older)
+		c := pipedClient(t, client.Config{}, first.serve, foreign.ServeHTTP, proxy)
 		check := func(c *client.Client, want error) {
 			t.Helper()
 			_, written := c.Put(t.Context(), []byte("other"), nil)

@@ -211,9 +211,7 @@ var rejectionKinds = map[string]error{
 func responseError(r request, address string, problem *wire.Problem) *Error {
 	e := &Error{Address: address, Problem: problem}
 	t, known := wire.LookupProblem(problem.Type)
-	if known {
-		problem.Type = t.URI // an older node spells it differently
-	} else {
+	if !known {
 		// The response comes from a proxy or a newer version of balsa. Use the status.
 		t = unknownProblem(problem.Status)
 	}

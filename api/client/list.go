@@ -19,8 +19,7 @@ type ListOptions struct {
 	Limit int
 	// KeysOnly omits the values.
 	KeysOnly bool
-	// Sessions sets Item.Session, which tells the keys that expire from the others. Nodes of
-	// release ce76c38 reject it, with ErrRejected.
+	// Sessions sets Item.Session, which tells the keys that expire from the others.
 	Sessions bool
 	// Stale reads the local state of one node. It works without a leader, but may miss
 	// recent writes. The node first waits until its state contains the write with the

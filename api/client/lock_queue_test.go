@@ -190,8 +190,8 @@ func TestWaiterThatGivesUpDuringOutageLeavesLater(t *testing.T) {
 }
 
 // Waiters share sessions and give up at any moment, also while they take the lock. Others do not
-// queue, like the clients of earlier releases.
-func TestLockExcludesImpatientAndOldClients(t *testing.T) {
+// queue, like clients that use plain HTTP.
+func TestLockExcludesImpatientAndPlainClients(t *testing.T) {
 	store := apitest.NewStore(t)
 	store.RaiseVersion(t)
 	c := newClient(t, follower(t, store).URL)

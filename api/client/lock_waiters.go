@@ -22,9 +22,8 @@ func queuePrefix(lock []byte) []byte {
 	return fmt.Appendf(nil, "%s/%x/", wire.WaitersPrefix(string(lock)), sha256.Sum256(lock))
 }
 
-// waiterKey returns the key for a waiter that has seen the given revision. Later waiters sort first,
-// and before the random keys of earlier releases. That only shortens the search in recentWaiter: the
-// order of the queue is that of the revisions.
+// waiterKey returns the key for a waiter that has seen the given revision. Later waiters sort first.
+// That only shortens the search in recentWaiter: the order of the queue is that of the revisions.
 func waiterKey(lock []byte, seen uint64) []byte {
 	return fmt.Appendf(queuePrefix(lock), "0%016x%s", ^seen, rand.Text())
 }

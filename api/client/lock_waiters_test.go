@@ -65,16 +65,16 @@ func TestWaiterFindsItsPredecessorWithoutListingQueue(t *testing.T) {
 	arrive()
 	first := waiters(t, c, 2)[0].Key
 	prefix := first[:bytes.LastIndexByte(first, '/')+1]
-	old := openLockSession(t, c, time.Hour)
+	other := openLockSession(t, c, time.Hour)
 	var copies [][]byte
 	check := func(_ uint64, err error) {
 		if err != nil {
 			t.Error(err)
 		}
 	}
-	arriveOld := func() []byte {
+	arriveUnordered := func() []byte {
 		key := fmt.Append(slices.Clone(prefix), rand.Text())
-		check(old.Create(t.Context(), key, nil))
+		check(other.Create(t.Context(), key, nil))
 		return key
 	}
 	write := func(times, size int) {
@@ -91,9 +91,9 @@ func TestWaiterFindsItsPredecessorWithoutListingQueue(t *testing.T) {
 	}{
 		{name: "nothing", event: func() {}},
 		{name: "many other writes", event: func() { write(200, 1) }},
-		{name: "waiters of an earlier release", event: func() { arriveOld(); arriveOld() }, added: 2},
-		{name: "a faster waiter", event: func() { arriveOld() }, added: 1, during: true},
-		{name: "a waiter that gives up", event: func() { check(c.Delete(t.Context(), arriveOld())) }, during: true},
+		{name: "waiters whose keys are out of order", event: func() { arriveUnordered(); arriveUnordered() }, added: 2},
+		{name: "a faster waiter", event: func() { arriveUnordered() }, added: 1, during: true},
+		{name: "a waiter that gives up", event: func() { check(c.Delete(t.Context(), arriveUnordered())) }, during: true},
 		{name: "more writes than the history has", event: func() { write(3, apitest.HistoryBytes/2) }, listed: true},
 		{name: "a rejection by a busy node", event: func() { rejections.Store(1) }, listed: true},
 		{name: "an imported key", added: 1, listed: true, event: func() {

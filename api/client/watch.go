@@ -196,7 +196,7 @@ func (c *Client) anyBut(at int) int {
 
 // stream passes on the events of one node, until it fails or, without an error, the caller leaves
 // the loop. It reports whether the node has served the watch. A first mark is not enough for
-// that: older versions send it even without a leader.
+// that: a node that fails right after it must still count as failed.
 func (w *watch) stream(ctx context.Context, at int) (served bool, failed *Error) {
 	r := request{method: http.MethodGet, path: "/api/watch?" + w.query().Encode(), cluster: w.cluster, followed: w.outage.followed}
 	body, failed := w.client.openStream(ctx, at, r, silence)

@@ -228,10 +228,9 @@ func (r Report) MarshalJSON() ([]byte, error) {
 		Violations   []string         `json:"violations,omitempty"`
 		Inconclusive []string         `json:"inconclusive,omitempty"`
 		LastError    string           `json:"last_error,omitempty"`
-		formerFields
 	}{
 		r.Workload, r.Counts, r.tally.All.Operations, r.tally, r.Checked, r.LongestGap.Milliseconds(), r.Leaders, r.Faults, r.NodeFaults,
 		r.effects, warnings, r.lostFiles.examples, r.Covered, r.OldKeyReads,
-		verdict, r.Violations, r.Inconclusive, lastError, formerFieldsOf(verdict, r.Inconclusive),
+		verdict, r.Violations, r.Inconclusive, lastError,
 	})
 }

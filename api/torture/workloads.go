@@ -108,9 +108,6 @@ func workloadsFor(supported requirement) []string {
 
 // chooseWorkloads returns the workloads with this name that the store supports.
 func (r *Run) chooseWorkloads(name string) ([]workload, error) {
-	if name == formerWorkload {
-		name = "registers"
-	}
 	if !slices.Contains(Workloads(), name) {
 		return nil, fmt.Errorf("torture: unknown workload %q: use one of %s", name, strings.Join(Workloads(), ", "))
 	}

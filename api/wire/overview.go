@@ -12,7 +12,7 @@ const (
 	SeverityOutage = "outage"
 )
 
-// The values of MemberReport.Condition for healthy members. Scripts and older clients depend on them.
+// The values of MemberReport.Condition for healthy members. Scripts depend on them.
 const (
 	ConditionLeader   = "leader"
 	ConditionUpToDate = "up to date"

@@ -237,10 +237,8 @@ var ProblemTypes = []ProblemType{
 		Remedy:      "Delete keys, or free space on the disks. Run balsa status to see which nodes are full. Writes work again a few seconds later."},
 }
 
-// LookupProblem returns the type with that URI. It also knows the URIs of release 743903b,
-// for which the result has the current URI.
+// LookupProblem returns the type with that URI.
 func LookupProblem(uri string) (ProblemType, bool) {
-	uri = currentURI(uri)
 	for _, t := range ProblemTypes {
 		if t.URI == uri {
 			return t, true

@@ -116,9 +116,6 @@ type ClusterStatus struct {
 	Receiving          *SnapshotProgress `json:"receiving,omitempty" doc:"The snapshot that this node is receiving. Missing if there is none."`
 	Full               string            `json:"full,omitempty" doc:"Present only while this node has no room for more data: the reason." example:"only 300 MiB are free on its disk"`
 	Members            []Member          `json:"members" doc:"Every node in Raft's configuration or known to gossip, in ascending order of ID."`
-	State              string            `json:"state" doc:"The state of this node: waiting, starting, electing, receiving-snapshot, recovering, files-missing, catching-up, diverged or ready. Older releases also report wrong-cluster." example:"ready"`
+	State              string            `json:"state" doc:"The state of this node: waiting, starting, electing, receiving-snapshot, recovering, files-missing, catching-up, diverged or ready." example:"ready"`
 	Message            string            `json:"message" doc:"A description of the state, and of what the node is waiting for." example:"following node 1"`
-
-	// Deprecated: Use RecoveryTargetIndex.
-	LostIndex uint64 `json:"lost_index,omitempty" deprecated:"true" doc:"The former name of recovery_target_index." example:"15"`
 }

@@ -75,11 +75,8 @@ func newRoot() *cobra.Command {
 	return root
 }
 
-// flagName accepts the same spellings as balsa: underscores, and the former name of --counterexample.
+// flagName accepts underscores in place of dashes, as balsa does.
 func flagName(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-	if name == "shrink" {
-		return "counterexample"
-	}
 	return pflag.NormalizedName(strings.ReplaceAll(name, "_", "-"))
 }
 

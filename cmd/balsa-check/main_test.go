@@ -125,7 +125,7 @@ func TestFlagsWorkAsInBalsa(t *testing.T) {
 		{[]string{"--output=JSON", "-"}, `"exit_code": 1`},
 		{[]string{"-", "--output", "xml"}, "want one of text, json"},
 		{[]string{"--no-such-flag", "--output", "json"}, `"exit_code": 2`},
-		{[]string{"-", "--shrink", "-"}, `"format":"balsa-history"`},
+		{[]string{"-", "--counterexample", "-"}, `"format":"balsa-history"`},
 		{[]string{"-", "--visualize=~/a.html"}, "The timeline is in " + home},
 		{[]string{"--output", "json", "torture", "--driver", "cat"}, `"error": "no result: `},
 		{[]string{"torture", "--driver", silentDB, "--check_driver"}, `answered "failed"`},

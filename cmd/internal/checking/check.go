@@ -179,7 +179,7 @@ func (s *checkSettings) check(ctx context.Context, h history.History) error {
 		failures, report.hasTimeline = append(failures, err), err == nil
 	}
 	if *s.output == outputJSON {
-		failures = append(failures, PrintJSON(s.cmd.OutOrStdout(), report.withFormerFields()))
+		failures = append(failures, PrintJSON(s.cmd.OutOrStdout(), report))
 	}
 	return errors.Join(append(failures, s.printText(report.details(s)))...)
 }

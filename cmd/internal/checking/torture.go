@@ -113,7 +113,7 @@ func (t *Torture) Validate() error {
 	if t.Config.Driver != "" {
 		known = torture.DriverWorkloads()
 	}
-	if !slices.Contains(known, t.Config.Workload) && t.Config.Workload != formerWorkload {
+	if !slices.Contains(known, t.Config.Workload) {
 		return fmt.Errorf("invalid --workload %q: want one of %s", t.Config.Workload, strings.Join(known, ", "))
 	}
 	if faults := len(t.Config.Nemesis) + len(t.pause) + len(t.kill); faults > 0 && t.Duration <= t.Config.FaultInterval/2 {

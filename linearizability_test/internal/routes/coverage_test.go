@@ -32,7 +32,7 @@ func TestCoverageNamesWhatIsNotChecked(t *testing.T) {
 		"its route is busy": {"POST /api/busy/{key}?ttl"},
 	})
 	replace(t, &All, []Route{
-		{Name: "GET /api/kv/{key}?consistency=lease", kinds: reads, send: readWithLease},
+		{Name: "GET /api/kv/{key}?consistency=stale", kinds: reads, send: readStale},
 		{Name: "PUT /api/kv/{key}", kinds: puts, send: writeBytes},
 		{Name: "PATCH /api/kv/{key}", kinds: puts, send: writeBytes},
 		{Name: "GET /hidden", kinds: reads, send: func(ctx context.Context, c call) (history.Output, error) {

@@ -32,10 +32,6 @@ func readBytes(ctx context.Context, c call) (history.Output, error) {
 	return c.get(ctx, Request{Path: c.path()})
 }
 
-func readWithLease(ctx context.Context, c call) (history.Output, error) {
-	return c.get(ctx, Request{Path: c.path() + "?consistency=lease"})
-}
-
 func readStale(ctx context.Context, c call) (history.Output, error) {
 	return c.get(ctx, Request{Path: fmt.Sprintf("%s?consistency=stale&min_revision=%d", c.path(), c.MinRevision)})
 }

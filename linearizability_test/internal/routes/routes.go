@@ -37,7 +37,6 @@ var All = []Route{
 
 	{Name: "GET /api/consistent_read/{key}", kinds: reads, send: readText},
 	{Name: "GET /api/kv/{key}", kinds: reads, send: readBytes},
-	{Name: "GET /api/kv/{key}?consistency=lease", kinds: reads, send: readWithLease},
 	{Name: "GET /api/kv/{key} with If-None-Match", kinds: reads, send: readIfChanged},
 	{Name: "GET /api/kv/{key} with If-Match", kinds: reads, send: readIfUnchanged},
 	{Name: "GET /api/kv/{key} with a current If-None-Match", kinds: reads, send: readNotModified},

@@ -177,7 +177,7 @@ func (w *bulkWriter) count() string {
 }
 
 // write carries out all operations, in one transaction if possible. If the cluster rejects that,
-// a node runs an older version, or one of the keys or values is invalid. Single writes then
+// its state version has no transactions yet, or one of the keys or values is invalid. Single writes then
 // succeed, or the error names the key.
 func (w *bulkWriter) write(ctx context.Context, batch map[string]client.Op) error {
 	if len(batch) < 2 || w.single {

@@ -2,17 +2,14 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
 	"balsa/api/client"
 	"balsa/cmd/balsa/internal/dump"
-	"balsa/cmd/internal/english"
 )
 
 func newExport() *cobra.Command {
@@ -79,15 +76,12 @@ type exporter struct {
 	options client.ListOptions
 	out     *dump.Writer
 	written atomic.Int64
-	// expiring counts the omitted keys, and uncertain the written ones that may have had a session.
-	expiring, uncertain int
+	// expiring counts the omitted keys.
+	expiring int
 }
 
 func (e *exporter) run(ctx context.Context) error {
 	for item, err := range e.client.All(ctx, e.prefix, e.options) {
-		if errors.Is(err, client.ErrRejected) && e.options.Sessions {
-			return e.runOnOlderNode(ctx)
-		}
 		if err == nil {
 			err = e.write(item)
 		}
@@ -99,7 +93,6 @@ func (e *exporter) run(ctx context.Context) error {
 }
 
 func (e *exporter) write(item client.Item) error {
-	e.options.After, e.options.MinRevision = item.Key, item.Applied
 	if item.Session != 0 && e.options.Sessions {
 		e.expiring++
 		return nil
@@ -108,66 +101,8 @@ func (e *exporter) write(item client.Item) error {
 	return e.out.Write(item.Key, item.Value)
 }
 
-// concurrentReads is the number of keys that runOnOlderNode reads at the same time.
-const concurrentReads = 128
-
-// runOnOlderNode exports the remaining keys from a node that does not list sessions. It reads
-// each key again, because a read reports the session.
-func (e *exporter) runOnOlderNode(ctx context.Context) error {
-	options := e.options
-	options.Sessions = false
-	var items []client.Item
-	for item, err := range e.client.All(ctx, e.prefix, options) {
-		if err != nil {
-			return err
-		}
-		if items = append(items, item); len(items) == concurrentReads {
-			if err := e.readAndWrite(ctx, items); err != nil {
-				return err
-			}
-			items = items[:0]
-		}
-	}
-	return e.readAndWrite(ctx, items)
-}
-
-func (e *exporter) readAndWrite(ctx context.Context, items []client.Item) error {
-	current, errs := make([]client.Item, len(items)), make([]error, len(items))
-	var reads sync.WaitGroup
-	for i, item := range items {
-		reads.Go(func() {
-			if e.options.Stale {
-				current[i], errs[i] = e.client.GetMinRevision(ctx, item.Key, item.Applied)
-			} else {
-				current[i], errs[i] = e.client.Get(ctx, item.Key)
-			}
-		})
-	}
-	reads.Wait()
-	for i, item := range items {
-		if errors.Is(errs[i], client.ErrNotFound) {
-			if !e.options.Exact {
-				continue
-			}
-			errs[i] = nil // it existed at the revision of the export
-			e.uncertain++
-		}
-		if item.Session = current[i].Session; errs[i] == nil {
-			errs[i] = e.write(item)
-		}
-		if errs[i] != nil {
-			return errs[i]
-		}
-	}
-	return nil
-}
-
 func (e *exporter) warn(cmd *cobra.Command) {
 	warnOfExpiring(cmd, e.expiring)
-	if e.uncertain > 0 {
-		notice(cmd.ErrOrStderr(), "the export has %s that other clients have deleted meanwhile, and the node is too old to tell whether they were locks: "+
-			"upgrade it, or export without --exact", english.Count(e.uncertain, "key"))
-	}
 	if e.written.Load() == 0 && e.expiring == 0 && len(e.prefix) > 0 {
 		notice(cmd.ErrOrStderr(), "no key begins with %q; to write a file, use: balsa export > FILE", e.prefix)
 	}

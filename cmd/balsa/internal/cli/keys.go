@@ -120,8 +120,8 @@ type readItem struct {
 
 func newGet() *cobra.Command {
 	var (
-		k            keyCommand
-		stale, lease bool
+		k     keyCommand
+		stale bool
 	)
 	cmd := &cobra.Command{
 		Use:        "get KEY",
@@ -136,9 +136,6 @@ text, such as \x1b, and a line break follows.
 To read several keys, use balsa list.`,
 		Args: exactly("a key"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if stale && lease {
-				return usageErrorf(cmd, "--lease asks for a linearizable read, and --stale for a local one: remove one of them")
-			}
 			c, err := k.open(cmd)
 			if err != nil {
 				return err
@@ -165,7 +162,6 @@ To read several keys, use balsa list.`,
 		},
 	}
 	addStaleFlag(cmd.Flags(), &stale)
-	addLeaseFlag(cmd.Flags(), &lease)
 	k.addFlags(cmd)
 	return cmd
 }

@@ -19,7 +19,6 @@ const commandsIntroduction = `# Commands
 
 This page is generated from the help of each command, by ~go generate ./docs~. ~balsa COMMAND --help~
 prints the same text. Underscores may replace the dashes within a flag, and ~--node_id~ means ~--node-name~.
-[Upgrading](upgrading.md) lists former names of flags, which still work.
 
 %s
 The program ~balsa-check~ contains only the checker: ~balsa-check FILE~ is [~balsa check~](#balsa-check), and

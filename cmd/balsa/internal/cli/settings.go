@@ -49,7 +49,6 @@ const configFlag = "config"
 // The scope separates the variables of commands whose flags have the same name and
 // different meanings. Call it after all flags have been defined.
 func fromEnvironment(cmd *cobra.Command, scope string) {
-	former := addFormerFlags(cmd)
 	var flags []*pflag.Flag
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		f.Usage += " [$" + envName(scope, f.Name) + "]"
@@ -60,11 +59,9 @@ func fromEnvironment(cmd *cobra.Command, scope string) {
 		defer warnOfUnknownVariables(cmd) // once the format of the log is known
 		given := map[*pflag.Flag]bool{}
 		cmd.Flags().Visit(func(f *pflag.Flag) { given[f] = true })
-		former.merge(cmd.Flags(), given)
 		if err := readEnvironment(flags, scope, given); err != nil {
 			return usageErrorf(cmd, "%w", err)
 		}
-		former.merge(cmd.Flags(), given)
 		if f := cmd.Flags().Lookup(configFlag); f != nil && f.Value.String() != "" {
 			if err := readConfig(cmd, f, given); err != nil {
 				return usageErrorf(cmd, "%w", err)

@@ -22,7 +22,7 @@ func TestInvalidValueGetsExpectedForm(t *testing.T) {
 	for _, cmd := range newRoot().Commands() {
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
 			for _, value := range []string{`n"o`, "-1", strings.Repeat("9", 400)} {
-				if f.Hidden || f.Value.Set(value) == nil { // a hidden flag is the former name of another one
+				if f.Value.Set(value) == nil {
 					continue
 				}
 				name := cmd.Name() + " --" + f.Name

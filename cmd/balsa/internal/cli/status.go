@@ -47,7 +47,7 @@ seconds, so that it judges no report from before its start.`,
 				return err
 			}
 			if output == outputJSON {
-				err = printJSON(cmd.OutOrStdout(), withFormerFields(overview))
+				err = printJSON(cmd.OutOrStdout(), overview)
 			} else {
 				err = printStatus(cmd.OutOrStdout(), overview)
 			}

@@ -3,7 +3,6 @@ package e2e
 import (
 	"compress/gzip"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -20,7 +19,6 @@ import (
 	"time"
 
 	"balsa/api/client"
-	"balsa/api/wire"
 	"balsa/linearizability_test/level"
 )
 
@@ -155,17 +153,9 @@ func TestCopiesAreCompleteAndHaveNoLocks(t *testing.T) {
 	isSecondPage := func(r *http.Request) bool { return r.URL.Path == "/api/kv" && r.URL.Query().Get("after") != "" }
 
 	t.Run("expiring keys", func(t *testing.T) {
-		older := inFrontOf(t, n, func(w http.ResponseWriter, r *http.Request) bool {
-			if r.URL.Query().Has("sessions") {
-				w.WriteHeader(http.StatusUnprocessableEntity)
-				_ = json.NewEncoder(w).Encode(wire.NewProblem(wire.InvalidRequest, "unknown query parameter"))
-			}
-			return r.URL.Query().Has("sessions")
-		})
-		for _, from := range []*node{n, older} {
-			if out, errs, code := from.balsa(t, "", "export"); out != want || code != exitOK || !strings.Contains(errs, "omitted 1 key ") {
-				t.Errorf("exit code %d, %.80q, %s", code, out, errs)
-			}
+		out, errs, code := n.balsa(t, "", "export")
+		if out != want || code != exitOK || !strings.Contains(errs, "omitted 1 key ") {
+			t.Errorf("exit code %d, %.80q, %s", code, out, errs)
 		}
 		if out, errs, _ := n.balsa(t, "", "export", "loc", "--include-expiring"); out != `{"key":"lock","value":""}`+"\n" {
 			t.Errorf("with --include-expiring: %q, %s", out, errs)

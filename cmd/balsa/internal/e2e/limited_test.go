@@ -69,7 +69,7 @@ func TestTwoApplicationsShareCluster(t *testing.T) {
 		prints(as(blog, "services --output json "+name), `{"service":"blog/web","instance":"10.0.0.5:80"`)
 	}
 
-	// Older nodes may still take this certificate for that of an unlimited client.
+	// A node with an outdated token file would take this certificate for that of an unlimited client.
 	noErrors(t, os.Remove(filepath.Join(limitedCertificate, "client.crt")))
 	if out := c.balsa("cert", "client", "blog", "--certs-dir", c.dir); strings.Contains(out, "write certificate") || !strings.Contains(out, "--limited") {
 		t.Errorf("a renewal must mention --limited, and suggest no line that lifts the limit:\n%s", out)

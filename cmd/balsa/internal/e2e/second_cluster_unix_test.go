@@ -47,7 +47,7 @@ func TestJointFoundersOnlyLogCallsOfAnotherCluster(t *testing.T) {
 		put(t, clientOf(t, n), "key", "another value")
 	}
 
-	// In ff462dbd, joint founders have stopped and written this file.
+	// The data directory of a joint founder can have this file from an earlier release.
 	n := founders[0]
 	status, err := n.status(t.Context())
 	n.kill()

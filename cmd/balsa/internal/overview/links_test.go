@@ -60,7 +60,7 @@ func TestLinksBetweenVoters(t *testing.T) {
 
 		{"a restarted voter has connected", threeVoters().reporting(2, restarted), 1, false, nil},
 		{"a busy voter answers late", noAnswer(Silent), 1, false, nil},
-		{"an old release does not dial again", threeVoters().reporting(2, func(r *Report) { r.Unreachable = []uint64{1} }), 1, false, nil},
+		{"an attempt to connect failed long ago", threeVoters().reporting(2, func(r *Report) { r.Unreachable = []uint64{1} }), 1, false, nil},
 		{"the leader's heartbeats arrive, and only its request for a report has failed", noAnswer(Unreachable), 1, false, nil},
 	} {
 		o := Build(tt.cluster.input(3))

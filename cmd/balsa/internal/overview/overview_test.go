@@ -56,7 +56,7 @@ func upgrade() *fakeCluster {
 	for _, n := range f.nodes {
 		n.change = func(r *Report) { r.StateVersion = 1 }
 	}
-	return f.reporting(1, func(r *Report) { r.StateVersion, r.KnownVersion = 0, 0 })
+	return f.reporting(1, func(r *Report) { r.StateVersion, r.KnownVersion = 1, 1 })
 }
 
 func noMajority() *fakeCluster {

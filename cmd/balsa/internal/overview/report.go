@@ -26,13 +26,13 @@ type Report struct {
 	ReplacesMember bool `json:"replaces_member,omitempty"`
 	// Autopilot reports whether the node would promote learners if it were the leader.
 	Autopilot bool `json:"autopilot,omitempty"`
-	// MaxVoters is the --max-voters of the node. Older releases omit it.
+	// MaxVoters is the --max-voters of the node.
 	MaxVoters int `json:"max_voters,omitempty"`
 
-	// Version is the version of the node's program, or "" if it is too old to report it.
+	// Version is the version of the node's program.
 	Version string `json:"version,omitempty"`
 	// StateVersion is the version of the node's state, and KnownVersion the highest one that its
-	// program knows. Both are 0 in the report of a program that knows only version 1.
+	// program knows.
 	StateVersion uint32 `json:"state_version,omitempty"`
 	KnownVersion uint32 `json:"known_state_version,omitempty"`
 
@@ -51,11 +51,9 @@ type Report struct {
 	SavedDir string `json:"saved_dir,omitempty"`
 	// Unreachable lists the members to which the node tried to connect in vain. The attempt may be old.
 	Unreachable []uint64 `json:"unreachable,omitempty"`
-	// UnconnectedVoters lists the other voters to which this voter has no connection. Older releases omit it.
-	// Their Unreachable is no substitute, because some never dial a follower again once it has been down.
+	// UnconnectedVoters lists the other voters to which this voter has no connection.
 	UnconnectedVoters []uint64 `json:"unconnected_voters,omitempty"`
 	// Refusals explain, by ID, those of the failed connections that one of the two nodes has refused.
-	// Older releases omit it.
 	Refusals map[uint64]Refusal `json:"refusals,omitempty"`
 	// Conflicts describe problems that only an operator can solve, such as two nodes with the
 	// same ID or a certificate that expires soon.
@@ -64,7 +62,7 @@ type Report struct {
 	ReloadErrors []string `json:"reload_errors,omitempty"`
 	// Timeouts is set if a voter is too far away for the timeouts of the node.
 	Timeouts TimeoutAdvice `json:"timeouts,omitzero"`
-	// TTLUsage is missing in the reports of older releases.
+	// TTLUsage counts the keys and sessions with a ttl.
 	TTLUsage TTLUsage `json:"ttl_usage,omitzero"`
 	// OtherCluster lists the gossip addresses of nodes that belong to another cluster with the same
 	// name.

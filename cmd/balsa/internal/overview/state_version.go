@@ -6,16 +6,12 @@ import (
 	"balsa/api/wire"
 )
 
-// A program that knows only version 1 of the state reports none.
-func (r *Report) stateVersion() uint32 { return max(1, r.StateVersion) }
-func (r *Report) knownVersion() uint32 { return max(1, r.KnownVersion) }
-
 // stateVersion returns the version of the replicated state. A node that is behind reports an
 // older one.
 func (c *cluster) stateVersion() uint32 {
 	var version uint32
 	for _, r := range c.currentReports() {
-		version = max(version, r.stateVersion())
+		version = max(version, r.StateVersion)
 	}
 	return version
 }
@@ -25,7 +21,7 @@ func (c *cluster) stateVersion() uint32 {
 func (c *cluster) heldBack() (reason string, advice []wire.Advice) {
 	current, newest := c.stateVersion(), uint32(0)
 	for _, r := range c.currentReports() {
-		newest = max(newest, r.knownVersion())
+		newest = max(newest, r.KnownVersion)
 	}
 	if newest <= current {
 		return "", nil
@@ -37,8 +33,8 @@ func (c *cluster) heldBack() (reason string, advice []wire.Advice) {
 		case !n.isMember():
 		case !n.isRunning():
 			reasons = append(reasons, name(n.ID)+" does not answer")
-		case n.responds && n.report.knownVersion() < newest:
-			reasons = append(reasons, fmt.Sprintf("%s knows only %d", name(n.ID), n.report.knownVersion()))
+		case n.responds && n.report.KnownVersion < newest:
+			reasons = append(reasons, fmt.Sprintf("%s knows only %d", name(n.ID), n.report.KnownVersion))
 			old = append(old, n)
 		}
 	}

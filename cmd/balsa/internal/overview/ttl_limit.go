@@ -35,8 +35,8 @@ func (u TTLUsage) Problem() string {
 	return fmt.Sprintf("%s keys and sessions have a ttl, and at %s, new keys with a ttl will fail", count, limit)
 }
 
-// ttlUsage returns the highest usage that an up-to-date node reports. The leader's alone is not enough, because
-// older releases report none. A node that is behind may still count keys that have expired.
+// ttlUsage returns the highest usage that an up-to-date node reports. The leader's report may be missing,
+// and a node that is behind may still count keys that have expired.
 func (c *cluster) ttlUsage() (highest TTLUsage) {
 	for _, n := range c.nodes {
 		if n.responds && c.isCurrent(n) && n.report.TTLUsage.Count > highest.Count {

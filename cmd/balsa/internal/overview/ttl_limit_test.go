@@ -14,11 +14,11 @@ func withTTL(count int) func(*Report) {
 	}
 }
 
-// Node 3 leads. Nodes without a usage run an older release.
+// Node 3 leads.
 func TestTTLWarningBeginsNearTheLimit(t *testing.T) {
 	for name, f := range map[string]*fakeCluster{
-		"at the threshold":  threeVoters().reporting(3, withTTL(144_000)),
-		"the leader is old": threeVoters().reporting(2, withTTL(144_000)),
+		"at the threshold":   threeVoters().reporting(3, withTTL(144_000)),
+		"only on a follower": threeVoters().reporting(2, withTTL(144_000)),
 	} {
 		o := Build(f.input(1))
 		if o.Severity != wire.SeverityAttention || !strings.Contains(o.Text, "144,000 keys") || len(o.Advice) != 1 {
@@ -32,7 +32,7 @@ func TestNoTTLWarningWithoutReason(t *testing.T) {
 	behind.node(2).behind = 500_000
 	for name, f := range map[string]*fakeCluster{
 		"below the threshold":           threeVoters().reporting(3, withTTL(143_999)),
-		"all nodes are old":             threeVoters(),
+		"no key has a ttl":              threeVoters(),
 		"the count of a lagging node":   behind,
 		"the last count of a dead node": threeVoters().reporting(2, withTTL(180_000)).fail(2, minute, Refused),
 		"an outage":                     noMajority().reporting(1, withTTL(180_000)),

@@ -220,7 +220,6 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	log := c.logStore.Stats()
 	e.counter(logSyncs, log.Syncs)
 	e.counter(logMarkerSyncs, log.MarkerSyncs)
-	e.counter(formerLogMarkerSyncs, log.MarkerSyncs)
 	e.counter(logEntries, log.Entries)
 	e.counter(logBytes, log.Bytes)
 	e.counter(loggingDropped, c.cfg.DroppedLogLines())
@@ -268,7 +267,6 @@ func (c collector) collectRPC(e emitter) {
 	e.counter(rpcBytesReceived, stats.BytesReceived)
 	e.counter(rpcCommandsReceived, stats.CommandsReceived)
 	e.counter(rpcRefused, stats.RefusedConnections)
-	e.counter(formerRPCRefused, stats.RefusedConnections)
 	e.gauge(rpcConnections, float64(stats.Connections))
 	for id, peer := range stats.Peers {
 		label := label(id)

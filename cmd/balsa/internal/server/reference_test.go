@@ -16,13 +16,13 @@ func TestReferenceListsServedMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	body := get(t, runSingleNode(t)+"/metrics", http.StatusOK)
-	served := regexp.MustCompile(`(?m)^# HELP \w+ (.*)\n# TYPE (balsa_\w+) (\w+)$`).FindAllStringSubmatch(string(body), -1)
+	served := regexp.MustCompile(`(?m)^# TYPE (balsa_\w+) (\w+)$`).FindAllStringSubmatch(string(body), -1)
 	if len(served) < 30 {
 		t.Fatalf("the node serves only %d metrics", len(served))
 	}
 	for _, m := range served {
-		help, name, kind := m[1], m[2], m[3]
-		if !strings.HasPrefix(help, "Deprecated:") && !strings.Contains(string(page), "| `"+name+"` | "+kind+" |") {
+		name, kind := m[1], m[2]
+		if !strings.Contains(string(page), "| `"+name+"` | "+kind+" |") {
 			t.Errorf("docs/reference/metrics.md does not list the %s %s: run go generate ./docs", kind, name)
 		}
 	}

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -11,7 +10,6 @@ import (
 	"balsa/gossip"
 	"balsa/kv"
 	"balsa/raft"
-	"balsa/rpc"
 )
 
 // NoAnswer begins the reason for refusing a node that may only be starting. --wait looks for it.
@@ -87,14 +85,11 @@ func (s *server) checkVersion(ctx context.Context, candidate raft.Member) error 
 // askVersion asks a node for the highest state version that its program knows.
 func (s *server) askVersion(ctx context.Context, node raft.Member) (kv.StateVersion, error) {
 	answer, err := s.reports.askOne(ctx, versionTimeout, node.ID, s.cluster.AddressesOf(node)...)
-	if refusal, ok := errors.AsType[*rpc.Refusal](err); ok && refusal.Code == rpc.WrongCluster && refusal.Peer.Cluster == ([16]byte{}) {
-		return 1, nil // programs that know only this version do not answer before they have joined
-	}
 	if err != nil {
 		return 0, err
 	}
 	if answer.Report.InstanceID != gossip.UUID(node.Instance).String() {
 		return 0, fmt.Errorf("another node with ID %d answers", node.ID)
 	}
-	return max(1, kv.StateVersion(answer.Report.KnownVersion)), nil
+	return kv.StateVersion(answer.Report.KnownVersion), nil
 }
