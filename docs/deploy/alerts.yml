@@ -111,7 +111,7 @@ groups:
           runbook: docs/run/operations.md#keys-with-a-ttl
 
       - alert: BalsaCertificateExpires
-        # A certificate with a short lifetime is due later than 30 days before its end. Older nodes lack that metric.
+        # A certificate with a short lifetime is due later than 30 days before its end.
         expr: balsa_certificate_expiry_timestamp_seconds - time() < 30 * 86400 unless balsa_certificate_renewal_due == 0
         for: 2m
         labels:

@@ -174,10 +174,11 @@ tests:
     alert_rule_test:
       - {alertname: BalsaManyKeysWithTTL, eval_time: 8m}
 
-  - name: the certificate of an older node expires in ten days, and two others are valid for a day at a time
+  - name: one certificate expires in ten days, and two others are valid for a day at a time
     interval: 30s
     input_series:
       - {series: 'balsa_certificate_expiry_timestamp_seconds{job="balsa", instance="n1"}', values: '864900x40'}
+      - {series: 'balsa_certificate_renewal_due{job="balsa", instance="n1"}', values: '1x40'}
       - {series: 'balsa_certificate_expiry_timestamp_seconds{job="balsa", instance="n2"}', values: '86400x40'}
       - {series: 'balsa_certificate_renewal_due{job="balsa", instance="n2"}', values: '0x40'}
       - {series: 'balsa_certificate_expiry_timestamp_seconds{job="balsa", instance="n3"}', values: '18900x40'}

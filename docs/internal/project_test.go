@@ -18,7 +18,7 @@ import (
 
 // topLevel lists all that the project has in its root, except for hidden files.
 var topLevel = []string{"raft", "rpc", "gossip", "kv", "api", "cmd", "linearizability_test", "docs",
-	"go.mod", "go.sum", "README.md", "CONTRIBUTING.md", "LICENSE"}
+	"go.mod", "go.sum", "README.md", "CHANGELOG.md", "CONTRIBUTING.md", "LICENSE"}
 
 // goFiles calls f with the path and the lines of every Go file in the project.
 func goFiles(t *testing.T, f func(path string, lines []string)) {

@@ -19,7 +19,7 @@ func TestReadmeHasTheOnlyReadingOrder(t *testing.T) {
 		files, _ := filepath.Glob(filepath.Join("..", dir, "[^.]*.go"))
 		for _, file := range files {
 			name := filepath.Base(file)
-			if !strings.HasSuffix(name, "_test.go") && name != "deprecated.go" && !strings.Contains(order, "]("+name+")") {
+			if !strings.HasSuffix(name, "_test.go") && !strings.Contains(order, "]("+name+")") {
 				t.Errorf("the reading order in %s/README.md lacks %s", dir, name)
 			}
 			if second.MatchString(readText(t, file)) {

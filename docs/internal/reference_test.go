@@ -19,8 +19,7 @@ const metricsIntroduction = `# Metrics
 
 Each node serves these metrics at ~/metrics~, in the format of Prometheus, along with the usual ~go_*~ and
 ~process_*~ metrics of a Go program. Those that describe Raft appear once the node belongs to a cluster.
-[Monitoring](../run/operations.md#monitoring) describes the alerts and the dashboard, and
-[Upgrading](upgrading.md) lists former names, which are still served.
+[Monitoring](../run/operations.md#monitoring) describes the alerts and the dashboard.
 
 This page is generated from [~metrics.go~](../../cmd/balsa/internal/server/metrics.go), by ~go generate ./docs~.
 

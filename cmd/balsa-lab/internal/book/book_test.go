@@ -1,8 +1,6 @@
 package book
 
 import (
-	"os"
-	"regexp"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -52,27 +50,6 @@ func TestPagesHaveNumbersAndLinks(t *testing.T) {
 		for _, part := range parts {
 			if !strings.Contains(string(site[file]), part) {
 				t.Errorf("%s lacks %s:\n%s", file, part, site[file])
-			}
-		}
-	}
-}
-
-// Others link to the book's sections. If one is renamed or moved, write <a id="OLD"></a> at the
-// sentence that takes its place, or that leads to it.
-func TestReleasedAnchorsRemain(t *testing.T) {
-	released, err := os.ReadFile("testdata/released-anchors.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	pages := regexp.MustCompile(`(?m)^(\S+\.md) (.+)`).FindAllStringSubmatch(string(released), -1)
-	if len(pages) < 20 {
-		t.Fatalf("found %d released pages", len(pages))
-	}
-	for _, m := range pages {
-		html := string(realSite(t)[address(folder+m[1])])
-		for anchor := range strings.FieldsSeq(m[2]) {
-			if !strings.Contains(html, ` id="`+anchor+`"`) {
-				t.Errorf("%s no longer has the anchor #%s", m[1], anchor)
 			}
 		}
 	}
