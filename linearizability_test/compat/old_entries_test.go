@@ -18,9 +18,9 @@ import (
 	"balsa/linearizability_test/testcluster"
 )
 
-// oldEntriesArchive has two data directories of killed nodes, whose entries have other effects in later state versions.
-// In "finished", the keys of two sessions have been deleted, and many other sessions opened. In "pending", the node
-// was still deleting keys.
+// oldEntriesArchive has data directories of killed nodes, whose entries have other effects in later state versions. In
+// "sessions", many sessions were opened. In "deleted", the keys of two sessions have been deleted. In "pending", the
+// node was still deleting such keys.
 const (
 	oldEntriesArchive = "entries.zip"
 	effectsFile       = "effects.json"
@@ -29,7 +29,7 @@ const (
 // withOldEffects are the releases whose state versions, 2 and 3, have since been superseded.
 var withOldEffects = releases[1:3]
 
-// effects describes what the entries in "finished" did in the release.
+// effects describes what these entries did in the release.
 type effects struct {
 	// Deletions has the revision and the key of each deletion after the revision Before.
 	Before    uint64
@@ -60,16 +60,19 @@ func recordOldEntries(t *testing.T, r release, version kv.StateVersion) {
 	}
 	openUnusedSessions(t, n, 10_000)
 	e.Status = e.write(t, n)
-	large, small := largeSession(t, n, 8), largeSession(t, n, 3)
+	kill(n, "sessions")
+
+	n = start()
+	large, small := largeSession(t, n, 5), largeSession(t, n, 3)
 	e.Before = statusOf(t, n).CommitIndex
 	closeSessions(t, n, small, large)
-	e.Deletions = deletionsOn(t, n, e.Before, 11_000)
-	kill(n, "finished")
+	e.Deletions = deletionsOn(t, n, e.Before, 8000)
+	kill(n, "deleted")
 	writeFile(t, filepath.Join(dir, effectsFile), encode(t, e))
 
 	n = start()
 	send(t, n.API, "PUT /api/kv/key", "value")
-	closeSessions(t, n, largeSession(t, n, 20), largeSession(t, n, 20))
+	closeSessions(t, n, largeSession(t, n, 12), largeSession(t, n, 12))
 	if !hasOwnedKeys(t, n) {
 		t.Fatal("the node has already deleted all keys: record again")
 	}
@@ -77,17 +80,18 @@ func recordOldEntries(t *testing.T, r release, version kv.StateVersion) {
 	zipDir(t, dir, r.file(oldEntriesArchive))
 }
 
-// The state was not flushed before the kill, so today's program applies all entries again.
+// The state was not flushed before the kill, so today's program applies the deletions again, or the watch would fail.
 func TestOldEntriesKeepTheirEffects(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	forEachRelease(t, withOldEffects, func(t *testing.T, r release) {
 		dir := r.extract(t, oldEntriesArchive)
 		want := decode[effects](t, readFile(t, filepath.Join(dir, effectsFile)))
-		n := startAlone(t, filepath.Join(dir, "finished"))
+		n := startAlone(t, filepath.Join(dir, "deleted"))
 		if deletionsOn(t, n, want.Before, strings.Count(want.Deletions, "\n")) != want.Deletions {
 			t.Error("the keys are deleted by other entries than in the release")
 		}
+		n = startAlone(t, filepath.Join(dir, "sessions"))
 		if got := want.write(t, n); got != want.Status {
 			t.Errorf("the repeated write has status %d, and had %d in the release", got, want.Status)
 		}
