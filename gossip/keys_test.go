@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"balsa/raft/platform/texttest"
 )
 
 var oldKey, newKey = bytes.Repeat([]byte{1}, 32), bytes.Repeat([]byte{2}, 16)
@@ -18,10 +20,13 @@ var oldKey, newKey = bytes.Repeat([]byte{1}, 32), bytes.Repeat([]byte{2}, 16)
 func TestKeysAreReadFromAFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "gossip.key")
 	const long, short = "AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE=", "AgICAgICAgICAgICAgICAg=="
+	encoded := texttest.Encodings(long + "\r\n")
 	for text, want := range map[string]string{
 		long:                             "",
 		"\n" + long + "\r\n" + short:     "",
 		"\ufeff" + long:                  "",
+		encoded["UTF-16LE"]:              "",
+		encoded["UTF-16BE"]:              "",
 		"":                               "has 0 keys",
 		strings.Repeat(short+"\n", 5):    "has 5 keys",
 		long + "\nc2VjcmV0\n":            "line 2, is not a key",

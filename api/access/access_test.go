@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"balsa/api/access"
+	"balsa/raft/platform/texttest"
 )
 
 const hash = "5994471abb01112afcc18159f6cc74b4f511b99806da59b3caf5a9c173cacfc5" // of 12345
@@ -61,9 +62,35 @@ func TestFileMayComeFromAnyEditor(t *testing.T) {
 			t.Errorf("%q: the token belongs to %+v", text, c)
 		}
 	}
-	write(t, path, "\xff\xfe#\x00\n\x00")
-	if _, err := access.Open(path); err == nil || !strings.Contains(err.Error(), "UTF-16") {
-		t.Errorf("a file in UTF-16: %v", err)
+}
+
+func TestFileMayHaveAnyEncoding(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "tokens")
+	// A line that is appended in another encoding would become part of the comment.
+	for encoding, text := range texttest.Encodings("alice write sha256:" + hash + " # żółw") {
+		for _, name := range []string{"bob", "dave"} { // lines of odd and even length
+			write(t, path, text)
+			token, added := access.AddToken(path, name, access.Read)
+			file, err := access.Open(path)
+			if err != nil {
+				t.Fatalf("%s: %v", encoding, err)
+			}
+			if c, _ := file.ByToken("12345"); c.Name != "alice" {
+				t.Errorf("%s: the token belongs to %+v", encoding, c)
+			}
+			if strings.HasPrefix(encoding, "UTF-16") {
+				after, _ := os.ReadFile(path)
+				if added == nil || !strings.Contains(added.Error(), "save it as UTF-8") || string(after) != text {
+					t.Errorf("%s: adding a token returns %v, and leaves %q", encoding, added, after)
+				}
+			} else if c, _ := file.ByToken(token); c.Name != name {
+				t.Errorf("%s: the new token belongs to %+v (%v)", encoding, c, added)
+			}
+		}
+	}
+	write(t, path, "\xff\xfe#\x00\x00\xd8\n\x00")
+	if _, err := access.Open(path); err == nil || !strings.Contains(err.Error(), "damaged") {
+		t.Errorf("damaged UTF-16: %v", err)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"balsa/raft/platform"
 	"balsa/rpc/certs"
 )
 
@@ -45,9 +46,14 @@ func read(file *os.File) (string, error) {
 	return string(text), err
 }
 
-// fromEditors removes byte order marks, and converts the ends of lines. A comment must not hide the
-// next line.
+// fromEditors removes the byte order marks inside joined files, and converts the ends of lines. A comment must not
+// hide the next line.
 var fromEditors = strings.NewReplacer("\ufeff", "", "\r\n", "\n", "\r", "\n")
+
+func decode(text string) (string, error) {
+	decoded, err := io.ReadAll(platform.DecodeText(strings.NewReader(text)))
+	return string(decoded), err
+}
 
 func newClients() *clients { return &clients{byProof: map[proof]Client{}} }
 
@@ -55,8 +61,9 @@ func newClients() *clients { return &clients{byProof: map[proof]Client{}} }
 // it may be a token that was pasted by mistake, and errors are logged.
 func parse(path, text string) (*clients, error) {
 	parsed := newClients()
-	if strings.Contains(text, "\x00") {
-		return nil, fmt.Errorf("%s is UTF-16, or not text: save it as UTF-8", path)
+	text, err := decode(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	number := 0
 	for line := range strings.Lines(fromEditors.Replace(text)) {
@@ -188,6 +195,9 @@ func addLine(path, name string, right Right, proof string, prefixes []Prefix) er
 	}
 	if len(text+line) > maxFile {
 		return fmt.Errorf("%s would be longer than %d bytes: delete lines that are no longer needed", path, maxFile)
+	}
+	if decoded, err := decode(text + line); err != nil || !strings.HasSuffix(decoded, line) {
+		return fmt.Errorf("cannot add a line to %s, because it is UTF-16: save it as UTF-8", path)
 	}
 	if _, err := parse(path, text+line); err != nil {
 		return err

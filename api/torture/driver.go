@@ -13,6 +13,7 @@ import (
 
 	"balsa/api/client"
 	"balsa/kv/history"
+	"balsa/raft/platform"
 )
 
 // driver is a [store] behind a command that translates the requests: see
@@ -110,7 +111,7 @@ func (d *driver) start() error {
 	if p.out, err = p.StdoutPipe(); err != nil {
 		return err
 	}
-	d.answers = bufio.NewReader(p.out)
+	d.answers = bufio.NewReader(platform.DecodeText(p.out))
 	if err := d.set.add(p, func() error { return d.watchdog.start(p.Cmd, p.in) }); err != nil {
 		return err
 	}
@@ -147,6 +148,9 @@ func (d *driver) exchange(in history.Input) ([]byte, error) {
 		return nil, err
 	}
 	answer, err := d.answers.ReadBytes('\n')
+	if errors.Is(err, platform.ErrDamagedUTF16) {
+		return nil, fmt.Errorf("%w: %w", ErrDriver, err)
+	}
 	if err == nil {
 		fmt.Fprintf(d.trace, "< %s", answer)
 	}

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -22,6 +23,7 @@ import (
 	"balsa/api/load"
 	"balsa/kv/history"
 	"balsa/linearizability_test/level"
+	"balsa/raft/platform/texttest"
 )
 
 // TestMain turns this program into a driver if its arguments are "driver URL", and into a node if
@@ -251,6 +253,28 @@ func TestInvalidAnswerEndsRun(t *testing.T) {
 	err := runDriver(t, "registers", s, 1000).Err()
 	if !errors.Is(err, ErrInconclusive) || !strings.Contains(err.Error(), `it answered "ok" to a`) {
 		t.Error(err)
+	}
+}
+
+func TestDriverMayPrintAnyEncoding(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "answer")
+	get := func(answer string) (history.Output, error) {
+		if err := os.WriteFile(file, []byte(answer), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		d := driver{command: "cat '" + file + "'; cat >/dev/null", trace: io.Discard, errs: io.Discard}
+		defer d.close()
+		return d.do(t.Context(), history.Input{Kind: history.Get, Key: "a"}, time.Minute)
+	}
+	for name, answer := range texttest.Encodings(`{"outcome":"ok","found":true,"value":"żółw"}` + "\r\n") {
+		if out, err := get(answer); out.Value != "żółw" || err != nil {
+			t.Errorf("%s: %+v, %v", name, out, err)
+		}
+	}
+	for _, answer := range []string{"1\n", "\xff\xfe\x00\xd8\n\x00"} {
+		if _, err := get(answer); !errors.Is(err, ErrDriver) {
+			t.Errorf("%q: %v, want %v", answer, err, ErrDriver)
+		}
 	}
 }
 

@@ -60,7 +60,7 @@
 //
 // # The file format
 //
-// A history is stored as lines of JSON, in UTF-8. The first line is
+// A history is stored as lines of JSON, in UTF-8, or in UTF-16 with a byte order mark. The first line is
 //
 //	{"format":"balsa-history","version":3}
 //

@@ -55,7 +55,7 @@ const MaxJepsen = 1 << 30
 //
 // As in Jepsen's own checkers, the order of the lines counts, and the times may be missing. If
 // they show that the lines are not in order, as in logs that were joined, the file is rejected.
-func ReadJepsen(r io.Reader) (History, error) { return readJepsen(r, 0, nil) }
+func ReadJepsen(r io.Reader) (History, error) { return readJepsen(decodeText(r), 0, nil) }
 
 // readJepsen reads a file of about this size.
 func readJepsen(r io.Reader, size int64, initial *Text) (History, error) {

@@ -47,6 +47,9 @@ func eachObject(r io.Reader, read func(line int, object []byte) error) error {
 			}
 		}
 		if isFirst = false; err != nil {
+			if scanner.Err() != nil {
+				break // the failed read has cut the object off
+			}
 			return lineError(line, err)
 		}
 	}

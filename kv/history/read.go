@@ -10,7 +10,7 @@ import (
 
 // Read reads a history. It rejects everything that the format does not allow, and names
 // the line. Its memory use is a small multiple of the size of the file.
-func Read(r io.Reader) (History, error) { return read(r, 0, nil, false) }
+func Read(r io.Reader) (History, error) { return read(decodeText(r), 0, nil, false) }
 
 // read reads a history with about this number of operations. keepsNotation makes the result remember how the file writes
 // its times. Without that, the result is deeply equal to the history that was written.

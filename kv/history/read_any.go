@@ -9,6 +9,8 @@ import (
 	"io"
 	"regexp"
 	"strings"
+
+	"balsa/raft/platform"
 )
 
 var (
@@ -70,9 +72,7 @@ func open(r io.Reader) (f openFile, err error) {
 		}
 		f.Reader, f.isCompressed = bufio.NewReaderSize(gzipReader{unzipped}, lookahead), true
 	}
-	if mark, _ := f.Peek(3); string(mark) == "\uFEFF" {
-		_, _ = f.Discard(3) // the byte order mark that some editors write
-	}
+	f.Reader = bufio.NewReaderSize(decodeText(f.Reader), lookahead)
 	start, err := f.Peek(lookahead)
 	if err != nil && err != io.EOF {
 		return f, fmt.Errorf("history: %w", err)
@@ -80,12 +80,10 @@ func open(r io.Reader) (f openFile, err error) {
 	start = bytes.TrimLeft(start, " \t\r\n,")
 	switch {
 	case len(start) == 0:
-	case isArchive(start):
-		return f, fmt.Errorf("history: %w: the file is an archive, or compressed with another program than gzip; unpack it", ErrFormat)
 	case bytes.HasPrefix(start, []byte("JEPSEN")):
 		return f, fmt.Errorf("history: %w: the file is in Jepsen's binary format; use the history.edn beside it", ErrFormat)
-	case len(start) > 3 && (start[0] == 0 || start[1] == 0 || start[2] == 0 || start[3] == 0):
-		return f, fmt.Errorf("history: %w: the file is binary or in UTF-16; save it as UTF-8", ErrFormat)
+	case binaryStart.Match(start): // otherwise jepsenLine would find a log even inside an archive
+		return f, fmt.Errorf("history: %w: the file is binary; unpack it, or save it as UTF-8", ErrFormat)
 	case jsonStart.Match(start):
 		first := start[bytes.IndexByte(start, '{'):]
 		if n := objectLength(first); n > 0 {
@@ -100,14 +98,22 @@ func open(r io.Reader) (f openFile, err error) {
 	return f, nil
 }
 
-// isArchive recognizes zip, xz, zstd, bzip2 and tar.
-func isArchive(start []byte) bool {
-	for magic, at := range map[string]int{"PK\x03\x04": 0, "\xfd7zXZ": 0, "\x28\xb5\x2f\xfd": 0, "1AY&SY": 4, "\x00ustar": 256} {
-		if len(start) > at && bytes.HasPrefix(start[at:], []byte(magic)) {
-			return true
-		}
+func decodeText(r io.Reader) io.Reader { return textReader{platform.DecodeText(r)} }
+
+// textReader fills the whole buffer in each read. [eachObject] scans an incomplete object again after every read, so
+// with the decoder's reads of 4 KiB, a long object would take quadratic time.
+type textReader struct{ io.Reader }
+
+func (r textReader) Read(p []byte) (n int, err error) {
+	for n < len(p) && err == nil {
+		var more int
+		more, err = r.Reader.Read(p[n:])
+		n += more
 	}
-	return false
+	if errors.Is(err, platform.ErrDamagedUTF16) {
+		err = fmt.Errorf("%w: %w", ErrFormat, err)
+	}
+	return n, err
 }
 
 // gzipReader explains the errors of a compressed file.
@@ -129,6 +135,8 @@ func explainGzip(err error) error {
 func startsEDN(c byte) bool { return strings.IndexByte("{[(;#", c) >= 0 }
 
 var (
+	// binaryStart matches a zero byte in the first line, before any string: a string of EDN may contain one.
+	binaryStart = regexp.MustCompile(`^[^"\n]*\x00`)
 	// jsonStart matches the beginning of JSON, and what Python and JavaScript print instead of it.
 	jsonStart   = regexp.MustCompile(`^\[?\s*\{\s*("[^"]*"\s*:|'|\w+:)`)
 	jepsenField = regexp.MustCompile(`":?process"\s*:|":?type"\s*:\s*":?(invoke|ok|fail|info)"`)

@@ -3,6 +3,7 @@ package history
 import (
 	"bytes"
 	"compress/gzip"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,9 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"balsa/raft/platform"
+	"balsa/raft/platform/texttest"
 )
 
 const valuesHeader = `{"format":"balsa-history","version":3,"model":"values"}` + "\n"
@@ -229,14 +233,48 @@ func TestRefusalNamesKindOfFile(t *testing.T) {
 	for file, want := range map[string]string{
 		zipped.String()[:5]:  "compressed file is truncated",
 		zipped.String()[:30]: "compressed file is truncated",
-		"(\xb5/\xfd\x04X":    "unpack it",
-		"BZh91AY&SY":         "unpack it",
-		"history.edn" + strings.Repeat("\x00", 246) + "ustar": "unpack it",
-		"JEPSEN\x00\x00\x00\x01":                              "history.edn beside it",
+		"(\xb5/\xfd\x04X":    "line 1",
+		"BZh91AY&SY":         "want a file that begins with",
+		"history.txt\x00\x00\n0 :invoke :read nil\n0 :ok :read nil\n": "unpack it",
+		"{\x00\"\x00":            "save it as UTF-8",
+		"JEPSEN\x00\x00\x00\x01": "history.edn beside it",
 	} {
 		if got := resultOf(t, file); !strings.Contains(got, want) {
 			t.Errorf("%q: %s, want %s", file, got, want)
 		}
+	}
+}
+
+func TestHistoryMayHaveAnyEncoding(t *testing.T) {
+	// The padding keeps the value out of the beginning, from which ReadAny recognizes the format.
+	padding := strings.Repeat(" ", 100_000)
+	own := valuesHeader + padding + strings.Replace(exampleLine, `"x"`, `"ż?"`, 1)
+	edn := `{:process 0 :type :invoke :f :read}` + padding + "\n" + `{:process 0 :type :ok :f :read :value "ż?"}`
+	for _, test := range []struct {
+		read func(io.Reader) (History, error)
+		text string
+	}{{Read, own}, {ReadAny, own}, {ReadJepsen, edn}, {ReadAny, edn}} {
+		want, err := test.read(strings.NewReader(test.text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for name, text := range texttest.Encodings(test.text) {
+			if got, err := test.read(strings.NewReader(text)); err != nil || !reflect.DeepEqual(got, want) {
+				t.Errorf("%.20s in %s: %+v, %v", test.text, name, got, err)
+			}
+		}
+		damaged := strings.Replace(texttest.UTF16(binary.BigEndian, test.text), "\x00?", "\xd8\x00", 1)
+		_, err = test.read(strings.NewReader(damaged))
+		if !errors.Is(err, ErrFormat) || !errors.Is(err, platform.ErrDamagedUTF16) {
+			t.Errorf("%.20s in damaged UTF-16: %v", test.text, err)
+		}
+	}
+}
+
+func TestLongObjectNeedsFewReads(t *testing.T) {
+	buffer := make([]byte, 1<<20)
+	if n, err := decodeText(bytes.NewReader(make([]byte, 2<<20))).Read(buffer); n != len(buffer) || err != nil {
+		t.Errorf("read %d of %d bytes: %v", n, len(buffer), err)
 	}
 }
 

@@ -1,10 +1,17 @@
 package platform
 
 import (
+	"bufio"
+	"errors"
+	"io"
 	"net"
 	"os"
+	"strings"
 	"syscall"
 	"testing"
+	"testing/iotest"
+
+	"balsa/raft/platform/texttest"
 )
 
 func TestPlainText(t *testing.T) {
@@ -18,6 +25,53 @@ func TestPlainText(t *testing.T) {
 	if got := PlainText([]byte(truncated)); string(got) != truncated {
 		t.Errorf("PlainText(%q) = %q, want no change", truncated, got)
 	}
+}
+
+func TestTextIsDecodedInAnyPieces(t *testing.T) {
+	want := strings.Repeat("żółw 🐢\r\n", 1000)
+	for name, text := range texttest.Encodings(want) {
+		for _, r := range []io.Reader{strings.NewReader(text), iotest.OneByteReader(strings.NewReader(text))} {
+			if got, err := io.ReadAll(DecodeText(r)); err != nil || string(got) != want {
+				t.Errorf("%s: %.30q, %v", name, got, err)
+			}
+		}
+	}
+}
+
+func TestDecodingReplacesNothing(t *testing.T) {
+	for _, test := range []struct {
+		text, want string
+		err        error
+	}{
+		{"\xfc\ufffd\x00", "\xfc\ufffd\x00", nil},
+		{"\ufeff\xfc\ufffd", "\xfc\ufffd", nil},
+		{"\xff\xfea\x00\x00\xd8b\x00", "a", ErrDamagedUTF16}, // half of a surrogate pair
+		{"\xfe\xff\x00a\xdc\x00\x00b", "a", ErrDamagedUTF16},
+		{"\xff\xfea\x00b", "a", ErrDamagedUTF16},
+	} {
+		got, err := io.ReadAll(DecodeText(strings.NewReader(test.text)))
+		if string(got) != test.want || !errors.Is(err, test.err) {
+			t.Errorf("%q: %q, %v; want %q, %v", test.text, got, err, test.want, test.err)
+		}
+	}
+}
+
+func TestDecodingReadsNoFurtherThanALine(t *testing.T) {
+	for _, line := range []string{"\n", "1\n", "ok\n"} {
+		for name, text := range texttest.Encodings(line) {
+			peer := io.MultiReader(strings.NewReader(text), silentPeer{t})
+			if got, err := bufio.NewReader(DecodeText(peer)).ReadString('\n'); got != line || err != nil {
+				t.Errorf("%s: %q, %v; want %q", name, got, err, line)
+			}
+		}
+	}
+}
+
+type silentPeer struct{ *testing.T }
+
+func (p silentPeer) Read([]byte) (int, error) {
+	p.Error("this read would block")
+	return 0, io.EOF
 }
 
 func TestPortInUseIsRecognized(t *testing.T) {

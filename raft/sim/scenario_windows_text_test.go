@@ -3,6 +3,8 @@ package sim
 import (
 	"strings"
 	"testing"
+
+	"balsa/raft/platform/texttest"
 )
 
 func TestScenarioFromWindowsEditor(t *testing.T) {
@@ -10,8 +12,9 @@ func TestScenarioFromWindowsEditor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := ParseScenario([]byte("\ufeff" + strings.ReplaceAll(want.String(), "\n", "\r\n")))
-	if err != nil || got.String() != want.String() {
-		t.Errorf("with a byte order mark and CRLF, the scenario is (%v):\n%s", err, got)
+	for name, text := range texttest.Encodings(strings.ReplaceAll(want.String(), "\n", "\r\n")) {
+		if got, err := ParseScenario([]byte(text)); err != nil || got.String() != want.String() {
+			t.Errorf("in %s with CRLF, the scenario is (%v):\n%s", name, err, got)
+		}
 	}
 }

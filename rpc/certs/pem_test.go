@@ -5,6 +5,7 @@ package certs
 import (
 	"crypto/x509"
 	"encoding/asn1"
+	"encoding/binary"
 	"encoding/pem"
 	"os"
 	"path/filepath"
@@ -12,10 +13,14 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"balsa/raft/platform/texttest"
 )
 
 func TestFilesFromOtherToolsWorkOrNameTheCause(t *testing.T) {
 	const mark = "\ufeff"
+	le := func(text string) string { return texttest.UTF16(binary.LittleEndian, text) }
+	be := func(text string) string { return texttest.UTF16(binary.BigEndian, text) }
 	began, key := time.Now().Add(-time.Hour), newECKey()
 	root := newOtherCA("root", newECKey(), began, nil)
 	issuer := newOtherCA("issuer", newECKey(), began, root)
@@ -37,6 +42,8 @@ func TestFilesFromOtherToolsWorkOrNameTheCause(t *testing.T) {
 
 	for name, test := range map[string]struct{ ca, cert, key, want string }{
 		"byte order marks": {mark + ca, mark + chainPEM(own) + mark + chainPEM(issuer.certificate), mark + keyPEM, ""},
+		"UTF-16LE":         {le(ca), le(chainPEM(own)) + le(chainPEM(issuer.certificate)), le(keyPEM), ""},
+		"UTF-16BE":         {be(ca), be(chain), be(keyPEM), ""},
 		"encrypted":        {ca, chain, toPEM("ENCRYPTED PRIVATE KEY", keyDER), "tls.key is encrypted"},
 		"legacy encrypted": {ca, chain, string(legacy), "tls.key is encrypted"},
 		"DER CA":           {string(root.certificate.Raw), chain, keyPEM, "ca.crt is in the binary format DER"},

@@ -15,6 +15,7 @@ import (
 	"balsa/cmd/internal/flagvalue"
 	"balsa/kv"
 	"balsa/raft"
+	"balsa/raft/platform"
 )
 
 // includeExpiringFlag belongs to import and export.
@@ -99,7 +100,7 @@ If the cluster fails meanwhile, some keys have been written. Run the command aga
 func checkImport(cmd *cobra.Command, in *input, options dump.Options) (int, error) {
 	large := 0
 	stop := startProgress(cmd, func() string { return in.progress("") })
-	summary, err := dump.Read(asUTF8(in), options, func(key, value []byte) error {
+	summary, err := dump.Read(platform.DecodeText(in), options, func(key, value []byte) error {
 		if len(value) > kv.DefaultMaxValue {
 			large++
 		}
@@ -127,7 +128,7 @@ func checkImport(cmd *cobra.Command, in *input, options dump.Options) (int, erro
 func itemsIn(file io.Reader, options dump.Options) iter.Seq2[client.Item, error] {
 	return func(yield func(client.Item, error) bool) {
 		stopped := errors.New("stopped")
-		_, err := dump.Read(asUTF8(file), options, func(key, value []byte) error {
+		_, err := dump.Read(platform.DecodeText(file), options, func(key, value []byte) error {
 			if !yield(client.Item{Key: key, Value: value}, nil) {
 				return stopped
 			}

@@ -12,18 +12,10 @@ import (
 	"sync/atomic"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 )
 
 // standardStream stands for stdin or stdout in place of the name of a file.
 const standardStream = "-"
-
-// asUTF8 removes the byte order mark of a text file, and converts UTF-16, which Windows PowerShell
-// writes. Other bytes stay as they are, even if they are not valid UTF-8.
-func asUTF8(text io.Reader) io.Reader {
-	return transform.NewReader(text, unicode.BOMOverride(transform.Nop))
-}
 
 // input is a file that a command reads, or stdin. It is unpacked if it is compressed with gzip.
 type input struct {

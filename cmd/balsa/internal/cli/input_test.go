@@ -9,15 +9,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"unicode/utf16"
 
 	"github.com/spf13/cobra"
-)
+	"github.com/spf13/pflag"
 
-func inUTF16(text string) string {
-	encoded, _ := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune("\ufeff"+text)))
-	return string(encoded)
-}
+	"balsa/cmd/balsa/internal/dump"
+	"balsa/raft/platform"
+	"balsa/raft/platform/texttest"
+)
 
 func inGzip(text string) string {
 	var packed strings.Builder
@@ -37,7 +36,7 @@ func TestInputCanBeReadTwice(t *testing.T) {
 	for i, test := range []struct{ name, stdin, want, progress string }{
 		{"-", text, text, "writing: 13 B"},
 		{"-", "\ufeff\xfc", "\xfc", "writing: 4 B"},
-		{"-", inGzip(inUTF16(text)), text, "writing: "},
+		{"-", inGzip(texttest.UTF16(binary.LittleEndian, text)), text, "writing: "},
 		{"-", long, long, "writing: 32.1 MiB"},
 		{file, "", text, " B of "},
 	} {
@@ -48,9 +47,9 @@ func TestInputCanBeReadTwice(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		first, err1 := io.ReadAll(asUTF8(in))
+		first, err1 := io.ReadAll(platform.DecodeText(in))
 		_, err2 := in.Seek(0, io.SeekStart)
-		second, err3 := io.ReadAll(asUTF8(in))
+		second, err3 := io.ReadAll(platform.DecodeText(in))
 		if err := errors.Join(err1, err2, err3); err != nil {
 			t.Fatal(err)
 		}
@@ -74,5 +73,38 @@ func TestTruncatedGzipIsIncomplete(t *testing.T) {
 		if whole := end == len(packed); whole != (err == nil) || !whole && !strings.Contains(err.Error(), "incomplete") {
 			t.Errorf("%d of %d bytes: %v", end, len(packed), err)
 		}
+	}
+}
+
+func TestInputMayHaveAnyEncoding(t *testing.T) {
+	for name, text := range texttest.Encodings("secret\r\n") {
+		if token, err := tokenFrom(strings.NewReader(text)); token != "secret" || err != nil {
+			t.Errorf("a token in %s: %q, %v", name, token, err)
+		}
+	}
+	for name, text := range texttest.Encodings("name = 'żółw'\r\n") {
+		flags := new(cobra.Command).Flags()
+		value := flags.String("name", "", "")
+		err := readFile(flags, "file", strings.NewReader(text), map[*pflag.Flag]bool{})
+		if *value != "żółw" || err != nil {
+			t.Errorf("settings in %s: %q, %v", name, *value, err)
+		}
+	}
+	for name, text := range texttest.Encodings(`{"key":"a","value":"żółw"}`) {
+		for item, err := range itemsIn(strings.NewReader(text), dump.Options{Format: dump.Auto}) {
+			if string(item.Value) != "żółw" || err != nil {
+				t.Errorf("an export in %s: %q, %v", name, item.Value, err)
+			}
+		}
+	}
+}
+
+func TestDamagedUTF16IsNotImported(t *testing.T) {
+	text := texttest.UTF16(binary.BigEndian, `{"key":"a","value":"?"}`)
+	var out strings.Builder
+	damaged := strings.NewReader(strings.Replace(text, "\x00?", "\xd8\x00", 1))
+	code := Run([]string{"import", "-", "--dry-run"}, damaged, &out, &out)
+	if code == exitOK || !strings.Contains(out.String(), "damaged") {
+		t.Errorf("exit code %d: %s", code, &out)
 	}
 }

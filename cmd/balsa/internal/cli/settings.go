@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"balsa/cmd/internal/flagvalue"
+	"balsa/raft/platform"
 )
 
 // Every flag can also be set by an environment variable, and the flags of serve by a
@@ -164,7 +165,7 @@ func readConfig(cmd *cobra.Command, config *pflag.Flag, given map[*pflag.Flag]bo
 // readFile sets the flags that are not in given and have a key in the file.
 func readFile(flags *pflag.FlagSet, path string, file io.Reader, given map[*pflag.Flag]bool) error {
 	var keys map[string]any
-	if _, err := toml.NewDecoder(asUTF8(file)).Decode(&keys); err != nil {
+	if _, err := toml.NewDecoder(platform.DecodeText(file)).Decode(&keys); err != nil {
 		if syntax, ok := errors.AsType[toml.ParseError](err); ok {
 			return fmt.Errorf(`--config %s, line %d: %s; the file must be TOML in UTF-8, with lines such as data-dir = '/var/lib/balsa'`,
 				path, syntax.Position.Line, syntax.Message)

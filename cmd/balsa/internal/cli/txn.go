@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"balsa/api/wire"
+	"balsa/raft/platform"
 )
 
 func newTxn() *cobra.Command {
@@ -88,7 +89,7 @@ The exit code is then 0 in both cases.
 
 // readTxn reads a transaction in the form of POST /api/txn. The node checks the rest.
 func readTxn(in io.Reader, txn *wire.Txn) error {
-	text, err := io.ReadAll(io.LimitReader(asUTF8(in), wire.MaxTxnBody+1))
+	text, err := io.ReadAll(io.LimitReader(platform.DecodeText(in), wire.MaxTxnBody+1))
 	switch {
 	case err != nil:
 		return err

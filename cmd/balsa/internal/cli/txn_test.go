@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"encoding/binary"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"testing"
 
 	"balsa/api/wire"
+	"balsa/raft/platform/texttest"
 )
 
 func TestTxnSendsFlagsOrJSON(t *testing.T) {
@@ -32,7 +34,11 @@ func TestTxnSendsFlagsOrJSON(t *testing.T) {
 	for _, test := range []struct {
 		stdin string
 		args  []string
-	}{{"", flags}, {document + "\n", []string{"-"}}, {"\ufeff" + document, []string{"-"}}, {inUTF16(document), []string{"-"}}} {
+	}{
+		{"", flags}, {document + "\n", []string{"-"}}, {"\ufeff" + document, []string{"-"}},
+		{texttest.UTF16(binary.LittleEndian, document), []string{"-"}},
+		{texttest.UTF16(binary.BigEndian, document), []string{"-"}},
+	} {
 		body = ""
 		if out, code := run(test.stdin, test.args...); out != "ok, revision 7\n" || code != exitOK || body != "/api/txn "+document {
 			t.Errorf("%q: exit code %d, %q; sent %s, want %s", test.args, code, out, body, document)

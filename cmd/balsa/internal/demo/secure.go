@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"balsa/api/access"
+	"balsa/raft/platform"
 	"balsa/rpc/certs"
 )
 
@@ -68,7 +69,7 @@ func isMissing(path string) bool {
 // readOrCreateToken returns the token in ownToken.
 func (d *demo) readOrCreateToken() (string, error) {
 	path := filepath.Join(d.dir, ownToken)
-	text, err := os.ReadFile(path)
+	text, err := platform.ReadText(path)
 	if !errors.Is(err, fs.ErrNotExist) {
 		return strings.TrimSpace(string(text)), err
 	}

@@ -122,9 +122,9 @@ func TestErrorsNameTheCause(t *testing.T) {
 		`{"key":"a","value":"1","value":"2"}`:         "twice",
 		`{"key":"a","value":"1","Value":"2"}`:         "twice",
 		"app/a\n1\n":                                  "-w json",
-		"{\x00\"\x00":                                 "UTF-16",
+		"{\x00\"\x00":                                 "save it as UTF-8",
 		"balsa backup 1\n":                            "balsa restore",
-		"PK\x03\x04":                                  "zip",
+		"PK\x03\x04\x14\x00":                          "unpack it",
 		string(make([]byte, 16)) + "\xed\xda\x0c\xed": "snapshot of etcd",
 	} {
 		if _, _, err := readAll(text, Options{AllowIncomplete: true}); err == nil || !strings.Contains(err.Error(), want) {

@@ -21,11 +21,6 @@ var otherFiles = []struct {
 	{0, "balsa backup ", "this is a backup, not an export: use balsa restore"},
 	{16, "\xed\xda\x0c\xed", `this is a snapshot of etcd: import the output of etcdctl get --prefix "" -w json`},
 	{0, "meta.json\x00", "this is a snapshot of Consul: import the output of consul kv export"},
-	{257, "ustar", "this is a tar archive: unpack it first"},
-	{0, "PK\x03\x04", "this is a zip archive: unpack it first"},
-	{0, "\x28\xb5\x2f\xfd", "this file is compressed with zstd: unpack it first"},
-	{0, "\xfd7zXZ\x00", "this file is compressed with xz: unpack it first"},
-	{4, "1AY&SY", "this file is compressed with bzip2: unpack it first"},
 }
 
 // checkStart names the cause if the file is of another kind.
@@ -35,8 +30,9 @@ func checkStart(in *bufio.Reader) error {
 		return err
 	}
 	text := bytes.TrimLeft(start, " \t\r\n"+byteOrderMark)
-	wide := len(start) > 1 && (start[0] == 0) != (start[1] == 0)
-	if len(text) == 0 || !wide && (text[0] == '{' || text[0] == '[') {
+	line, _, _ := bytes.Cut(text, []byte("\n"))
+	isBinary := bytes.IndexByte(line, 0) >= 0
+	if len(text) == 0 || !isBinary && (text[0] == '{' || text[0] == '[') {
 		return nil
 	}
 	for _, other := range otherFiles {
@@ -44,10 +40,9 @@ func checkStart(in *bufio.Reader) error {
 			return errors.New(other.text)
 		}
 	}
-	if wide {
-		return errors.New("this file seems to be UTF-16 or UTF-32: save it as UTF-8")
+	if isBinary {
+		return errors.New("the file is binary: unpack it, or save it as UTF-8")
 	}
-	line, _, _ := bytes.Cut(text, []byte("\n"))
 	return fmt.Errorf(`the file begins with %.40q, not with a JSON object or array: want the output of balsa export, `+
 		`consul kv export or etcdctl get --prefix "" -w json`, line)
 }

@@ -14,6 +14,7 @@ import (
 
 	"balsa/cmd/internal/course/protocol"
 	"balsa/cmd/internal/shell"
+	"balsa/raft/platform"
 )
 
 // A program may take this many ticks for its greeting, for an answer, and to end by itself. Ticks are
@@ -90,7 +91,9 @@ func (p *Process) start() error {
 	if p.kill, err = startGroup(p.command); err != nil {
 		return errors.Join(err, in.Close(), out.Close())
 	}
-	p.in, p.out, p.lines = in, out, bufio.NewReader(out)
+	p.in = in
+	p.out = out
+	p.lines = bufio.NewReader(platform.DecodeText(out))
 	return nil
 }
 
@@ -144,6 +147,13 @@ func (p *Process) exchange(request []byte, ticks int32) ([]byte, *protocol.Error
 		return nil, &protocol.Error{
 			Summary: "Your program floods its output.", Detail: fmt.Sprintf("It has printed %d MiB without a line break, in place of %s.", maxLine>>20, awaited),
 			Remedy: "Look for an endless loop, and end each answer with a line break.",
+		}
+	}
+	if errors.Is(err, platform.ErrDamagedUTF16) {
+		return nil, &protocol.Error{
+			Summary: "Your program prints damaged UTF-16.",
+			Detail:  fmt.Sprintf("It has printed %s in place of %s.", protocol.Excerpt(p.line), awaited),
+			Remedy:  "Set the encoding of its standard output to UTF-8.",
 		}
 	}
 	if <-p.ended; p.late.Load() {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"balsa/linearizability_test/level"
+	"balsa/raft/platform/texttest"
 )
 
 const greets = `echo '{"Protocol":1}'; `
@@ -44,6 +45,8 @@ func TestBrokenProgramIsExplainedAndEnded(t *testing.T) {
 	for script, want := range map[string]string{
 		"echo hello; sleep 600":                     "Its first line must be {\"Protocol\":1}, but is `hello`",
 		`echo '{"Protocol":3}'; sleep 600`:          "It has version 3",
+		"echo 1; sleep 600":                         "but is `1`",
+		`printf '\377\376\0\330a\0'; sleep 600`:     "prints damaged UTF-16",
 		"exit 3":                                    "(exit status 3) before it printed its first line",
 		greets + "read request":                     "until its standard input is closed",
 		greets + "read request; kill -9 $$":         "(signal: killed) before it printed an answer to `request`",
@@ -69,6 +72,23 @@ func TestBrokenProgramIsExplainedAndEnded(t *testing.T) {
 			}
 			awaitEnd()
 		})
+	}
+}
+
+func TestProgramMayPrintAnyEncoding(t *testing.T) {
+	for name, text := range texttest.Encodings("{\"Protocol\":1}\r\nżółw\n") {
+		p := Program{Dir: t.TempDir(), Command: []string{"sh", "-c", "cat output; cat >/dev/null"}}
+		if err := os.WriteFile(filepath.Join(p.Dir, "output"), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		process, failed := p.Start(t.Context(), io.Discard, false)
+		if failed != nil {
+			t.Fatalf("%s: %v", name, failed)
+		}
+		if answer, failed := process.Exchange([]byte("request\n")); string(answer) != "żółw\n" || failed != nil {
+			t.Errorf("%s: %q, %v", name, answer, failed)
+		}
+		process.Close()
 	}
 }
 

@@ -78,10 +78,6 @@ func Greeting(store bool) string {
 // CheckGreeting checks the first line of a program, which may have to be a store.
 func CheckGreeting(line []byte, store bool) *Error {
 	var greeting struct{ Protocol int }
-	line = bytes.TrimPrefix(line, []byte("\ufeff")) // .NET can begin a stream with a byte order mark
-	if bytes.IndexByte(line, 0) >= 0 {
-		return &Error{"Your program does not print UTF-8.", fmt.Sprintf("Its first line is %s.", Excerpt(line)), "Set the encoding of its standard output to UTF-8."}
-	}
 	switch err := json.Unmarshal(line, &greeting); {
 	case err != nil || greeting.Protocol == 0:
 		return foreignOutput(fmt.Sprintf(`Its first line must be %s, but is %s.`, Greeting(store), Excerpt(line)))

@@ -69,15 +69,6 @@ func TestConversationOfThePageWorks(t *testing.T) {
 	}
 }
 
-func TestGreetingFromWindows(t *testing.T) {
-	if failed := CheckGreeting([]byte("\ufeff{\"Protocol\":1}\r\n"), false); failed != nil {
-		t.Errorf("with a byte order mark: %v", failed)
-	}
-	if failed := CheckGreeting([]byte("\xff\xfe{\x00\"\x00P\x00"), false); failed == nil || !strings.Contains(failed.Remedy, "UTF-8") {
-		t.Errorf("in UTF-16: %v", failed)
-	}
-}
-
 func TestActionsHaveTheStateOfTheirTime(t *testing.T) {
 	h, _, problem := converse(`{"Number":1,`+strings.Replace(follower, "follower", "leader", 1)+`}`,
 		`{"Number":2,"Actions":[{"Do":"Save","CurrentTerm":5,"VotedFor":3,"Keep":2,"Log":[{"Index":2,"Term":5,"Kind":"no-op"}]},{"Do":"ResetElectionTimer"}],`+follower+`}`)
