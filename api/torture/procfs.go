@@ -1,12 +1,9 @@
 package torture
 
 import (
-	"bytes"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
+
+	"github.com/prometheus/procfs"
 )
 
 // family is the living processes of some process groups, and their descendants in other groups.
@@ -19,33 +16,16 @@ type processEntry struct{ pid, parent, group int }
 
 // readProcesses needs the /proc of Linux. Without it, the table is empty.
 func readProcesses() (table processTable) {
-	files, _ := os.ReadDir("/proc")
-	for _, file := range files {
-		pid, err := strconv.Atoi(file.Name())
-		if err != nil {
-			continue
-		}
-		stat, _ := os.ReadFile(filepath.Join("/proc", file.Name(), "stat")) // the process may have ended
-		if e, alive := parseStat(pid, stat); alive {
-			table = append(table, e)
+	processes, _ := procfs.AllProcs()
+	for _, p := range processes {
+		stat, err := p.Stat() // fails if the process has ended
+		// A process shows as a zombie once its first thread has ended, but its ports and files stay open until the
+		// last one has. A node that was restarted then would find them in use.
+		if err == nil && (stat.State != "Z" || stat.NumThreads > 1) {
+			table = append(table, processEntry{p.PID, stat.PPID, stat.PGRP})
 		}
 	}
 	return table
-}
-
-// parseStat reads the contents of /proc/PID/stat. A process shows as a zombie once its first thread has ended,
-// but its ports and files stay open until the last one has. A node that was restarted then would find them in use.
-func parseStat(pid int, stat []byte) (e processEntry, alive bool) {
-	const state, parent, group, threads = 0, 1, 2, 17
-	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])) // after the name
-	if len(fields) <= threads {
-		return e, false
-	}
-	number := func(field int) int {
-		n, _ := strconv.Atoi(fields[field])
-		return n
-	}
-	return processEntry{pid, number(parent), number(group)}, fields[state] != "Z" || number(threads) > 1
 }
 
 func (t processTable) familyOf(groups []int) (f family) {
