@@ -88,10 +88,6 @@ func TestFileMayHaveAnyEncoding(t *testing.T) {
 			}
 		}
 	}
-	write(t, path, "\xff\xfe#\x00\x00\xd8\n\x00")
-	if _, err := access.Open(path); err == nil || !strings.Contains(err.Error(), "damaged") {
-		t.Errorf("damaged UTF-16: %v", err)
-	}
 }
 
 // A token that was pasted into the file by mistake must not reach a log through the error.

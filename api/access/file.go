@@ -1,6 +1,7 @@
 package access
 
 import (
+	"bytes"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
@@ -48,12 +49,7 @@ func read(file *os.File) (string, error) {
 
 // fromEditors removes the byte order marks inside joined files, and converts the ends of lines. A comment must not
 // hide the next line.
-var fromEditors = strings.NewReplacer("\ufeff", "", "\r\n", "\n", "\r", "\n")
-
-func decode(text string) (string, error) {
-	decoded, err := io.ReadAll(platform.DecodeText(strings.NewReader(text)))
-	return string(decoded), err
-}
+var fromEditors = strings.NewReplacer("\ufeff", "", "\r", "\n")
 
 func newClients() *clients { return &clients{byProof: map[proof]Client{}} }
 
@@ -61,12 +57,8 @@ func newClients() *clients { return &clients{byProof: map[proof]Client{}} }
 // it may be a token that was pasted by mistake, and errors are logged.
 func parse(path, text string) (*clients, error) {
 	parsed := newClients()
-	text, err := decode(text)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
 	number := 0
-	for line := range strings.Lines(fromEditors.Replace(text)) {
+	for line := range strings.Lines(fromEditors.Replace(string(platform.PlainText([]byte(text))))) {
 		number++
 		if err := parsed.add(line); err != nil {
 			return nil, fmt.Errorf("%s, line %d: %w", path, number, err)
@@ -196,7 +188,7 @@ func addLine(path, name string, right Right, proof string, prefixes []Prefix) er
 	if len(text+line) > maxFile {
 		return fmt.Errorf("%s would be longer than %d bytes: delete lines that are no longer needed", path, maxFile)
 	}
-	if decoded, err := decode(text + line); err != nil || !strings.HasSuffix(decoded, line) {
+	if !bytes.HasSuffix(platform.PlainText([]byte(text+line)), []byte(line)) {
 		return fmt.Errorf("cannot add a line to %s, because it is UTF-16: save it as UTF-8", path)
 	}
 	if _, err := parse(path, text+line); err != nil {

@@ -111,7 +111,7 @@ func (d *driver) start() error {
 	if p.out, err = p.StdoutPipe(); err != nil {
 		return err
 	}
-	d.answers = bufio.NewReader(platform.DecodeText(p.out))
+	d.answers = bufio.NewReader(p.out)
 	if err := d.set.add(p, func() error { return d.watchdog.start(p.Cmd, p.in) }); err != nil {
 		return err
 	}
@@ -148,9 +148,7 @@ func (d *driver) exchange(in history.Input) ([]byte, error) {
 		return nil, err
 	}
 	answer, err := d.answers.ReadBytes('\n')
-	if errors.Is(err, platform.ErrDamagedUTF16) {
-		return nil, fmt.Errorf("%w: %w", ErrDriver, err)
-	}
+	answer = platform.PlainText(answer) // not the whole stream, whose decoder would wait after an answer such as "1"
 	if err == nil {
 		fmt.Fprintf(d.trace, "< %s", answer)
 	}

@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -23,7 +22,6 @@ import (
 	"balsa/api/load"
 	"balsa/kv/history"
 	"balsa/linearizability_test/level"
-	"balsa/raft/platform/texttest"
 )
 
 // TestMain turns this program into a driver if its arguments are "driver URL", and into a node if
@@ -256,25 +254,12 @@ func TestInvalidAnswerEndsRun(t *testing.T) {
 	}
 }
 
-func TestDriverMayPrintAnyEncoding(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "answer")
-	get := func(answer string) (history.Output, error) {
-		if err := os.WriteFile(file, []byte(answer), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		d := driver{command: "cat '" + file + "'; cat >/dev/null", trace: io.Discard, errs: io.Discard}
-		defer d.close()
-		return d.do(t.Context(), history.Input{Kind: history.Get, Key: "a"}, time.Minute)
-	}
-	for name, answer := range texttest.Encodings(`{"outcome":"ok","found":true,"value":"żółw"}` + "\r\n") {
-		if out, err := get(answer); out.Value != "żółw" || err != nil {
-			t.Errorf("%s: %+v, %v", name, out, err)
-		}
-	}
-	for _, answer := range []string{"1\n", "\xff\xfe\x00\xd8\n\x00"} {
-		if _, err := get(answer); !errors.Is(err, ErrDriver) {
-			t.Errorf("%q: %v, want %v", answer, err, ErrDriver)
-		}
+func TestDriverMayPrintByteOrderMark(t *testing.T) {
+	d := driver{command: "echo '\ufeff{\"outcome\":\"ok\"}'; cat >/dev/null", trace: io.Discard, errs: io.Discard}
+	defer d.close()
+	out, err := d.do(t.Context(), history.Input{Kind: history.Put, Key: "a"}, time.Minute)
+	if out.Outcome != history.OK || err != nil {
+		t.Errorf("got %+v, %v", out, err)
 	}
 }
 

@@ -110,9 +110,6 @@ func (r textReader) Read(p []byte) (n int, err error) {
 		more, err = r.Reader.Read(p[n:])
 		n += more
 	}
-	if errors.Is(err, platform.ErrDamagedUTF16) {
-		err = fmt.Errorf("%w: %w", ErrFormat, err)
-	}
 	return n, err
 }
 

@@ -3,7 +3,6 @@ package history
 import (
 	"bytes"
 	"compress/gzip"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -13,7 +12,6 @@ import (
 	"strings"
 	"testing"
 
-	"balsa/raft/platform"
 	"balsa/raft/platform/texttest"
 )
 
@@ -262,11 +260,6 @@ func TestHistoryMayHaveAnyEncoding(t *testing.T) {
 			if got, err := test.read(strings.NewReader(text)); err != nil || !reflect.DeepEqual(got, want) {
 				t.Errorf("%.20s in %s: %+v, %v", test.text, name, got, err)
 			}
-		}
-		damaged := strings.Replace(texttest.UTF16(binary.BigEndian, test.text), "\x00?", "\xd8\x00", 1)
-		_, err = test.read(strings.NewReader(damaged))
-		if !errors.Is(err, ErrFormat) || !errors.Is(err, platform.ErrDamagedUTF16) {
-			t.Errorf("%.20s in damaged UTF-16: %v", test.text, err)
 		}
 	}
 }

@@ -1,8 +1,6 @@
 package platform
 
 import (
-	"bufio"
-	"errors"
 	"io"
 	"net"
 	"os"
@@ -22,8 +20,8 @@ func TestPlainText(t *testing.T) {
 		}
 	}
 	const truncated = "\xff\xfea\x00b" // its reader must see that it is damaged
-	if got := PlainText([]byte(truncated)); string(got) != truncated {
-		t.Errorf("PlainText(%q) = %q, want no change", truncated, got)
+	if got := PlainText([]byte(truncated)); string(got) != "a\ufffd" {
+		t.Errorf("PlainText(%q) = %q, want a replacement character at the end", truncated, got)
 	}
 }
 
@@ -38,40 +36,13 @@ func TestTextIsDecodedInAnyPieces(t *testing.T) {
 	}
 }
 
-func TestDecodingReplacesNothing(t *testing.T) {
-	for _, test := range []struct {
-		text, want string
-		err        error
-	}{
-		{"\xfc\ufffd\x00", "\xfc\ufffd\x00", nil},
-		{"\ufeff\xfc\ufffd", "\xfc\ufffd", nil},
-		{"\xff\xfea\x00\x00\xd8b\x00", "a", ErrDamagedUTF16}, // half of a surrogate pair
-		{"\xfe\xff\x00a\xdc\x00\x00b", "a", ErrDamagedUTF16},
-		{"\xff\xfea\x00b", "a", ErrDamagedUTF16},
-	} {
-		got, err := io.ReadAll(DecodeText(strings.NewReader(test.text)))
-		if string(got) != test.want || !errors.Is(err, test.err) {
-			t.Errorf("%q: %q, %v; want %q, %v", test.text, got, err, test.want, test.err)
+func TestInvalidUTF8IsNotReplaced(t *testing.T) {
+	const want = "\xfc\ufffd\x00"
+	for _, text := range []string{want, "\ufeff" + want} {
+		if got := string(PlainText([]byte(text))); got != want {
+			t.Errorf("%q becomes %q", text, got)
 		}
 	}
-}
-
-func TestDecodingReadsNoFurtherThanALine(t *testing.T) {
-	for _, line := range []string{"\n", "1\n", "ok\n"} {
-		for name, text := range texttest.Encodings(line) {
-			peer := io.MultiReader(strings.NewReader(text), silentPeer{t})
-			if got, err := bufio.NewReader(DecodeText(peer)).ReadString('\n'); got != line || err != nil {
-				t.Errorf("%s: %q, %v; want %q", name, got, err, line)
-			}
-		}
-	}
-}
-
-type silentPeer struct{ *testing.T }
-
-func (p silentPeer) Read([]byte) (int, error) {
-	p.Error("this read would block")
-	return 0, io.EOF
 }
 
 func TestPortInUseIsRecognized(t *testing.T) {

@@ -69,7 +69,7 @@ func runCluster(ctx context.Context, program, dir string, port int) error {
 	typed := make(chan string)
 	go func() { // it ends with the process, because nothing interrupts its read
 		defer close(typed)
-		for lines := bufio.NewScanner(platform.DecodeText(os.Stdin)); lines.Scan(); {
+		for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 			typed <- lines.Text()
 		}
 	}()

@@ -98,13 +98,3 @@ func TestInputMayHaveAnyEncoding(t *testing.T) {
 		}
 	}
 }
-
-func TestDamagedUTF16IsNotImported(t *testing.T) {
-	text := texttest.UTF16(binary.BigEndian, `{"key":"a","value":"?"}`)
-	var out strings.Builder
-	damaged := strings.NewReader(strings.Replace(text, "\x00?", "\xd8\x00", 1))
-	code := Run([]string{"import", "-", "--dry-run"}, damaged, &out, &out)
-	if code == exitOK || !strings.Contains(out.String(), "damaged") {
-		t.Errorf("exit code %d: %s", code, &out)
-	}
-}

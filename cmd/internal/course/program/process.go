@@ -149,13 +149,6 @@ func (p *Process) exchange(request []byte, ticks int32) ([]byte, *protocol.Error
 			Remedy: "Look for an endless loop, and end each answer with a line break.",
 		}
 	}
-	if errors.Is(err, platform.ErrDamagedUTF16) {
-		return nil, &protocol.Error{
-			Summary: "Your program prints damaged UTF-16.",
-			Detail:  fmt.Sprintf("It has printed %s in place of %s.", protocol.Excerpt(p.line), awaited),
-			Remedy:  "Set the encoding of its standard output to UTF-8.",
-		}
-	}
 	if <-p.ended; p.late.Load() {
 		return nil, &protocol.Error{
 			Summary: "Your program does not answer.", Detail: fmt.Sprintf("After %s, it has not printed %s.", time.Duration(ticks)*tick, awaited),

@@ -45,8 +45,6 @@ func TestBrokenProgramIsExplainedAndEnded(t *testing.T) {
 	for script, want := range map[string]string{
 		"echo hello; sleep 600":                     "Its first line must be {\"Protocol\":1}, but is `hello`",
 		`echo '{"Protocol":3}'; sleep 600`:          "It has version 3",
-		"echo 1; sleep 600":                         "but is `1`",
-		`printf '\377\376\0\330a\0'; sleep 600`:     "prints damaged UTF-16",
 		"exit 3":                                    "(exit status 3) before it printed its first line",
 		greets + "read request":                     "until its standard input is closed",
 		greets + "read request; kill -9 $$":         "(signal: killed) before it printed an answer to `request`",
