@@ -202,7 +202,7 @@ func TestNodeWithoutClusterSaysWhatItWaitsFor(t *testing.T) {
 		cfg := testConfig(t, 1)
 		cfg.BootstrapExpect = 3
 		r := start(t, cfg, new(text))
-		for waiting := "starting"; waiting == "starting"; waiting, _ = r.server.Waiting() {
+		for r.server.NotJoined().Error() == "starting" {
 			<-time.After(time.Millisecond)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)

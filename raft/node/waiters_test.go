@@ -69,7 +69,7 @@ func TestWaitingRequestsEnd(t *testing.T) {
 					if end == "deadline" {
 						timeout, want[1] = wait, context.DeadlineExceeded
 					}
-					ctx, cancel := WithDeadline(client, time.Now().Add(timeout))
+					ctx, cancel := context.WithTimeout(client, timeout)
 					defer cancel()
 					result := make(chan error, 1)
 					go func() { result <- c.request(ctx, leader) }()

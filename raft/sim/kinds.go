@@ -195,7 +195,7 @@ func ParseKinds(text string) (map[string]bool, error) {
 		}
 	}
 	for _, word := range words {
-		word = currentKind(strings.TrimSpace(word))
+		word = strings.TrimSpace(word)
 		name := strings.TrimLeft(word, "+-")
 		switch {
 		case word == "none":
