@@ -1,6 +1,7 @@
 package autopilot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -104,12 +105,12 @@ func (c Config) withDefaults() (Config, error) {
 }
 
 func (c Config) completeOptions() (Config, error) {
-	c.MaxVoters = orDefault(c.MaxVoters, DefaultMaxVoters)
-	c.MinVoters = orDefault(c.MinVoters, 3)
-	c.MaxLag = orDefault(c.MaxLag, raft.DefaultMaxPromotionLag)
-	c.StabilizationTime = orDefault(c.StabilizationTime, DefaultStabilizationTime)
-	c.Silence = orDefault(c.Silence, 2*node.DefaultElection)
-	c.Interval = orDefault(c.Interval, time.Second)
+	c.MaxVoters = cmp.Or(c.MaxVoters, DefaultMaxVoters)
+	c.MinVoters = cmp.Or(c.MinVoters, 3)
+	c.MaxLag = cmp.Or(c.MaxLag, raft.DefaultMaxPromotionLag)
+	c.StabilizationTime = cmp.Or(c.StabilizationTime, DefaultStabilizationTime)
+	c.Silence = cmp.Or(c.Silence, 2*node.DefaultElection)
+	c.Interval = cmp.Or(c.Interval, time.Second)
 	switch {
 	case c.MaxVoters < 0 || c.MinVoters < 0 || c.MaxLag < 0 || c.StabilizationTime < 0 || c.Silence < 0 || c.Interval < 0:
 		return c, errors.New("autopilot: a setting is negative; use 0 for the default")
@@ -123,11 +124,4 @@ func (c Config) completeOptions() (Config, error) {
 			c.RemoveDeadAfter, c.StabilizationTime)
 	}
 	return c, nil
-}
-
-func orDefault[T ~int | ~int64](value, fallback T) T {
-	if value == 0 {
-		return fallback
-	}
-	return value
 }

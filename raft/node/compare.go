@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 
@@ -41,7 +42,7 @@ func (l *loop) holdForComparison(m raft.Message) bool {
 	var repeated indexRange
 	for _, e := range request.Entries {
 		if (m.Term != c.term || e.Index > c.last) && l.hasEntry(e.ID()) {
-			repeated = indexRange{orDefault(repeated.first, e.Index), e.Index}
+			repeated = indexRange{cmp.Or(repeated.first, e.Index), e.Index}
 		}
 	}
 	if repeated.first != 0 {

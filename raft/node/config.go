@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -107,16 +108,16 @@ func (cfg Config) withDefaults() (Config, error) {
 	if m, ok := cfg.StateMachine.(interface{ SnapshotSize() int }); ok && cfg.SnapshotSize == nil && cfg.MaxLogEntries == 0 && cfg.MaxLogBytes == 0 {
 		cfg.SnapshotSize = m.SnapshotSize
 	}
-	cfg.Tick = orDefault(cfg.Tick, defaultTick)
-	cfg.Heartbeat = orDefault(cfg.Heartbeat, DefaultHeartbeat)
-	cfg.Election = orDefault(cfg.Election, DefaultElection)
-	cfg.TailEntries = orDefault(cfg.TailEntries, DefaultTailEntries)
-	cfg.TailBytes = orDefault(cfg.TailBytes, DefaultTailBytes)
-	cfg.MaxLogEntries = orDefault(cfg.MaxLogEntries, 250_000)
-	cfg.MaxLogBytes = orDefault(cfg.MaxLogBytes, DefaultMaxLogBytes)
-	cfg.MaxSnapshots = orDefault(cfg.MaxSnapshots, 2)
-	cfg.MaxWaiting = orDefault(cfg.MaxWaiting, 16384)
-	cfg.MaxInboxBytes = orDefault(cfg.MaxInboxBytes, 64<<20)
+	cfg.Tick = cmp.Or(cfg.Tick, defaultTick)
+	cfg.Heartbeat = cmp.Or(cfg.Heartbeat, DefaultHeartbeat)
+	cfg.Election = cmp.Or(cfg.Election, DefaultElection)
+	cfg.TailEntries = cmp.Or(cfg.TailEntries, DefaultTailEntries)
+	cfg.TailBytes = cmp.Or(cfg.TailBytes, DefaultTailBytes)
+	cfg.MaxLogEntries = cmp.Or(cfg.MaxLogEntries, 250_000)
+	cfg.MaxLogBytes = cmp.Or(cfg.MaxLogBytes, DefaultMaxLogBytes)
+	cfg.MaxSnapshots = cmp.Or(cfg.MaxSnapshots, 2)
+	cfg.MaxWaiting = cmp.Or(cfg.MaxWaiting, 16384)
+	cfg.MaxInboxBytes = cmp.Or(cfg.MaxInboxBytes, 64<<20)
 	if m, ok := cfg.StateMachine.(interface{ BusyWith() string }); ok && cfg.BusyWith == nil {
 		cfg.BusyWith = m.BusyWith
 	}
@@ -138,11 +139,4 @@ func (cfg Config) withDefaults() (Config, error) {
 		return cfg, errors.New("node: TailEntries, TailBytes, MaxLogEntries, MaxLogBytes and MaxSnapshots must not be negative")
 	}
 	return cfg, nil
-}
-
-func orDefault[T ~int | ~int64 | ~uint64](value, fallback T) T {
-	if value == 0 {
-		return fallback
-	}
-	return value
 }

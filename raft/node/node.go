@@ -201,7 +201,7 @@ func (n *Node) newCore() (*raft.Core, error) {
 	cfg.ElectionTicks = int(n.cfg.Election / n.cfg.Tick)
 	cfg.HeartbeatTicks = int(n.cfg.Heartbeat / n.cfg.Tick)
 	// A distant follower gets a message in every tick, and acknowledges it many ticks later.
-	cfg.MaxWindowMessages = orDefault(cfg.MaxWindowMessages, max(cfg.ElectionTicks, raft.DefaultElectionTicks))
+	cfg.MaxWindowMessages = cmp.Or(cfg.MaxWindowMessages, max(cfg.ElectionTicks, raft.DefaultElectionTicks))
 	cfg.Random = rand.IntN
 	cfg.Trace = n.tracer()
 	core, err := raft.New(cfg, raft.InitialState{
