@@ -58,7 +58,7 @@ func (m Message) AppendTo(buf []byte) []byte {
 	case *AppendEntriesReply:
 		buf = append(buf, flags(b.Success, b.MatchLost, b.Room&1 != 0, b.Room&2 != 0))
 		buf = putUint64(buf, uint64(b.MatchIndex), b.Round,
-			uint64(b.RejectedPrev), uint64(b.Hint.Term), uint64(b.Hint.Index))
+			uint64(b.RejectedPrev), uint64(b.Hint.Term), uint64(*b.lastNumber()))
 	case *ReadIndex:
 		buf = putUint64(buf, b.ID)
 	case *ReadIndexReply:
@@ -100,7 +100,9 @@ func DecodeMessage(b []byte) (Message, error) {
 		d.flags(&b.Success, &b.MatchLost, &low, &high)
 		b.Room = Room(flags(low, high))
 		b.MatchIndex, b.Round = Index(d.uint64()), d.uint64()
-		b.RejectedPrev, b.Hint = Index(d.uint64()), d.entryID()
+		b.RejectedPrev = Index(d.uint64())
+		b.Hint.Term = Term(d.uint64())
+		*b.lastNumber() = Index(d.uint64())
 		m.Body = b
 	case kindReadIndex:
 		m.Body = &ReadIndex{ID: d.uint64()}
@@ -123,6 +125,15 @@ func DecodeMessage(b []byte) (Message, error) {
 		return Message{}, d.err
 	}
 	return m, nil
+}
+
+// lastNumber returns the field that the last 8 bytes of an encoded reply contain. Two fields share
+// them, because only a rejection has a Hint, and only a successful reply has NextToApply.
+func (b *AppendEntriesReply) lastNumber() *Index {
+	if b.Success {
+		return &b.NextToApply
+	}
+	return &b.Hint.Index
 }
 
 // entries decodes a count and that many entries. Like in every log, their indexes must

@@ -3,6 +3,7 @@ package raft
 import (
 	"bytes"
 	"encoding/binary"
+	"encoding/hex"
 	"errors"
 	"reflect"
 	"testing"
@@ -22,7 +23,7 @@ func testMessages() []Message {
 		&AppendEntries{Prev: EntryID{3, 17}, LeaderCommit: 12, Round: 99},
 		&AppendEntries{Prev: EntryID{3, 6}, Entries: []Entry{testEntry(3, 7, "x"), testEntry(4, 8, ""), configuration}},
 		&AppendEntriesReply{MatchLost: true, RejectedPrev: 7, Hint: EntryID{1, 2}},
-		&AppendEntriesReply{Success: true, MatchIndex: 17, Round: 99},
+		&AppendEntriesReply{Success: true, MatchIndex: 17, Round: 99, NextToApply: 12},
 		&AppendEntriesReply{RejectedPrev: 17, Hint: EntryID{2, 11}, Round: 5},
 		&AppendEntriesReply{Success: true, MatchIndex: 17, Round: 99, Room: OverQuota},
 		&AppendEntriesReply{Success: true, MatchIndex: 17, Round: 99, Room: NoRoom},
@@ -50,6 +51,27 @@ func TestMessagesRoundTripEncoding(t *testing.T) {
 			t.Errorf("%s: %v", m, err)
 		} else if !reflect.DeepEqual(got, m) {
 			t.Errorf("sent %s, received %s", m, got)
+		}
+	}
+}
+
+// Release a4aba3ee has encoded these replies. A cluster is upgraded one server at a time, so the bytes must stay.
+func TestRepliesHaveTheBytesOfTheLastRelease(t *testing.T) {
+	const header = "04" + "0100000000000000" + "0200000000000000" + "0400000000000000"
+	for want, reply := range map[string]*AppendEntriesReply{
+		header + "0109000000000000000500000000000000000000000000000000000000000000000700000000000000": {
+			Success: true, MatchIndex: 9, Round: 5, NextToApply: 7,
+		},
+		header + "0000000000000000000500000000000000090000000000000002000000000000000700000000000000": {
+			RejectedPrev: 9, Round: 5, Hint: EntryID{Term: 2, Index: 7},
+		},
+	} {
+		encoded := Message{From: 1, To: 2, Term: 4, Body: reply}.AppendTo(nil)
+		if got := hex.EncodeToString(encoded); got != want {
+			t.Errorf("%s is encoded as %s, want %s", reply, got, want)
+		}
+		if m, err := DecodeMessage(encoded); err != nil || !reflect.DeepEqual(m.Body, reply) {
+			t.Errorf("%#v is decoded as %#v: %v", reply, m.Body, err)
 		}
 	}
 }

@@ -9,9 +9,6 @@ import "fmt"
 // Message is a message from one server to another. Every message carries its sender's
 // term (§5.1): terms act as a logical clock, and [Core.Step] compares them before it
 // handles the body.
-//
-// A transport must deliver every field, even one that seems unused, such as the Hint
-// of a successful reply: see piggyback.go.
 type Message struct {
 	From, To NodeID
 	Term     Term
@@ -85,6 +82,9 @@ type AppendEntriesReply struct {
 	MatchLost bool
 	// Room is how much more the receiver can store: see room.go.
 	Room Room
+	// NextToApply, in a successful reply, is the next entry that the receiver will apply.
+	// The host fills it in, and the core ignores it: see node/followers.go.
+	NextToApply Index
 
 	// RejectedPrev is the Prev.Index of a rejected message. With it the leader
 	// recognizes a late rejection.

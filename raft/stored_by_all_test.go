@@ -1,6 +1,9 @@
 package raft
 
-import "testing"
+import (
+	"reflect"
+	"testing"
+)
 
 // acknowledge makes a server lead a cluster of three with ten entries, of which the other
 // two have acknowledged some.
@@ -44,6 +47,16 @@ func TestFollowersLearnWhatAllHaveStored(t *testing.T) {
 	}
 	if leader.peers[2].match != 10 || leader.peers[3].match != 6 {
 		t.Errorf("after the replies, matchIndex is %d and %d, want 10 and 6", leader.peers[2].match, leader.peers[3].match)
+	}
+}
+
+// Followers of the last release read these fields, so the test spells them out.
+func TestStoredByAllTravelsInPrevBeforeMatch(t *testing.T) {
+	leader := acknowledge(t, 10, 6)
+	leader.AnnounceStored()
+	want := &AppendEntries{Prev: EntryID{2, 5}, Match: EntryID{2, 6}, LeaderCommit: 10, Round: 1}
+	if got := leader.do()[1].Body; !reflect.DeepEqual(got, want) {
+		t.Errorf("got %#v, want %#v", got, want)
 	}
 }
 

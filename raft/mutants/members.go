@@ -21,9 +21,9 @@ var snapshotMutants = []Mutant{
 	},
 	{
 		Name: "heartbeat-taken-for-announcement", Rule: "snap.stored",
-		File:     "raft/piggyback.go",
-		Old:      `	if b.Prev.Index < b.Match.Index { // rule:snap.stored`,
-		New:      `	if b.Prev.Index <= b.Match.Index { // rule:snap.stored`,
+		File:     "raft/stored_by_all.go",
+		Old:      `	if request.Prev.Index < request.Match.Index { // rule:snap.stored`,
+		New:      `	if request.Prev.Index <= request.Match.Index { // rule:snap.stored`,
 		Why:      "A follower takes a heartbeat for the announcement that all members have stored an entry. It deletes entries that others still need, so as a leader it must send them a snapshot.",
 		KilledBy: simulated("Compaction", 10, "any"),
 	},

@@ -11,15 +11,14 @@ import (
 //
 // Raft's leader knows only what its followers have stored. But a server with the whole log may still need
 // minutes to apply it, for example after a restart, and as a leader it would answer no client until then.
-// So each successful AppendEntriesReply also carries the next entry that its sender will apply: see
-// raft/piggyback.go. Older servers do not report it.
+// So each successful AppendEntriesReply also carries the next entry that its sender will apply.
 
 // follower is the content of a follower's last reply.
 type follower struct {
 	at    int64 // the tick at which it arrived
 	room  raft.Room
 	match raft.Index
-	// nextToApply is zero if it is unknown.
+	// nextToApply and match are zero after a rejection.
 	nextToApply raft.Index
 }
 
@@ -32,8 +31,8 @@ type followers struct {
 // reportApplied completes the replies among the messages that this node sends.
 func (l *loop) reportApplied(messages []raft.Message) {
 	for _, m := range messages {
-		if reply, ok := m.Body.(*raft.AppendEntriesReply); ok {
-			reply.SetNextToApply(l.applied() + 1)
+		if reply, ok := m.Body.(*raft.AppendEntriesReply); ok && reply.Success {
+			reply.NextToApply = l.applied() + 1
 		}
 	}
 }
@@ -53,8 +52,8 @@ func (l *loop) noteApplied(m raft.Message) {
 	}
 	f := follower{at: l.now, room: reply.Room}
 	if reply.Success {
-		// A restart can lower nextToApply, so only the last reply counts.
-		f.match, f.nextToApply = max(reply.MatchIndex, l.followers.last[m.From].match), reply.NextToApply()
+		f.match = max(reply.MatchIndex, l.followers.last[m.From].match)
+		f.nextToApply = reply.NextToApply // a restart can lower it, so only the last reply counts
 	}
 	l.followers.last[m.From] = f
 }
@@ -98,8 +97,7 @@ func (f *followers) anyIsFull() bool {
 }
 
 // isBetterSuccessor prefers a follower with nearly the whole log, and then one with more room, as the core
-// does. Next comes the one that has applied more. An older server may have applied all that it has
-// stored, so it loses only to a follower that is known to have applied as much.
+// does. Next comes the one that has applied more.
 func (l *loop) isBetterSuccessor(f, g follower) bool {
 	lag := raft.Index(cmp.Or(l.node.cfg.Limits.MaxPromotionLag, raft.DefaultMaxPromotionLag))
 	if caughtUp := f.match+lag >= l.core.CommitIndex(); caughtUp != (g.match+lag >= l.core.CommitIndex()) {
@@ -107,7 +105,6 @@ func (l *loop) isBetterSuccessor(f, g follower) bool {
 	}
 	return cmp.Or(
 		cmp.Compare(g.room, f.room),
-		cmp.Compare(cmp.Or(f.nextToApply, f.match+1), cmp.Or(g.nextToApply, g.match+1)),
 		cmp.Compare(f.nextToApply, g.nextToApply),
 		cmp.Compare(f.match, g.match),
 	) > 0

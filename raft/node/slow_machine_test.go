@@ -46,18 +46,6 @@ func (m *slowMachine) Install(sink SnapshotSink) error {
 	return m.machine.Install(sink)
 }
 
-// olderTransport sends the replies of a server that does not report what it has applied.
-type olderTransport struct{ Transport }
-
-func (t olderTransport) Send(messages []raft.Message) {
-	for _, m := range messages {
-		if reply, ok := m.Body.(*raft.AppendEntriesReply); ok && reply.Success {
-			reply.Hint = raft.EntryID{}
-		}
-	}
-	t.Transport.Send(messages)
-}
-
 // slowCluster has three nodes, of which node 1 leads at first.
 type slowCluster struct {
 	*testCluster
@@ -88,16 +76,6 @@ func newSlowCluster(t *testing.T, changes ...func(raft.NodeID, *Config)) *slowCl
 	return c
 }
 
-func older(ids ...raft.NodeID) func(raft.NodeID, *Config) {
-	return func(id raft.NodeID, cfg *Config) {
-		for _, old := range ids {
-			if id == old {
-				cfg.Transport = olderTransport{cfg.Transport}
-			}
-		}
-	}
-}
-
 func (c *slowCluster) Write(line []byte) (int, error) {
 	c.logMu.Lock()
 	defer c.logMu.Unlock()
@@ -123,20 +101,18 @@ func (c *slowCluster) proposeWithin(limit time.Duration) error {
 // Fault 68.
 func TestLeaderWithStalledMachineTransfersLeadership(t *testing.T) {
 	for name, test := range map[string]struct {
-		older, stalled, full []raft.NodeID
-		want                 raft.NodeID
+		stalled, full []raft.NodeID
+		want          raft.NodeID
 	}{
 		"to the first voter":         {want: 2},
 		"not to a stalled one":       {stalled: []raft.NodeID{2}, want: 3},
-		"not to an older one":        {older: []raft.NodeID{2}, want: 3},
 		"not to one without room":    {full: []raft.NodeID{2}, want: 3},
 		"not if all are stalled":     {stalled: []raft.NodeID{2, 3}, want: 1},
-		"not if all others are old":  {older: []raft.NodeID{2, 3}, want: 1},
-		"not if none is of any help": {older: []raft.NodeID{2}, stalled: []raft.NodeID{3}, want: 1},
+		"not if none is of any help": {full: []raft.NodeID{2}, stalled: []raft.NodeID{3}, want: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
-				c := newSlowCluster(t, older(test.older...))
+				c := newSlowCluster(t)
 				for _, id := range append(test.stalled, 1) {
 					c.machines[id].stalled.Store(true)
 				}
@@ -197,21 +173,19 @@ func TestLeadershipSettlesIfEveryNewLeaderStalls(t *testing.T) {
 }
 
 func TestTransferAvoidsVoterThatIsStillApplying(t *testing.T) {
-	for _, old := range []raft.NodeID{raft.None, 3} {
-		inBubble(t, func(t *testing.T) {
-			c := newSlowCluster(t, older(old))
-			// After its restart, node 2 has the whole log, and has applied nothing.
-			check(t, c.nodes[2].Stop())
-			c.kvs[2] = &machine{}
-			c.machines[2].stalled.Store(true)
-			c.startNode(2)
-			time.Sleep(2 * DefaultHeartbeat)
-			check(t, c.nodes[1].TransferLeadership(t.Context(), raft.None))
-			if got := c.leader().cfg.ID; got != 3 {
-				t.Errorf("%s leads", got)
-			}
-		})
-	}
+	inBubble(t, func(t *testing.T) {
+		c := newSlowCluster(t)
+		// After its restart, node 2 has the whole log, and has applied nothing.
+		check(t, c.nodes[2].Stop())
+		c.kvs[2] = &machine{}
+		c.machines[2].stalled.Store(true)
+		c.startNode(2)
+		time.Sleep(2 * DefaultHeartbeat)
+		check(t, c.nodes[1].TransferLeadership(t.Context(), raft.None))
+		if got := c.leader().cfg.ID; got != 3 {
+			t.Errorf("%s leads", got)
+		}
+	})
 }
 
 func TestSlowSnapshotReachesNewMember(t *testing.T) {
