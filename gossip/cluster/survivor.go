@@ -27,7 +27,7 @@ func loadSurvivor(ctx context.Context, cfg Config, m node.Machine, dir string) (
 		return origin{}, explainUnusableLog(err)
 	}
 	if log != nil {
-		defer log.Close() // nothing was written
+		defer log.Close() // no write is pending
 	}
 	machine := &survivorMachine{Machine: m}
 	state, err := node.OpenInMemory(filepath.Join(dir, "snapshot"), machine)

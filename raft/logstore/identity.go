@@ -98,9 +98,6 @@ func (s *Store) setIdentity(clusterID [16]byte, writes []raft.Write) error {
 	if s.damagedFrom != 0 {
 		s.stageDeleteFrom(s.damagedFrom)
 	}
-	if s.keptOldLayout { // Recover also replaces the hard state
-		s.stageRecord(formatKey, encodeFormat(formatVersion))
-	}
 	s.stageRecord(identityKey, encodeIdentity(id))
 	if err := s.write(id, writes); err != nil {
 		return err

@@ -18,21 +18,26 @@ func (s *Store) createMarker(id Identity) error {
 	if err != nil {
 		return err
 	}
-	// If an empty marker exists, a crash has interrupted an earlier creation of the store.
+	if err := s.checkUnused(stored); err != nil {
+		return err
+	}
+	s.marker.update(markerState{identity: id}, false)
+	return s.marker.sync()
+}
+
+// checkUnused checks a marker that has no log. It may be empty, if a crash has interrupted an
+// earlier creation of the store.
+func (s *Store) checkUnused(stored storedMarker) error {
 	empty := markerState{identity: stored.newest.state.identity}
 	empty.identity.ClusterID = [16]byte{}
 	if stored.newest.state != empty {
 		return &MarkerError{Dir: s.dir, File: stored.name, Problem: "belongs to a log that no longer exists"}
 	}
-	s.marker.update(markerState{identity: id}, false)
-	if err := s.marker.sync(); err != nil {
-		return err
-	}
-	return s.removeOldMarker()
+	return nil
 }
 
 // verify compares an existing log with its marker, and removes the entries that cannot be trusted.
-func (s *Store) verify(format uint32, o Options) error {
+func (s *Store) verify(o Options) error {
 	stored, err := s.loadMarker(o)
 	if err != nil {
 		return err
@@ -45,11 +50,8 @@ func (s *Store) verify(format uint32, o Options) error {
 	if err := s.findEnd(); err != nil {
 		return err
 	}
-	lostFrom, err := s.loadSequence(format)
+	lostFrom, err := s.loadSequence()
 	if err != nil {
-		return err
-	}
-	if err := s.upgradeLayout(format, stored, o.ForRecovery); err != nil {
 		return err
 	}
 	if err := s.removeDamaged(lostFrom, o.ForRecovery); err != nil {
@@ -193,10 +195,7 @@ func (s *Store) reconcileMarker(newest markerState, recovery bool) error {
 	}
 	// The core regards all stored entries as durable and may acknowledge them without
 	// another write. So the marker must include them now.
-	if err := s.marker.sync(); err != nil {
-		return err
-	}
-	return s.removeOldMarker()
+	return s.marker.sync()
 }
 
 // newerIdentity returns the newer of two identities. The node and instance IDs never

@@ -193,7 +193,7 @@ func (m *marker) flush() error {
 }
 
 // create creates the file, or replaces it. Every process does that once, so it never builds on
-// a slot that is damaged, of an earlier version, or that a killed process has not synced. After a
+// a slot that is damaged, or that a killed process has not synced. After a
 // crash, there is either the old file or a complete new one. The caller holds writing.
 func (m *marker) create(s markerState) error {
 	content := make([]byte, slots*slotSize)

@@ -18,8 +18,6 @@ type storedMarker struct {
 	problem string
 	// flawed is set if a slot is unreadable.
 	flawed bool
-	// copied are the entries in a marker of version 2: see upgrade.go.
-	copied []copiedEntries
 }
 
 const (
@@ -27,12 +25,13 @@ const (
 	markerUnreadable = "is damaged: none of its slots can be read"
 )
 
-// readMarker reads the tail marker of the log in dir, in any released version. It changes nothing.
+// readMarker reads the tail marker of the log in dir. It changes nothing.
 func readMarker(files vfs.FS, dir string) (storedMarker, error) {
 	m := storedMarker{name: markerName(dir)}
-	content, err := readMarkerFile(files, m.name)
+	content, err := readMarkerFile(files, m.name, slots*slotSize)
 	if errors.Is(err, fs.ErrNotExist) {
-		return readOldMarker(files, dir)
+		m.problem = markerMissing
+		return m, nil
 	}
 	if err != nil {
 		return m, err
@@ -54,12 +53,13 @@ func readMarker(files vfs.FS, dir string) (storedMarker, error) {
 	if v := versionOfSlot(content, slotMagic); v > slotVersion && versions[v] == slots {
 		return m, &FormatError{Dir: m.name, Stored: v, Known: slotVersion}
 	}
-	return decodeMarkerVersion2(m.name, content), nil
+	m.problem = markerUnreadable
+	return m, nil
 }
 
-// readMarkerFile returns the content of a marker's file. It does not fail if only some blocks
+// readMarkerFile returns up to limit bytes of a marker's file. It does not fail if only some blocks
 // cannot be read: they consist of zeros then, like a slot that is damaged.
-func readMarkerFile(files vfs.FS, name string) (content []byte, err error) {
+func readMarkerFile(files vfs.FS, name string, limit int64) (content []byte, err error) {
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("reading the tail marker %q: %w", name, err)
@@ -74,7 +74,7 @@ func readMarkerFile(files vfs.FS, name string) (content []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	content = make([]byte, min(info.Size(), version2Size))
+	content = make([]byte, min(info.Size(), limit))
 	readable := false
 	for at := 0; at < len(content); at += slotSize {
 		block := content[at:min(at+slotSize, len(content))]

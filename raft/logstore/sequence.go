@@ -40,13 +40,10 @@ func (s *Store) stageSequence() {
 
 // loadSequence reads the record of the last batch. If earlier batches were lost, it returns
 // the index from which the log cannot be trusted, and otherwise zero.
-func (s *Store) loadSequence(format uint32) (damaged raft.Index, err error) {
+func (s *Store) loadSequence() (damaged raft.Index, err error) {
 	records, err := s.sequenceRecords()
-	if err != nil || len(records) == 0 { // earlier layouts have none
+	if err != nil || len(records) == 0 {
 		return 0, s.readError(0, err)
-	}
-	if format != formatVersion { // the batch of the upgrade is lost
-		return 0, s.readError(0, errBatchesLost)
 	}
 	if s.sequence = records[len(records)-1]; len(records) == 1 {
 		return 0, nil

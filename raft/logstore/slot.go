@@ -59,7 +59,7 @@ func decodeSlot(b []byte) (slot, bool) {
 	if !ok {
 		return slot{}, false
 	}
-	return decodeSlotFields(fields, hardStateSize)
+	return decodeSlotFields(fields)
 }
 
 // versionOfSlot returns the version of the slot at the beginning of b, or zero if there is none.
@@ -81,13 +81,13 @@ func verifySlot(b []byte, magic string, version uint32, length int) (fields []by
 	return b[slotHeader:end], true
 }
 
-// decodeSlotFields decodes the fields of a slot whose hard state takes the given number of bytes.
-func decodeSlotFields(b []byte, hardSize int) (x slot, ok bool) {
+// decodeSlotFields decodes the fields that verifySlot has returned.
+func decodeSlotFields(b []byte) (x slot, ok bool) {
 	var errs [3]error
 	x.number, b = binary.LittleEndian.Uint64(b), b[8:]
 	x.state.identity, errs[0] = decodeIdentity(b[:identitySize])
 	x.state.hard, errs[1] = decodeHardState(b[identitySize:][:hardStateSize])
-	b = b[identitySize+hardSize:]
+	b = b[identitySize+hardStateSize:]
 	x.state.last, errs[2] = decodeEntryID(b[:16])
 	x.state.damaged = raft.Index(binary.LittleEndian.Uint64(b[16:]))
 	return x, x.number != 0 && errors.Join(errs[:]...) == nil

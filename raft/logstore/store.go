@@ -46,8 +46,9 @@ type Options struct {
 	// at the same time. Nil does nothing.
 	OnSync func(took time.Duration)
 	// ForRecovery opens the store only for [Store.Recover]. Until that call, nothing on
-	// the disk is changed, except that an interrupted write is completed. The store opens
-	// even if the tail marker is missing or unreadable or entries are damaged.
+	// the disk is changed, except that an interrupted write is completed, and that an old
+	// layout is converted (upgrade.go). The store opens even if the tail marker is missing
+	// or unreadable or entries are damaged.
 	ForRecovery bool
 	// FS is the file system. Nil means that of the operating system. A node passes one that notices
 	// deleted files and keeps a reserve of disk space.
@@ -74,8 +75,6 @@ type Store struct {
 	// damagedFrom is the index from which Recover will truncate the log. It is set only
 	// in a store that was opened with ForRecovery.
 	damagedFrom raft.Index
-	// keptOldLayout is set in such a store if Recover will upgrade its layout: see upgrade.go.
-	keptOldLayout bool
 
 	identity atomic.Pointer[Identity]
 
@@ -173,7 +172,11 @@ func (s *Store) open(o *pebble.Options, opts Options) error {
 		return errors.Join(s.readError(0, err), s.db.Close())
 	}
 	s.batch = s.db.NewBatch()
-	if err := s.load(opts); err != nil {
+	err := s.migrate(opts) // upgrade.go
+	if err == nil {
+		err = s.load(opts)
+	}
+	if err != nil {
 		return errors.Join(err, s.marker.close(), s.batch.Close(), s.db.Close())
 	}
 	return nil
@@ -228,30 +231,35 @@ func (s *Store) load(o Options) error {
 	if !found {
 		return s.create(o)
 	}
-	decodeHard := decodeHardState
-	if format == previousFormatVersion {
-		decodeHard = decodePreviousHardState
-	} else if format != formatVersion {
+	if format != formatVersion {
 		return &FormatError{Dir: s.dir, Stored: format, Known: formatVersion}
 	}
+	if err := s.loadIdentityAndStart(o.NodeID); err != nil {
+		return err
+	}
+	if s.hard, err = mustReadRecord(s, hardStateKey, decodeHardState); err != nil {
+		return err
+	}
+	return s.verify(o)
+}
+
+// loadIdentityAndStart rejects the store of another node.
+func (s *Store) loadIdentityAndStart(self raft.NodeID) error {
 	id, err := mustReadRecord(s, identityKey, decodeIdentity)
 	if err != nil {
 		return err
 	}
-	if id.NodeID != o.NodeID {
-		return &WrongNodeError{Dir: s.dir, Stored: id.NodeID, Given: o.NodeID}
+	if id.NodeID != self {
+		return &WrongNodeError{Dir: s.dir, Stored: id.NodeID, Given: self}
 	}
 	s.identity.Store(&id)
-	if s.hard, err = mustReadRecord(s, hardStateKey, decodeHard); err != nil {
-		return err
-	}
 	start, err := mustReadRecord(s, startKey, decodeEntryID)
 	if err != nil {
 		return err
 	}
 	s.start.Store(&start)
 	s.terms.Store(s.loadTerms(start))
-	return s.verify(format, o)
+	return nil
 }
 
 // create initializes an empty store with a new instance ID. A database without a format

@@ -22,22 +22,58 @@ import (
 //   - ce76c38: the tail marker has version 2. It contains the last small entries, which the log
 //     may lack after a crash.
 //
-// Open upgrades them in three steps, each of them atomic:
+// Before Open loads such a store, migrate converts it, so no other file knows these layouts. It takes
+// three steps, each of them atomic:
 //
-//  1. One batch appends these entries and raises the layout version. From now on, both releases
+//  1. One batch appends the marker's entries and raises the layout version. From now on, both releases
 //     refuse the store.
 //  2. A new tail marker replaces the old one.
 //  3. log.witness is removed.
 //
-// Open accepts each kind of marker with each layout, so it continues after a crash between two steps.
-//
-// With ForRecovery, Open only appends the entries, as ce76c38 would. The release can still open the
-// store until [Store.Recover] raises the layout version.
+// migrate accepts each kind of marker with each layout, so it continues after a crash between two steps.
 
 const previousFormatVersion = 3
 
+// migrate converts a store of an earlier release, even with ForRecovery. It leaves any other store alone.
+func (s *Store) migrate(o Options) error {
+	format, found, err := readRecord(s, formatKey, decodeFormat)
+	if err != nil || found && format != previousFormatVersion && format != formatVersion {
+		return err // load rejects an unknown layout
+	}
+	stored, err := readAnyMarker(s.files, s.dir)
+	if err != nil {
+		return err
+	}
+	_, witnessErr := s.files.Stat(oldMarkerName(s.dir))
+	if format != previousFormatVersion && !stored.isVersion2 && witnessErr != nil {
+		return nil
+	}
+	if !found {
+		if err := s.checkUnused(stored.storedMarker); err != nil {
+			return err
+		}
+		return s.removeOldMarker()
+	}
+	if err := s.upgradeLayout(format, stored, o); err != nil {
+		return err
+	}
+	if stored.problem != "" {
+		return nil // with a new marker, the log would count as complete; Recover writes one
+	}
+	replacement := newMarker(s.files, s.dir, o)
+	replacement.durable = stored.newest.state
+	if err := errors.Join(replacement.sync(), replacement.close()); err != nil {
+		return err
+	}
+	return s.removeOldMarker()
+}
+
 // upgradeLayout is the first step.
-func (s *Store) upgradeLayout(format uint32, stored storedMarker, recovery bool) error {
+func (s *Store) upgradeLayout(format uint32, stored anyMarker, o Options) error {
+	newest, err := s.loadForUpgrade(format, stored.storedMarker, o)
+	if err != nil {
+		return err
+	}
 	last, err := s.lastID()
 	if _, damaged := errors.AsType[*CorruptError](err); damaged {
 		stored.copied = nil // the log will be truncated before them
@@ -45,29 +81,73 @@ func (s *Store) upgradeLayout(format uint32, stored storedMarker, recovery bool)
 		return err
 	}
 	missing := missingAfter(last, stored.copied)
-	s.keptOldLayout = recovery && format != formatVersion
-	if len(missing) == 0 && (format == formatVersion || s.keptOldLayout) {
-		return nil
-	}
-	staged := stagedState{last: raft.Index(s.last.Load())}
-	s.batch.Reset()
-	s.stageEntries(missing, &staged)
-	if s.keptOldLayout {
-		s.last.Store(uint64(staged.last))
-		return s.failed(s.batch.Commit(pebble.Sync)) // that layout has no sequence records
-	}
-	s.stageRecord(hardStateKey, encodeHardState(s.hard))
-	s.stageRecord(formatKey, encodeFormat(formatVersion))
 	if len(missing) > 0 {
 		last = missing[len(missing)-1].ID()
 	}
 	s.sequence.last = last
+	s.batch.Reset()
+	s.stageEntries(missing, &stagedState{last: raft.Index(s.last.Load())})
+	s.stageRecord(identityKey, encodeIdentity(newest.identity))
+	s.stageRecord(hardStateKey, encodeHardState(newest.hard))
+	s.stageRecord(formatKey, encodeFormat(formatVersion))
 	if err := s.commit(pebble.Sync); err != nil {
 		return err
 	}
-	s.last.Store(uint64(staged.last))
-	s.log.Info("upgraded the log to a new layout: earlier releases of balsa no longer open it", "file", s.dir, "layout", formatVersion)
-	return nil
+	if format == previousFormatVersion {
+		s.log.Warn("upgraded the log to a new layout: the release that wrote it no longer opens it",
+			"file", s.dir, "layout", formatVersion)
+	}
+	return s.flush() // findEnd expects all entries in table files
+}
+
+// loadForUpgrade loads the log, and returns the newer state of log and marker. It changes nothing. It rejects
+// the marker of another log, whose entries may happen to continue this one.
+func (s *Store) loadForUpgrade(format uint32, stored storedMarker, o Options) (newest markerState, err error) {
+	if err := s.loadIdentityAndStart(o.NodeID); err != nil {
+		return newest, err
+	}
+	if s.hard, err = mustReadRecord(s, hardStateKey, decodePreviousHardState); err != nil {
+		return newest, err
+	}
+	if stored.problem != "" && !o.ForRecovery {
+		return newest, &MarkerError{Dir: s.dir, File: stored.name, Problem: stored.problem}
+	}
+	if stored.newest.number == 0 {
+		stored.newest.state = markerState{identity: s.Identity()}
+	}
+	if newest, err = s.newerState(stored.newest.state); err != nil {
+		return newest, err
+	}
+	if err := s.findEnd(); err != nil {
+		return newest, err
+	}
+	_, err = s.loadSequence()
+	if err == nil && format == previousFormatVersion && s.sequence.number != 0 {
+		// That layout has no sequence records, so the batch of an earlier upgrade is lost.
+		err = s.readError(0, errBatchesLost)
+	}
+	return newest, err
+}
+
+// anyMarker is the content of a tail marker of any release.
+type anyMarker struct {
+	storedMarker
+	isVersion2 bool
+	// copied are the entries in a marker of version 2.
+	copied []copiedEntries
+}
+
+func readAnyMarker(files vfs.FS, dir string) (anyMarker, error) {
+	stored, err := readMarker(files, dir)
+	if err != nil || stored.problem == "" {
+		return anyMarker{storedMarker: stored}, err
+	}
+	if stored.problem == markerMissing {
+		stored, err = readOldMarker(files, dir)
+		return anyMarker{storedMarker: stored}, err
+	}
+	content, err := readMarkerFile(files, stored.name, version2Size)
+	return decodeMarkerVersion2(stored.name, content), err
 }
 
 // decodePreviousHardState decodes the hard state of either release.
@@ -78,10 +158,11 @@ func decodePreviousHardState(payload []byte) (raft.HardState, error) {
 	return decodeHardState(payload)
 }
 
-// log.witness has two slots, with the fields of today's slots.
+// log.witness has two slots, with the fields of today's slots and the byte for leases.
 const (
 	oldMarkerMagic   = "balsawit"
 	oldHardStateSize = hardStateSize + 1
+	leaseOffset      = 8 + identitySize + hardStateSize
 )
 
 func oldMarkerName(dir string) string { return dir + ".witness" }
@@ -89,13 +170,14 @@ func oldMarkerName(dir string) string { return dir + ".witness" }
 // readOldMarker reads the tail marker of 743903b.
 func readOldMarker(files vfs.FS, dir string) (storedMarker, error) {
 	m := storedMarker{name: oldMarkerName(dir), problem: markerUnreadable}
-	content, err := readMarkerFile(files, m.name)
+	content, err := readMarkerFile(files, m.name, 2*slotSize)
 	if errors.Is(err, fs.ErrNotExist) {
 		return storedMarker{name: markerName(dir), problem: markerMissing}, nil
 	}
-	for at := 0; at < min(len(content), 2*slotSize); at += slotSize {
+	for at := 0; at < len(content); at += slotSize {
 		if fields, ok := verifySlot(content[at:], oldMarkerMagic, 1, slotFields+1); ok {
-			if x, ok := decodeSlotFields(fields, oldHardStateSize); ok && x.number > m.newest.number {
+			fields = slices.Concat(fields[:leaseOffset], fields[leaseOffset+1:])
+			if x, ok := decodeSlotFields(fields); ok && x.number > m.newest.number {
 				m.newest, m.problem = x, ""
 			}
 		}
@@ -134,8 +216,8 @@ type copiedEntries struct {
 
 // decodeMarkerVersion2 decodes the tail marker of ce76c38. Damage to it can hide acknowledged
 // entries, so it is a problem even if some slots are readable.
-func decodeMarkerVersion2(name string, content []byte) storedMarker {
-	m := storedMarker{name: name}
+func decodeMarkerVersion2(name string, content []byte) anyMarker {
+	m := anyMarker{storedMarker: storedMarker{name: name}}
 	var used [version2Slots]bool
 	var firstCopy uint64
 	copies := map[uint64]copiedEntries{}
@@ -145,7 +227,7 @@ func decodeMarkerVersion2(name string, content []byte) storedMarker {
 		if !ok {
 			continue
 		}
-		x, ok := decodeSlotFields(fields, hardStateSize)
+		x, ok := decodeSlotFields(fields)
 		if !ok || x.number%version2Slots != position {
 			continue
 		}
@@ -159,6 +241,7 @@ func decodeMarkerVersion2(name string, content []byte) storedMarker {
 		}
 	}
 	newest := m.newest.number
+	m.isVersion2 = newest != 0
 	for age := min(newest-firstCopy, version2Slots) + 1; age > 0; age-- {
 		m.copied = append(m.copied, copies[newest+1-age])
 	}

@@ -104,7 +104,7 @@ func TestCrashAtEveryWriteOfUpgrade(t *testing.T) {
 	}
 }
 
-// An operator who only looks at a store can still start the release with it.
+// An operator who only looks at a store converts it, and the node can still start with it.
 func TestReleasedStoreOpensForRecovery(t *testing.T) {
 	for _, release := range previousReleases {
 		s, disk, err := openImage(t, releasedImage(t, release), true)
@@ -112,11 +112,45 @@ func TestReleasedStoreOpensForRecovery(t *testing.T) {
 			t.Fatal(err)
 		}
 		mustEqual(t, s, releasedContents())
-		format, err := mustReadRecord(s, formatKey, decodeFormat)
-		if err := errors.Join(err, s.Close()); err != nil || format != previousFormatVersion {
-			t.Fatalf("%s: layout %d, %v", release, format, err)
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
 		}
 		mustBeUpgraded(t, disk)
+	}
+}
+
+// The conversion must not replace a damaged marker, or the log would count as complete at the next start.
+func TestLookAtReleasedStoreKeepsDamagedMarker(t *testing.T) {
+	for _, c := range []struct {
+		release, name string
+		size          int
+	}{{"743903b", oldMarkerName(testDir), 20}, {"ce76c38", testMarker, 20}, {"ce76c38", testMarker, version2Size - 1}} {
+		m := releasedImage(t, c.release)
+		s, disk, err := openImage(t, m.with(c.name, m[c.name][:c.size]), true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
+		}
+		looked := imageOf(t, disk)
+		if _, _, err := openImage(t, looked, false); !errors.As(err, new(*MarkerError)) {
+			t.Errorf("%s with %d bytes of its marker: %v", c.release, c.size, err)
+		}
+		// The operator can still find an intact copy, or recover the cluster.
+		if disk, err = looked.with(c.name, m[c.name]).disk(); err != nil {
+			t.Fatal(err)
+		}
+		mustBeUpgraded(t, disk)
+		if s, disk, err = openImage(t, looked, true); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.Recover(clusterB, raft.Snapshot{}, false); err != nil {
+			t.Fatal(err)
+		}
+		if got := reopen(t, s, disk).Identity().ClusterID; got != clusterB {
+			t.Errorf("%s: the recovered store belongs to cluster %x", c.release, got)
+		}
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 // recoverFlag is long on purpose: a user has to read it before typing it.
 const recoverFlag = "i-know-data-may-be-lost"
 
-var errNotConfirmed = errors.New("nothing was changed: to recover from this node, keep a copy of its data directory, " +
+var errNotConfirmed = errors.New("no data was changed: to recover from this node, keep a copy of its data directory, " +
 	"and repeat the command with --" + recoverFlag)
 
 const revisionsHelp = `New revisions, and so the tokens of locks, continue from the current time in microseconds. They
@@ -99,7 +99,7 @@ single-node cluster. Stop the node first.
 
 Writes that this node never received are lost, even if they were acknowledged. If several
 nodes remain, first run this command on each without --` + recoverFlag + `:
-it then changes nothing, prints the last log entry, and exits with 1. Recover from the node
+it then changes no data, prints the last log entry, and exits with 1. Recover from the node
 whose last entry has the highest term and, among equal terms, the highest index.
 
 ` + replaceWithSurvivorAdvice + "\n\n" + inspectAdvice + `

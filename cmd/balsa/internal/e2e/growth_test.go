@@ -185,7 +185,7 @@ func TestRecoverClusterFromLastNode(t *testing.T) {
 	}
 	left := nodes[2]
 	look := []string{"recover", "--id", "3", "--data-dir", left.dir}
-	if out, code := runBalsa(t, look...); code != exitError || !strings.Contains(out, "nothing was changed") || !strings.Contains(out, "last entry     index") {
+	if out, code := runBalsa(t, look...); code != exitError || !strings.Contains(out, "no data was changed") || !strings.Contains(out, "last entry     index") {
 		t.Fatalf("recover without confirmation: %d, %s", code, out)
 	}
 	if out, code := runBalsa(t, append(look, "--"+recoverFlag)...); code != exitOK || !strings.Contains(out, "RECOVERED") || !strings.Contains(out, "KEEP ALL OTHER NODES STOPPED") {
