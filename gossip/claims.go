@@ -174,12 +174,6 @@ func (v *view) recordReplies(claims []*record) {
 			r.reply = asked.reply
 			v.changed()
 		}
-		if v.isCopy(r) && !r.sendsSeniority() {
-			r.order = joinedLater
-			if r.inFirstTable {
-				r.order = joinedEarlier
-			}
-		}
 		// The conflict makes the later run stop, so it must be certain which one that is.
 		if r.reply == answered && (!v.isCopy(r) || r.order != orderUnknown) {
 			conflicting = append(conflicting, r)

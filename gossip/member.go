@@ -58,8 +58,6 @@ type record struct {
 	order order
 	// ownLog is how this run has described its log to that copy; see seniority_log.go.
 	ownLog *LogSummary
-	// inFirstTable reports whether the cluster knew the run when this one joined.
-	inFirstTable bool
 }
 
 // separator divides the name of a run into the name of the node and a random number.

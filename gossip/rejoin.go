@@ -167,8 +167,6 @@ func (g *Gossip) join(ctx context.Context, addrs []string) (failed map[string]er
 				continue
 			}
 			wg.Go(func() {
-				g.view.calls.Add(1)
-				defer g.view.calls.Add(-1)
 				if _, err := g.list.Join([]string{addr}); err != nil {
 					mu.Lock()
 					defer mu.Unlock()

@@ -13,7 +13,7 @@ func (g *Gossip) SeenCluster() UUID {
 	return g.view.seenCluster
 }
 
-// seenFormat is sent like seniorityFormat, so older versions ignore it.
+// seenFormat is sent in the list of leaving runs, like seniorityFormat.
 const seenFormat = "seen cluster %x"
 
 func (v *view) encodeSeenCluster() []string {

@@ -17,12 +17,12 @@ import (
 // wakes up again. The copy then counts as the one that joined first. So does a run whose log is needed:
 // see seniority_log.go.
 //
-// Older versions of balsa send no seniority. They take the run with the lower generation for the
-// original. So a run announces a generation above all of theirs, which never makes one of them
-// stop, until it knows that it is the senior one. Then it announces generationSenior.
+// A run that knows that it is the senior one announces generationSenior, so that the other nodes
+// know it, too.
 
 const (
-	// generationBase is added to the restart counter.
+	// generationBase is added to the restart counter. Release a4aba3ee ignores the seniority of a run
+	// with a lower generation.
 	generationBase = 1 << 40
 	// generationSenior is announced by a run that has met a copy, and continues.
 	generationSenior = 0
@@ -106,7 +106,7 @@ func (v *view) recordProbe() {
 }
 
 // seniorityFormat has the name of a run and its seniority. The text is sent in the list of leaving
-// runs. It is not a valid name, so older versions ignore it.
+// runs. It is not a valid name, so it is never taken for one of them.
 // A run that compares logs adds comparesLogs.
 const (
 	seniorityFormat = "%s %d %d %d"
@@ -130,21 +130,14 @@ func (v *view) encodeSeniority() string {
 func (v *view) applySeniority(texts []string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if !v.hasTable {
-		v.hasTable = true
-		v.markFirstTable()
-	}
 	for _, text := range texts {
 		var run string
 		var s seniority
-		fields, _ := fmt.Sscanf(text, seniorityFormat, &run, &s.contact, &s.uptime, &s.unbroken)
-		if fields < 3 || !v.isCopy(v.runs[run]) {
+		_, err := fmt.Sscanf(text, seniorityFormat, &run, &s.contact, &s.uptime, &s.unbroken)
+		if err != nil || !v.isCopy(v.runs[run]) {
 			continue
 		}
 		own := v.seniority()
-		if fields == 3 {
-			own.unbroken = 0 // its version does not know the exception, and both must decide alike
-		}
 		r := v.runs[run]
 		byLog, known := 0, true
 		if v.log != nil && strings.HasSuffix(text, comparesLogs) {
@@ -160,25 +153,9 @@ func (v *view) applySeniority(texts []string) {
 	}
 }
 
-// markFirstTable records which runs had joined before this one, according to the first table that
-// it has received. If a single node has called this one, it is that node which is joining.
-func (v *view) markFirstTable() {
-	if v.calls.Load() == 0 && v.firstContact.IsZero() {
-		return
-	}
-	for _, r := range v.runs {
-		r.inFirstTable = true
-	}
-}
-
 // isCopy reports whether r is another run with the data directory of this node.
 func (v *view) isCopy(r *record) bool {
 	return r != nil && r.run != v.run && r.id == v.own.id && r.instance == v.own.instance
-}
-
-// sendsSeniority reports whether the run has a version of balsa that does so.
-func (r *record) sendsSeniority() bool {
-	return r.generation == generationSenior || r.generation >= generationBase
 }
 
 // joinedBefore reports whether r has joined before another run with the same ID. Both are running.

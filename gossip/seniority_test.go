@@ -5,8 +5,6 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"github.com/hashicorp/memberlist"
 )
 
 func copyOf(c Config, generation uint64) Config {
@@ -136,89 +134,17 @@ func TestCloneStopsAfterAnEarlierSilenceOfTheOriginal(t *testing.T) {
 	})
 }
 
-// Release fe347baa sends and reads only contact and uptime. If just one of two runs made the exception
-// for a successor, both could continue.
-func TestNoExceptionWithoutUnbrokenContactOfBoth(t *testing.T) {
+// Release a4aba3ee needs both to compare its seniority with that of a copy.
+func TestRunAnnouncesHighGenerationAndThreeDurations(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *memoryNetwork) {
 		v := n.cluster(t, 2)[1].view
-		pass(10 * time.Second)
-		var run string
-		var contact, uptime time.Duration
-		if _, err := fmt.Sscanf(v.encodeSeniority(), "%s %d %d", &run, &contact, &uptime); err != nil || uptime < 10*time.Second {
-			t.Fatalf("fe347baa reads the uptime %v: %v", uptime, err)
+		if m, err := decodeMeta(v.encodeOwn()); err != nil || m.generation < 1<<40 {
+			t.Errorf("the generation is %d: %v", m.generation, err)
 		}
-		original := newRun("n2")
-		v.recordAlive(original, "10.0.0.99:7000", v.encodeOwn())
-		for unbroken, want := range map[string]order{"": joinedEarlier, " 0": joinedLater} {
-			v.applySeniority([]string{fmt.Sprintf("%s %d %d%s", original, time.Hour, time.Hour, unbroken)})
-			v.mu.Lock()
-			if got := v.runs[original].order; got != want {
-				t.Errorf("with %q, the order is %d, want %d", unbroken, got, want)
-			}
-			v.mu.Unlock()
+		var run string
+		var contact, uptime, unbroken time.Duration
+		if _, err := fmt.Sscanf(v.encodeSeniority(), "%s %d %d %d", &run, &contact, &uptime, &unbroken); err != nil {
+			t.Errorf("the seniority is %q: %v", v.encodeSeniority(), err)
 		}
 	})
-}
-
-// olderDelegate is that of a version that announces its restart counter unchanged, and no seniority.
-type olderDelegate struct{ delegate }
-
-func (olderDelegate) LocalState(bool) []byte { return encodeLeaves(nil) }
-
-// startOlder starts such a node. The function reports whether it would stop, because another run with
-// its data directory has a lower generation.
-func (n *memoryNetwork) startOlder(t *testing.T, c Config) (stops func() bool) {
-	t.Helper()
-	c, err := c.withDefaults()
-	if err != nil {
-		t.Fatal(err)
-	}
-	m := c.meta()
-	m.generation = c.Generation
-	v := newView(newRun(c.Name), m)
-	d := olderDelegate{delegate{v}}
-	mc := c.Timing.profile()
-	mc.Name, mc.Label, mc.Transport, mc.LogOutput = v.run, c.Cluster, n.Listen(c.Bind), t.Output()
-	mc.Delegate, mc.Events = d, d
-	list, err := memberlist.Create(mc)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { list.Shutdown() })
-	if _, err := list.Join(c.Seeds); err != nil {
-		t.Fatal(err)
-	}
-	return func() bool {
-		return slices.ContainsFunc(v.claims(), func(r *record) bool { return r.generation < m.generation })
-	}
-}
-
-func TestCopyStopsIfEitherRunsAnOlderVersion(t *testing.T) {
-	for _, id := range []uint64{1, 2} { // node 1 is alone
-		for _, olderIsOriginal := range []bool{false, true} {
-			inBubble(t, func(t *testing.T, n *memoryNetwork) {
-				if id == 2 {
-					n.start(t, testConfig(t, 1))
-				}
-				c := testConfig(t, id)
-				c.Generation = 5
-				var current *Gossip
-				var olderStops func() bool
-				if olderIsOriginal {
-					olderStops = n.startOlder(t, c)
-					pass(100 * time.Millisecond)
-					current = n.start(t, copyOf(c, 2))
-				} else {
-					current = n.start(t, c)
-					pass(100 * time.Millisecond)
-					olderStops = n.startOlder(t, copyOf(c, 2))
-				}
-				pass(20 * time.Second)
-				if mustStop(current) != olderIsOriginal || olderStops() == olderIsOriginal {
-					t.Errorf("node %d, the older version is the original: %t; it stops: %t; the current one stops: %t",
-						id, olderIsOriginal, olderStops(), mustStop(current))
-				}
-			})
-		}
-	}
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -29,10 +28,8 @@ type view struct {
 	conflicts map[conflictKey]*Conflict
 	watchers  map[chan struct{}]struct{}
 
-	// firstContact is when this run first heard of a node with another ID, and hasTable reports
-	// whether it has exchanged tables with any node; see seniority.go.
+	// firstContact is when this run first heard of a node with another ID; see seniority.go.
 	firstContact time.Time
-	hasTable     bool
 	// lastProbe is when it last received a probe or the answer to one, and probedSince when it first
 	// did after a silence.
 	probedSince, lastProbe time.Time
@@ -40,8 +37,6 @@ type view struct {
 	seenCluster UUID
 	// log is Config.Log.
 	log func() LogSummary
-	// calls counts the exchanges in progress that this node has begun.
-	calls atomic.Int32
 }
 
 func newView(run string, own meta) *view {

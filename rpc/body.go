@@ -26,8 +26,6 @@ type (
 		Payload []byte
 		// reserved lets the command pass a full write buffer. It is not sent.
 		reserved bool
-		// revision is that of the caller: see revision.go.
-		revision uint8
 	}
 	// result is the reply to both.
 	result = struct {

@@ -125,9 +125,8 @@ type serverCodec struct {
 	// are not ready when the method returns.
 	open *openCalls
 	// body is the body of the current request, between ReadRequestHeader and
-	// ReadRequestBody, and revision is that of its caller.
-	body     []byte
-	revision uint8
+	// ReadRequestBody.
+	body []byte
 	// received is called with the size of each frame.
 	received func(bytes int)
 }
@@ -165,7 +164,7 @@ func (c *serverCodec) ReadRequestHeader(r *netrpc.Request) error {
 		}
 	}
 	r.ServiceMethod = c.protocol.requestedBy(f.kind)
-	r.Seq, c.body, c.revision = f.sequence, f.body, uint8(f.sequence>>revisionShift)
+	r.Seq, c.body = f.sequence, f.body
 	return nil
 }
 
@@ -176,9 +175,6 @@ func (c *serverCodec) ReadRequestBody(args any) error {
 	err := decodeBody(body, args)
 	if err != nil {
 		c.fail(err)
-	}
-	if request, ok := args.(*command); ok {
-		request.revision = c.revision
 	}
 	return err
 }

@@ -69,7 +69,7 @@ func (s commandService) run(execute func(context.Context, []byte) []byte, c *com
 	}
 	ctx, cancel := context.WithTimeout(s.in.ctx, timeout)
 	defer cancel()
-	r.Payload = execute(context.WithValue(ctx, revisionKey{}, c.revision), c.Payload)
+	r.Payload = execute(ctx, c.Payload)
 	if len(r.Payload) > MaxCommand {
 		r.Status, r.Payload = statusReplyTooLarge, nil
 	}

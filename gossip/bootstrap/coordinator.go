@@ -20,6 +20,10 @@ type View interface {
 	// Watch returns a channel that receives a value after Members or Conflicts has
 	// changed.
 	Watch() (changed <-chan struct{}, stop func())
+	// CallSeeds returns when each seed has answered or failed.
+	CallSeeds(ctx context.Context) (unreached []string)
+	// SeenCluster returns a cluster that this node has seen since it started, or zero.
+	SeenCluster() gossip.UUID
 }
 
 // Config configures a [Coordinator].
@@ -129,7 +133,8 @@ func (c *Coordinator) Close() {
 func (c *Coordinator) State() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.agreedPlan != nil && c.plan == nil && c.seenCluster() == (gossip.UUID{}) { // otherwise, a restart is no remedy
+	// After this node has seen a cluster, a restart is no remedy.
+	if c.agreedPlan != nil && c.plan == nil && c.config.View.SeenCluster() == (gossip.UUID{}) {
 		return fmt.Sprintf("%s (this node has agreed to bootstrap with %s; if that plan cannot succeed, restart this node to release it)", c.state, c.agreedPlan)
 	}
 	return c.state.String()
@@ -178,7 +183,8 @@ func (c *Coordinator) assess() assessment {
 	if c.config.Expect == 0 {
 		return assessment{state: statef("this node was started to join a cluster, not to bootstrap one")}
 	}
-	return assessGossip(c.self, c.config.Expect, c.config.View.Members(), c.config.View.Conflicts(), c.seenCluster())
+	view := c.config.View
+	return assessGossip(c.self, c.config.Expect, view.Members(), view.Conflicts(), view.SeenCluster())
 }
 
 // agree binds this node to a plan. The caller must hold c.mu.

@@ -3,35 +3,13 @@ package bootstrap
 import (
 	"context"
 	"time"
-
-	"balsa/gossip"
 )
-
-// seededView is a [View] that can look for an existing cluster.
-type seededView interface {
-	CallSeeds(ctx context.Context) (unreached []string)
-	SeenCluster() gossip.UUID
-}
-
-var _ seededView = (*gossip.Gossip)(nil)
-
-// seenCluster returns a cluster that this node has seen since it started, or zero.
-func (c *Coordinator) seenCluster() gossip.UUID {
-	if view, ok := c.config.View.(seededView); ok {
-		return view.SeenCluster()
-	}
-	return gossip.UUID{}
-}
 
 // askSeeds returns when each seed has answered or failed. It is called once, when gossip first suggests
 // a plan. At the node's start, the host names of its seeds might not resolve yet.
 func (c *Coordinator) askSeeds(ctx context.Context) {
 	defer close(c.seedsAsked)
-	view, ok := c.config.View.(seededView)
-	if !ok {
-		return
-	}
-	if unreached := view.CallSeeds(ctx); len(unreached) > 0 {
+	if unreached := c.config.View.CallSeeds(ctx); len(unreached) > 0 {
 		c.config.Logger.Info("bootstrap: some seeds do not answer, so this node cannot tell whether they belong to a cluster", "seeds", unreached)
 	}
 }

@@ -238,6 +238,9 @@ type fakeView struct {
 	watchers  map[chan struct{}]bool
 }
 
+func (v *fakeView) CallSeeds(context.Context) []string { return nil }
+func (v *fakeView) SeenCluster() gossip.UUID           { return gossip.UUID{} }
+
 func (v *fakeView) Members() []gossip.Member {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -27,7 +27,7 @@ func (s *Server) watchDataDir(ctx context.Context) {
 	for sleepAbout(ctx, deletedDirInterval) {
 		file := s.disk.Missing()
 		s.missingFile.Store(file)
-		problem := s.guarded().SetMissingFile(file, describeMissingFile(file))
+		problem := (*s.service.Load()).SetMissingFile(file, describeMissingFile(file))
 		switch {
 		case file == "" && !reported.IsZero():
 			reported = time.Time{}

@@ -28,13 +28,12 @@ import (
 // chosenSize is larger than any state.
 const chosenSize = math.MaxInt64
 
-// sizeQuestion takes the place of a plan's ID in [rpc.Handler].Bootstrap. Older nodes answer as for an
-// unknown plan.
+// sizeQuestion takes the place of a plan's ID in [rpc.Handler].Bootstrap.
 var sizeQuestion = [16]byte([]byte("size of state?  "))
 
 // sizeAnswer is encoded with little-endian integers.
 type sizeAnswer struct {
-	// Question tells it from the answer of an older node.
+	// Question is always sizeQuestion. Release a4aba3ee ignores an answer without it.
 	Question [16]byte
 	Cluster  gossip.UUID
 	// Size is the initial state's size, chosenSize if the node has been chosen, or -1 if it has no state to offer.
@@ -52,7 +51,7 @@ func (s *Server) askSize(ctx context.Context, other bootstrap.Server) (a sizeAns
 	defer cancel()
 	addrs := s.AddressesOf(raft.Member{ID: raft.NodeID(other.ID), Instance: raft.InstanceID(other.InstanceID), Address: other.RPCAddr})
 	answer, err := s.askFounder(ctx, addrs[0], sizeQuestion)
-	if _, invalid := binary.Decode(answer, binary.LittleEndian, &a); invalid != nil || a.Question != sizeQuestion {
+	if _, invalid := binary.Decode(answer, binary.LittleEndian, &a); invalid != nil {
 		a = sizeAnswer{Size: -1}
 	}
 	return a, err

@@ -8,32 +8,15 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"balsa/gossip/internal/disk"
-	"balsa/raft"
 )
 
-// GuardedService has further methods of a [Service]. If the service has them, as those of the store
-// and of a [Replica] do, the server runs its safeguards:
+// A server runs these safeguards:
 //
-//   - It stops a node whose log has diverged: see [Server.Diverged].
+//   - It stops a node whose log has diverged: see [Server.Diverged]. This needs the files "applied" and
+//     "diverged-*" in the data directory.
 //   - It finds members that gossip has lost.
 //   - It ends forwarded requests that wait for a former leader.
 //   - If Config.Log.FS is from [NewFS], it watches the data directory and the free space.
-//
-// They need the files "applied" and "diverged-*" in the data directory. The Report of the service
-// must be a JSON object or empty, because the server adds fields to it.
-//
-// The server calls these methods repeatedly, also if nothing has changed. They must not block.
-type GuardedService interface {
-	// Quota returns the size of the state in bytes, and the size above which it must not grow, or 0.
-	Quota() (size, limit uint64)
-	// SetRoom receives how much more this node can store and, if that is limited, why. The service must
-	// call [node.Node.CheckRoom] before it proposes a command that adds data.
-	SetRoom(room raft.Room, reason string)
-	// SetMissingFile receives a file of the data directory that was deleted, moved or replaced, and a
-	// description of the problem. Both are empty if there is none. It returns the description, followed
-	// by the way to save the data. Meanwhile, the service should reject writes, which would only wait.
-	SetMissingFile(path, problem string) (withRemedy string)
-}
 
 // NewFS returns the file system for the log and other stores in a data directory. Pass it to [Open] as
 // Config.Log.FS, too. It keeps a reserve of space for the time when the disk is full. It is an
@@ -62,15 +45,6 @@ func (s *Server) guardFiles() {
 	}
 }
 
-// guarded returns the service if it asks for the safeguards, or else nil.
-func (s *Server) guarded() GuardedService {
-	if service := s.service.Load(); service != nil {
-		g, _ := (*service).(GuardedService)
-		return g
-	}
-	return nil
-}
-
 // guardMember starts the safeguards that need a Raft node.
 func (s *Server) guardMember(m *member) {
 	m.run(s.findMissingMembers)
@@ -83,7 +57,7 @@ func (s *Server) guardMember(m *member) {
 // Diverged returns nil unless the log of this node conflicts with that of a leader, now or before a
 // restart. The error is or wraps a [*raft.DivergedError]. The Raft node stops then, and StartNode fails.
 // Call Diverged when [node.Node.Done] is closed, because the node may have no error of its own, and
-// then StopNode or Close, which record the conflict. It needs a [GuardedService].
+// then StopNode or Close, which record the conflict.
 func (s *Server) Diverged() error { return s.divergence.Err() }
 
 // afterAbout is like [time.After], but rounds the time to a full second, so that all repeated work is

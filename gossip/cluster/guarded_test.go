@@ -15,7 +15,6 @@ import (
 	"balsa/linearizability_test/level"
 	"balsa/raft"
 	"balsa/raft/logstore"
-	"balsa/raft/node"
 	"balsa/rpc"
 )
 
@@ -122,37 +121,6 @@ func TestReplicaServesBeforeItsNameResolves(t *testing.T) {
 	wantError(t, err, "Config.RPCAddr") // other machines may reach it
 	cfg.Insecure = true
 	startAsGiven(t, cfg, new(text)).expect("ab")
-}
-
-// plainService is a Service without the methods of a GuardedService.
-type plainService struct{ Service }
-
-func (plainService) Report(context.Context) []byte { return []byte(`{"own": 1}`) }
-
-// A program that was written against a release owns its report and its data directory.
-func TestPlainServiceGetsNoSafeguards(t *testing.T) {
-	t.Parallel()
-	cfg := testConfig(t, 1)
-	log, err := logstore.Open(filepath.Join(cfg.DataDir, "log"), logstore.Options{NodeID: cfg.ID})
-	check(t, err)
-	defer log.Close()
-	state, err := node.OpenInMemory(filepath.Join(cfg.DataDir, "snapshot"), new(text))
-	check(t, err)
-	cfg.RPC.Listener, err = rpc.Listen(t.Context(), cfg.RPCAddr)
-	check(t, err)
-	cfg.Gossip.RPCAddr = cfg.RPC.Listener.Addr().String()
-	s, err := Open(t.Context(), cfg, log)
-	check(t, err)
-	defer s.Close()
-	check(t, s.Start(plainService{}))
-	_, _, err = s.StartNode(state, raft.EntryID{})
-	check(t, err)
-	if got := string(inbound{s}.Report(t.Context())); got != `{"own": 1}` {
-		t.Errorf("the report is %s", got)
-	}
-	if _, err := os.Stat(filepath.Join(cfg.DataDir, "applied")); err == nil {
-		t.Error("the server has created the file applied")
-	}
 }
 
 func TestFactsDoNotDependOnReportOfService(t *testing.T) {

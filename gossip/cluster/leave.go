@@ -47,8 +47,7 @@ func (s *Server) Remove(ctx context.Context, id raft.NodeID) error {
 const confirmTimeout = 10 * time.Second
 
 // ConfirmRemoval waits until this node knows that the removal of another member is committed, and reports
-// whether it does. That settles an unknown outcome: the leader of an older release passes on the request
-// to remove itself, and then often cannot reply.
+// whether it does. That settles an unknown outcome, for example if the leader's reply was lost.
 func (s *Server) ConfirmRemoval(ctx context.Context, m raft.Member) (removed bool) {
 	if m.ID == raft.None {
 		return false

@@ -33,7 +33,7 @@ func (s *Server) StartNode(state node.StateMachine, wasApplied raft.EntryID) (*n
 	c.Log, c.Transport, c.StateMachine, c.WasApplied = s.logStore, s.Transport, state, wasApplied
 	disk := s.disk.sizeOfDisk(s.cfg.DataDir)
 	c.MaxLogBytes, c.TailBytes = fitted(c.MaxLogBytes, node.DefaultMaxLogBytes, disk/8), fitted(c.TailBytes, node.DefaultTailBytes, disk/8)
-	n, err := s.startRaft(c)
+	n, err := s.divergence.StartNode(c)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -41,7 +41,7 @@ func (s *Server) StartNode(state node.StateMachine, wasApplied raft.EntryID) (*n
 	a.Raft, a.View, a.ClusterID, a.Changed, a.Logger = n, s.Gossip, identity.ClusterID, changed, s.log
 	pilot, err := autopilot.Start(a)
 	if err != nil {
-		s.stopRaft(n)
+		s.divergence.StopNode()
 		return nil, nil, err
 	}
 	m := &member{node: n, autopilot: pilot}
@@ -49,26 +49,9 @@ func (s *Server) StartNode(state node.StateMachine, wasApplied raft.EntryID) (*n
 	s.member.Store(m)
 	m.run(func(ctx context.Context) { s.connectVoters(ctx, n) })
 	m.run(s.watchDistances)
-	if s.guarded() != nil {
-		s.guardMember(m)
-	}
+	s.guardMember(m)
 	s.run(func(ctx context.Context) { s.watch(ctx, n, changed) })
 	return n, pilot, nil
-}
-
-func (s *Server) startRaft(c node.Config) (*node.Node, error) {
-	if s.guarded() != nil {
-		return s.divergence.StartNode(c)
-	}
-	return node.Start(c)
-}
-
-func (s *Server) stopRaft(n *node.Node) {
-	if s.guarded() != nil {
-		s.divergence.StopNode()
-		return
-	}
-	_ = n.Stop() // the owner gets a failure from the node
 }
 
 // autopilot returns the settings of the autopilot, with defaults that fit the other settings.
@@ -87,7 +70,7 @@ func (s *Server) StopNode() {
 	if m := s.member.Swap(nil); m != nil {
 		m.endRunning()
 		m.autopilot.Close()
-		s.stopRaft(m.node)
+		s.divergence.StopNode()
 		m.tasks.Wait()
 	}
 }

@@ -63,18 +63,14 @@ func (s inbound) FinishSnapshot(ctx context.Context, id node.SnapshotID) error {
 }
 
 func (s inbound) Report(ctx context.Context) []byte {
-	service := s.service.Load()
-	switch {
-	case service == nil:
-		return nil
-	case s.guarded() == nil:
-		return (*service).Report(ctx)
+	if service := s.service.Load(); service != nil {
+		return s.completeReport(ctx, (*service).Report(ctx))
 	}
-	return s.completeReport(ctx, (*service).Report(ctx))
+	return nil
 }
 
 func (s *Server) checkSnapshot(ctx context.Context, offer node.SnapshotOffer) error {
-	if err := (*s.service.Load()).CheckSnapshot(ctx, offer); err != nil || s.guarded() == nil {
+	if err := (*s.service.Load()).CheckSnapshot(ctx, offer); err != nil {
 		return err
 	}
 	return s.divergence.CheckSnapshot(ctx, offer, func(ctx context.Context) ([]byte, error) {

@@ -1,16 +1,11 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
-	"time"
 
-	"balsa/gossip"
-	"balsa/gossip/autopilot"
 	"balsa/raft"
 	"balsa/raft/node"
 )
@@ -70,13 +65,8 @@ type removal struct {
 	id raft.NodeID
 	// member is the one with that ID when the request was last sent.
 	member raft.Member
-	// postponed is the last [raft.ErrChangePending], and exchanges the last leader that is known to
-	// need no holdBack.
+	// postponed is the last [raft.ErrChangePending].
 	postponed error
-	exchanges raft.NodeID
-	// successor has been waiting under this leader since that time: see holdBack.
-	leader, successor raft.NodeID
-	since             time.Time
 }
 
 // local is the operation of the request.
@@ -96,50 +86,8 @@ func (r *removal) note(err error) {
 func (r *removal) forward(ctx context.Context, leader raft.NodeID, request []byte) (reply []byte, sent bool, err error) {
 	_, configuration := r.node.Configuration()
 	r.member, _ = configuration.Member(r.id)
-	if reason := r.holdBack(leader, configuration); reason != nil && leader != r.exchanges {
-		report, err := r.server.Transport.AskReport(ctx, leader)
-		if err != nil {
-			return nil, false, err
-		}
-		if len(report) == 0 {
-			r.note(reason)
-			return encodeReply(nil, reason), false, nil
-		}
-		r.exchanges = leader
-	}
 	reply, sent, err = r.server.Transport.ForwardChange(ctx, leader, request)
 	_, answer := decodeReply(reply)
 	r.note(answer)
 	return reply, sent, err
-}
-
-// holdBack returns the reason why a leader of the release fe347baa, whose report is empty, must not get
-// the request yet. Such a leader removes a voter at once. But if the number of voters is even, it promotes
-// a learner that is ready. So the request waits until that promotion can follow the removal immediately.
-func (r *removal) holdBack(leader raft.NodeID, configuration raft.Configuration) error {
-	i := slices.IndexFunc(configuration.Members, func(m raft.Member) bool { return !m.Voter && !m.StayLearner && r.isAlive(m) })
-	voters, settings := len(configuration.Voters()), r.server.cfg.autopilot()
-	if !r.member.Voter || !r.isAlive(r.member) || r.id == leader ||
-		!settings.Enabled || voters > cmp.Or(settings.MaxVoters, autopilot.DefaultMaxVoters) {
-		return nil
-	}
-	if i < 0 {
-		if slices.Contains(configuration.Learners(), r.successor) {
-			return fmt.Errorf("%w: node %d, which was to take over the vote of node %d, has failed", raft.ErrNoLiveMajority, r.successor, r.id)
-		}
-		return nil
-	}
-	if successor := configuration.Members[i].ID; leader != r.leader || successor != r.successor {
-		r.leader, r.successor, r.since = leader, successor, time.Now()
-	}
-	if voters%2 == 1 && time.Since(r.since) > settings.StabilizationTime {
-		return nil
-	}
-	return fmt.Errorf("%w: node %d must become ready to take over the vote of node %d", raft.ErrChangePending, r.successor, r.id)
-}
-
-func (r *Replica) isAlive(m raft.Member) bool {
-	return slices.ContainsFunc(r.server.Gossip.Members(), func(g gossip.Member) bool {
-		return g.InstanceID == gossip.UUID(m.Instance) && g.Status == gossip.StatusAlive
-	})
 }

@@ -144,8 +144,6 @@ func (r *Replica) checkRoom() error {
 	return r.node.CheckRoom()
 }
 
-var _ GuardedService = replicaService{}
-
 func (replicaService) Quota() (size, limit uint64) { return 0, 0 }
 func (replicaService) SetRoom(raft.Room, string)   {}
 

@@ -10,20 +10,12 @@ import (
 )
 
 // The safeguards need a few facts about other nodes. The server adds them to the report of its service,
-// and does not take them from there: safety must not depend on a view for operators. The names of the
-// fields are those that older stores send and expect. Older replicas send an empty report.
+// and does not take them from there: safety must not depend on a view for operators.
 
 // report is what the safeguards of this package read. Package divergence has further fields.
 type report struct {
 	GossipAddr  string `json:"gossip_addr,omitempty"`
 	MissingFile string `json:"missing_file,omitempty"`
-
-	// An older store has its gossip address only in the list of all members.
-	InstanceID string `json:"instance_id,omitempty"`
-	Members    []struct {
-		InstanceID string `json:"instance_id"`
-		GossipAddr string `json:"gossip_addr"`
-	} `json:"members,omitempty"`
 }
 
 // reportTimeout is how long a node may take to answer, in addition to the round trips.
@@ -63,13 +55,6 @@ func (s *Server) askReport(ctx context.Context, id raft.NodeID) (r report, err e
 	if err != nil || len(encoded) == 0 {
 		return r, err
 	}
-	if err := json.Unmarshal(encoded, &r); err != nil {
-		return r, err
-	}
-	for _, m := range r.Members {
-		if r.GossipAddr == "" && m.InstanceID == r.InstanceID {
-			r.GossipAddr = m.GossipAddr
-		}
-	}
-	return r, nil
+	err = json.Unmarshal(encoded, &r)
+	return r, err
 }

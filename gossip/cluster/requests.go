@@ -168,7 +168,9 @@ func (s replicaService) ChangeMembers(ctx context.Context, request []byte) []byt
 	return s.reply(ctx, request, s.remove)
 }
 
-func (replicaService) Report(context.Context) []byte                           { return []byte("{}") } // not empty: see holdBack
+// Report is not empty, because release a4aba3ee delays the removal of a voter if the leader's report is.
+func (replicaService) Report(context.Context) []byte { return []byte("{}") }
+
 func (replicaService) CheckSnapshot(context.Context, node.SnapshotOffer) error { return nil }
 
 func (s replicaService) reply(ctx context.Context, request []byte, local operation) []byte {
@@ -176,7 +178,7 @@ func (s replicaService) reply(ctx context.Context, request []byte, local operati
 		return encodeReply(nil, raft.ErrNoLeader)
 	}
 	result, err := local(ctx, request)
-	if err == nil && result != nil && len(result) == 0 && rpc.CallerRevision(ctx) >= 1 {
+	if err == nil && result != nil && len(result) == 0 {
 		return []byte{emptyResult}
 	}
 	return encodeReply(result, err)
@@ -189,8 +191,7 @@ var replyErrors = []error{
 	raft.ErrChangePending, raft.ErrLeaderNotReady, raft.ErrConfigurationChanged, raft.ErrNoLiveMajority,
 }
 
-// emptyResult is the whole reply for a result that is empty but not nil. Older nodes do not know it: to
-// them, both results are the single byte 0.
+// emptyResult is the whole reply for a result that is empty but not nil. A nil result is the single byte 0.
 const emptyResult = 255
 
 func encodeReply(result []byte, err error) []byte {

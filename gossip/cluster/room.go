@@ -23,14 +23,14 @@ const (
 func (s *Server) watchRoom(ctx context.Context, n *node.Node) {
 	for before := raft.RoomForAll; ; {
 		space, _ := s.disk.Check() // after an error, as if there was room
-		size, quota := s.guarded().Quota()
+		size, quota := (*s.service.Load()).Quota()
 		room, reason := roomFor(space, before, size, quota)
 		if room != before {
 			s.logRoom(room, reason)
 			n.SetRoom(room)
 			before = room
 		}
-		s.guarded().SetRoom(room, reason)
+		(*s.service.Load()).SetRoom(room, reason)
 		pause := roomInterval
 		if space.Free >= plentyOfSpace && quota == 0 {
 			pause = plentyInterval

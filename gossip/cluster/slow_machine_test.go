@@ -340,9 +340,5 @@ func TestResultIsTheSameOnEveryNode(t *testing.T) {
 				t.Errorf("node %d: a large result has %d bytes, and the error %v", i+1, len(result), err)
 			}
 		}
-		// The context of an older caller has no revision.
-		if reply := (replicaService{all[0]}).Execute(testContext(t), []byte("0")); !bytes.Equal(reply, []byte{0}) {
-			t.Errorf("an older node gets the reply %v", reply)
-		}
 	})
 }

@@ -96,7 +96,7 @@ const (
 )
 
 // askSender returns the report of the sender of a snapshot. It is empty if the sender does not
-// answer, or is too old to have one, because a follower must be able to catch up even so.
+// answer, because a follower must be able to catch up even so.
 func (d *Detector) askSender(ctx context.Context, id raft.NodeID, ask func(context.Context) ([]byte, error)) report {
 	for range senderAttempts {
 		asking, cancel := context.WithTimeout(ctx, senderTimeout)

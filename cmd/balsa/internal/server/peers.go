@@ -10,7 +10,7 @@ import (
 // inbound handles the requests of other nodes: see [cluster.Service]. There may be no Raft node yet.
 type inbound struct{ *server }
 
-var _ cluster.GuardedService = inbound{}
+var _ cluster.Service = inbound{}
 
 // Execute runs a command that another node has forwarded to the leader. Without a Raft node
 // it returns nil, which the caller treats as an unknown outcome. In practice this does not

@@ -12,7 +12,7 @@ import (
 // sooner than Pebble does, which costs additional writes.
 const freeSpaceInterval = 2 * time.Second
 
-// Quota implements [cluster.GuardedService].
+// Quota implements [cluster.Service].
 func (s inbound) Quota() (size, limit uint64) {
 	if state := s.state.Load(); state != nil && s.cfg.StorageQuota != 0 {
 		size = state.Size()
@@ -20,7 +20,7 @@ func (s inbound) Quota() (size, limit uint64) {
 	return size, s.cfg.StorageQuota
 }
 
-// SetRoom implements [cluster.GuardedService].
+// SetRoom implements [cluster.Service].
 func (s inbound) SetRoom(room raft.Room, reason string) {
 	if room != s.room {
 		s.room = room
