@@ -18,13 +18,6 @@ type backupInput struct {
 	Consistency string `query:"consistency" enum:"linearizable,stale" default:"linearizable" doc:"linearizable: contains every acknowledged write. stale: the local state, which needs no leader and may lack the latest writes."`
 }
 
-// staleBackups is implemented by [*kv.Store]. Other implementations of [Store] need not have it.
-type staleBackups interface {
-	StaleBackup(program string) (*kv.Backup, error)
-}
-
-var _ staleBackups = (*kv.Store)(nil)
-
 type backupOutput struct {
 	ContentType        string `header:"Content-Type" hidden:"true"`
 	ContentDisposition string `header:"Content-Disposition" doc:"A name for the file, with the revision."`
@@ -54,8 +47,8 @@ func (h *handler) registerBackup(api huma.API) {
 func (h *handler) backup(ctx context.Context, store Store, in *backupInput) (*backupOutput, error) {
 	var b *kv.Backup
 	var err error
-	if local, ok := store.(staleBackups); ok && in.Consistency == stale {
-		b, err = local.StaleBackup(h.config.Version)
+	if in.Consistency == stale {
+		b, err = store.StaleBackup(h.config.Version)
 	} else {
 		b, err = store.Backup(ctx, h.config.Version)
 	}

@@ -15,15 +15,6 @@ import (
 	"balsa/raft/node"
 )
 
-// ownedSessions is implemented by [*kv.Store]. Other implementations of [Store] need not have it,
-// but then serve no limited clients.
-type ownedSessions interface {
-	OpenSessionFor(ctx context.Context, client string, lifetime time.Duration) (uint64, error)
-	SessionOwner(ctx context.Context, session uint64) (owner kv.SessionOwner, exists bool, err error)
-}
-
-var _ ownedSessions = (*kv.Store)(nil)
-
 // limitedKey is the key of a context value: the client of the request, if it is limited.
 type limitedKey struct{}
 
@@ -34,20 +25,15 @@ func (h *handler) storeFor(ctx context.Context) (Store, error) {
 	if err != nil || !limited {
 		return store, err
 	}
-	sessions, ok := store.(ownedSessions)
-	if !ok {
-		return nil, needsWholeStore(client)
-	}
-	return &limitedStore{client, store, sessions}, nil
+	return &limitedStore{client, store}, nil
 }
 
 // limitedStore is the store of a client whose rights are limited to prefixes. It checks the keys and
 // sessions that reach the store, in whatever part of a request they were. It does not embed the
 // store, so a new method of [Store] does not compile without its check.
 type limitedStore struct {
-	client   access.Client
-	store    Store
-	sessions ownedSessions
+	client access.Client
+	store  Store
 }
 
 // checkKeys returns a problem unless a client has a right for all keys. It depends on nothing in
@@ -92,7 +78,7 @@ var errOthersSession = errors.New("the session belongs to another client")
 // has the right. It also does so for sessions that have ended, because only the state machine knows
 // the answer to a retry that names one.
 func (s *limitedStore) checkSession(ctx context.Context, needed access.Right, session uint64) error {
-	owner, exists, err := s.sessions.SessionOwner(ctx, session)
+	owner, exists, err := s.store.SessionOwner(ctx, session)
 	switch {
 	case needed == access.Write && (ended(err) || errors.Is(err, node.ErrNoQuorum)):
 		return raft.ErrNoLeader // the error of a write that was not sent
@@ -129,11 +115,19 @@ func (s *limitedStore) checkWrite(ctx context.Context, key []byte, request kv.Re
 }
 
 func (s *limitedStore) OpenSession(ctx context.Context) (uint64, error) {
-	return s.sessions.OpenSessionFor(ctx, s.client.Name, 0)
+	return s.store.OpenSessionFor(ctx, s.client.Name, 0)
 }
 
 func (s *limitedStore) OpenExpiringSession(ctx context.Context, lifetime time.Duration) (uint64, error) {
-	return s.sessions.OpenSessionFor(ctx, s.client.Name, lifetime)
+	return s.store.OpenSessionFor(ctx, s.client.Name, lifetime)
+}
+
+func (s *limitedStore) OpenSessionFor(context.Context, string, time.Duration) (uint64, error) {
+	return 0, needsWholeStore(s.client)
+}
+
+func (s *limitedStore) SessionOwner(context.Context, uint64) (kv.SessionOwner, bool, error) {
+	return kv.SessionOwner{}, false, needsWholeStore(s.client)
 }
 
 func (s *limitedStore) RenewSession(ctx context.Context, session uint64) error {
@@ -217,6 +211,8 @@ func (s *limitedStore) WriteAll(ctx context.Context, writes []kv.Write) []kv.Wri
 func (s *limitedStore) Backup(context.Context, string) (*kv.Backup, error) {
 	return nil, needsWholeStore(s.client)
 }
+
+func (s *limitedStore) StaleBackup(string) (*kv.Backup, error) { return nil, needsWholeStore(s.client) }
 
 func (s *limitedStore) ReadBarrier(ctx context.Context, reads int) error {
 	return s.store.ReadBarrier(ctx, reads)

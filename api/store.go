@@ -25,6 +25,10 @@ type Store interface {
 	// deleted, when it has not been used for its lifetime. RenewSession counts as use.
 	OpenExpiringSession(ctx context.Context, lifetime time.Duration) (uint64, error)
 	RenewSession(ctx context.Context, session uint64) error
+	// OpenSessionFor opens a session that records its client, with a lifetime unless that
+	// is zero. SessionOwner returns the client or the key that a session belongs to.
+	OpenSessionFor(ctx context.Context, client string, lifetime time.Duration) (uint64, error)
+	SessionOwner(ctx context.Context, session uint64) (owner kv.SessionOwner, exists bool, err error)
 	// Session describes an open session.
 	Session(ctx context.Context, session uint64) (kv.SessionInfo, error)
 	// Get reads the local state, which may lag behind, and reports whether the key
@@ -55,6 +59,8 @@ type Store interface {
 	// Backup takes a snapshot that contains every write that any node acknowledged before
 	// the call. program is the version of the program.
 	Backup(ctx context.Context, program string) (*kv.Backup, error)
+	// StaleBackup is like Backup, but takes the local state, which may lag behind.
+	StaleBackup(program string) (*kv.Backup, error)
 }
 
 var _ Store = (*kv.Store)(nil)

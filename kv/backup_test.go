@@ -25,7 +25,7 @@ import (
 // storeOf returns a store whose reads are always confirmed.
 func storeOf(s *State) *Store {
 	confirms := func(context.Context) (raft.Index, error) { return 0, nil }
-	return NewStore(s, &fakeNode{readIndex: confirms}, nil, StoreOptions{})
+	return NewStore(s, &fakeNode{readIndex: confirms}, &fakeWire{}, StoreOptions{})
 }
 
 func mustBackup(t testing.TB, s *Store) *Backup {

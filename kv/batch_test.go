@@ -32,7 +32,7 @@ func wantErrors(t *testing.T, outcomes []WriteOutcome, want ...error) {
 
 func TestEachWriteOfBatchHasItsOwnOutcome(t *testing.T) {
 	state := openMem(t)
-	s := NewStore(state, &fakeNode{answers: []answer{leads(t, state)}}, nil, StoreOptions{MaxValue: 5})
+	s := NewStore(state, &fakeNode{answers: []answer{leads(t, state)}}, &fakeWire{}, StoreOptions{MaxValue: 5})
 	absent, other := uint64(0), uint64(7)
 	got := s.WriteAll(inTime(t), []Write{
 		{Key: []byte("a"), Value: []byte("1")},
@@ -61,7 +61,7 @@ func TestEachWriteOfBatchHasItsOwnOutcome(t *testing.T) {
 
 func TestFollowerForwardsBatchInOneMessage(t *testing.T) {
 	leaderState := openMem(t)
-	leader := NewStore(leaderState, &fakeNode{answers: []answer{leads(t, leaderState)}}, nil, StoreOptions{})
+	leader := NewStore(leaderState, &fakeNode{answers: []answer{leads(t, leaderState)}}, &fakeWire{}, StoreOptions{})
 	w := &fakeWire{answers: []wireAnswer{executes(leader)}}
 	s := storeWith(t, &fakeNode{leader: 3}, w)
 	got := s.WriteAll(inTime(t), []Write{
@@ -83,7 +83,7 @@ func TestFollowerForwardsBatchInOneMessage(t *testing.T) {
 func TestRepeatedBatchChangesNothingTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		state := openMem(t)
-		leader := NewStore(state, &fakeNode{answers: []answer{leads(t, state)}}, nil, StoreOptions{})
+		leader := NewStore(state, &fakeNode{answers: []answer{leads(t, state)}}, &fakeWire{}, StoreOptions{})
 		var writes []Write
 		for range 3 {
 			session, err := leader.OpenSession(inTime(t))
@@ -161,7 +161,7 @@ func TestForwardingErrorsOfBatch(t *testing.T) {
 // The limit applies to the writes, not to the batches, and rejects only those beyond it.
 func TestBatchCountsEachWriteAsRequest(t *testing.T) {
 	n := &fakeNode{answers: []answer{becomes(applied(1))}, readIndex: func(context.Context) (raft.Index, error) { return 0, nil }}
-	s := NewStore(openMem(t), n, nil, StoreOptions{MaxRequests: 2})
+	s := NewStore(openMem(t), n, &fakeWire{}, StoreOptions{MaxRequests: 2})
 	for range 2 { // the second time, the first batch must no longer count
 		got := s.WriteAll(inTime(t), []Write{{Key: []byte("a")}, {Key: []byte("b")}, {Key: []byte("c")}})
 		wantErrors(t, got, nil, nil, raft.ErrBusy)

@@ -31,7 +31,7 @@ func clockRunning(t *testing.T, commands []command, while time.Duration, leading
 	synctest.Test(t, func(t *testing.T) {
 		state := openNewest(t)
 		mustApply(t, state, logOf(commands...))
-		s := NewStore(state, &fakeNode{answers: []answer{leads(t, state)}}, nil, StoreOptions{})
+		s := NewStore(state, &fakeNode{answers: []answer{leads(t, state)}}, &fakeWire{}, StoreOptions{})
 		began := time.Now()
 		ctx, cancel := context.WithTimeout(t.Context(), while)
 		defer cancel()
@@ -188,6 +188,8 @@ type clockNode struct {
 func (n clockNode) Leader() raft.NodeID { return n.id }
 func (n clockNode) CheckRoom() error    { return nil }
 
+func (n clockNode) Abandoned() (commands, bytes int) { return 0, 0 }
+
 func (n clockNode) ProposeAll(_ context.Context, commands [][]byte) []node.Outcome {
 	n.pause() // in the queue of the leader
 	outcome := n.append(n.id, commands[0])
@@ -218,7 +220,7 @@ func TestReplicatedTimeNeverRunsFast(t *testing.T) {
 			defer cancel()
 			var nodes sync.WaitGroup
 			for id := raft.NodeID(1); id <= 3; id++ {
-				s := NewStore(c.state, clockNode{c, id}, nil, StoreOptions{})
+				s := NewStore(c.state, clockNode{c, id}, &fakeWire{}, StoreOptions{})
 				nodes.Go(func() { s.RunClock(ctx, func(context.Context) raft.Term { c.pause(); return c.leadsIn(id) }) })
 			}
 			nodes.Go(func() {

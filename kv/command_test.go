@@ -115,7 +115,7 @@ func FuzzDecodeCommand(f *testing.F) {
 func TestOutcomesRoundTrip(t *testing.T) {
 	for _, o := range []outcome{
 		applied(1), deleted(math.MaxUint64), conflict(0), conflict(9), {code: outcomeConflict, revision: 3, failed: MaxTxnSteps - 1},
-		{code: outcomeUnknownCommand}, {code: outcomeNotLeader}, {code: outcomeNotLeader, leader: 3},
+		{code: outcomeUnknownCommand}, {code: outcomeNotLeader}, {code: outcomeNotLeader},
 		{code: outcomeDropped}, {code: outcomeBusy}, {code: outcomeUnknown}, {code: outcomeStopped},
 		mismatch, stale, {code: outcomeRequestMismatch},
 	} {
@@ -125,11 +125,19 @@ func TestOutcomesRoundTrip(t *testing.T) {
 	}
 }
 
+// Release a4aba3ee puts the leader's ID, here 2000, into the last field.
+func TestOutcomeWithLeaderIsAccepted(t *testing.T) {
+	o, err := decodeOutcome([]byte{4, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xd0, 0x07, 0, 0, 0, 0, 0, 0})
+	if err != nil || o != (outcome{code: outcomeNotLeader}) {
+		t.Errorf("%+v, %v", o, err)
+	}
+}
+
 func FuzzDecodeOutcome(f *testing.F) {
 	f.Add(deleted(7).encode())
 	f.Add(conflict(0).encode())
 	f.Add(outcome{code: outcomeConflict, revision: 3, failed: 2}.encode())
-	f.Add(outcome{code: outcomeNotLeader, leader: 2}.encode())
+	f.Add(outcome{code: outcomeNotLeader}.encode())
 	f.Add(outcome{}.encode())
 	f.Add(append(applied(7).encode(), 0))
 	// Found by the fuzzer:
@@ -143,7 +151,11 @@ func FuzzDecodeOutcome(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if again := o.encode(); !bytes.Equal(again, b) {
+		want := bytes.Clone(b)
+		if o.code != outcomeConflict {
+			clear(want[10:]) // the last field is ignored
+		}
+		if again := o.encode(); !bytes.Equal(again, want) {
 			t.Fatalf("%x encodes as %x", b, again)
 		}
 		// Every reply of a peer must become a result or an error.

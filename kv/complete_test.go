@@ -28,7 +28,7 @@ func TestLocalReadsFailUntilStateIsComplete(t *testing.T) {
 	s := mustOpen(t, opts)
 	readAll := func() []error {
 		n := &fakeNode{readIndex: func(ctx context.Context) (raft.Index, error) { return 0, ctx.Err() }}
-		store, ended := NewStore(s, n, nil, StoreOptions{}), inTime(t)
+		store, ended := NewStore(s, n, &fakeWire{}, StoreOptions{}), inTime(t)
 		_, _, stale := store.Get([]byte("b"))
 		_, _, recent := store.GetMinRevision(ended, []byte("b"), 0)
 		_, list := store.List(ended, Query{Limit: 1})

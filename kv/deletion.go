@@ -24,8 +24,8 @@ import (
 const (
 	// maxEnded is the work of one entry. The beginning of a turn counts as one key.
 	maxEnded = 1000
-	// bytesPerKey is the size that counts as one more key, from versionFairDeletion on. The owner of a
-	// key is stored with its value, so to delete a key means to read its value.
+	// bytesPerKey is the size that counts as one more key. The owner of a key is stored with its value,
+	// so to delete a key means to read its value.
 	bytesPerKey = 4 << 10
 	// shortTurn is the work of the first turn of a session, and of every turn if many sessions wait.
 	shortTurn = 10
@@ -44,7 +44,7 @@ func (t *turns) Less(i, j int) bool {
 
 // heapOf returns the heap that a session with a lifetime belongs in.
 func (all *sessions) heapOf(s *session) heap.Interface {
-	if s.closed && all.version >= versionFairDeletion {
+	if s.closed && !all.deletesInOldOrder() {
 		return &all.byTurn
 	}
 	return &all.byDeadline
@@ -128,17 +128,6 @@ func (d *deletion) turn(s *session, work int) (done int, err error) {
 	return work - left, s.save(d.batch)
 }
 
-// endOneByOne is what takeTurns replaces: before versionFairDeletion, an entry finishes each session
-// that is due before it begins with the next.
-func (d *deletion) endOneByOne() error {
-	for work := maxEnded; work > 0 && d.all.isDue(); {
-		if ended, err := d.endSession(d.all.byDeadline[0], &work); !ended || err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // endSession deletes the keys of a session and then the session, and subtracts that from work. It
 // returns false if work was not enough.
 func (d *deletion) endSession(ending *session, work *int) (ended bool, err error) {
@@ -183,7 +172,7 @@ func (d *deletion) deleteOwned(session raft.Index, work *int) (more bool, err er
 			return false, err
 		}
 		*work--
-		if d.all.version >= versionFairDeletion {
+		if !d.all.deletesInOldOrder() {
 			*work -= size / bytesPerKey
 		}
 	}

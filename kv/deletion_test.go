@@ -379,15 +379,14 @@ func TestEachDeletionIsOneChange(t *testing.T) {
 	}
 }
 
-// Earlier releases must be able to restore the backup.
 func TestNewClusterFinishesPendingDeletion(t *testing.T) {
 	p := newStepper(t, openMem(t), NewestVersion)
 	p.do(put("kept", ""))
 	p.do(closing(p.session("large", 2*maxEnded, "")))
 	file := writeBackup(t, mustBackup(t, storeOf(p.State)))
 	mustVerify(t, file)
-	if bytes.Contains(file, closeWorkKey) || !bytes.Contains(file, encodeVersion(versionTransactions)) {
-		t.Error("the backup has records of a version above 2")
+	if bytes.Contains(file, closeWorkKey) {
+		t.Error("the backup has a record that a restore rejects")
 	}
 	if err := p.BeginCluster(newIdentity.Cluster, restoreTime); err != nil {
 		t.Fatal(err)

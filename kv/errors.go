@@ -19,10 +19,11 @@ var (
 	ErrKeyRepeated = errors.New("a transaction can write a key only once: remove the other operations with this key")
 	// ErrInvalid means that an argument is invalid, or excludes another one. Nothing was written.
 	ErrInvalid = errors.New("the request is invalid")
-	// ErrUnknownCommand means that a member runs an older program, which does not know this
-	// kind of command. Nothing was written. See [StateVersion].
-	ErrUnknownCommand = errors.New("a node runs an older version of balsa that does not know this kind of write: " +
-		"upgrade all nodes; balsa status shows which ones are missing. Nothing was written")
+	// ErrUnknownCommand means that the state version is too low for this kind of command, because not
+	// every member has confirmed that it knows the command. Nothing was written. See [StateVersion].
+	ErrUnknownCommand = errors.New("this kind of write is not enabled yet, " +
+		"because a member is down or runs an older version of balsa: " +
+		"start or upgrade it; balsa status shows which one. Nothing was written")
 
 	// ErrSessionNotFound means that the session has expired, was closed, or never
 	// existed. This copy of the request was not executed, but an earlier one may have

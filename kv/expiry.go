@@ -129,8 +129,7 @@ func setOwned(batch *pebble.Batch, session raft.Index, key []byte) error {
 // Otherwise, a key that is written again and again with a long lifetime would soon have too many
 // sessions.
 //
-// Earlier programs could end the session and keep the key. That is no error: all nodes would stop
-// at the next write of the key, and again after each restart.
+// The session may be missing: see old_versions.go.
 func (s *State) endAlone(batch *pebble.Batch, current keyVersion) error {
 	ending := s.sessions.byID[current.owner]
 	if !current.expiresAlone() || ending == nil {

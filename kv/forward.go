@@ -18,13 +18,18 @@ type Forwarder interface {
 	// Forward returns soon after ctx ends, and passes the deadline of ctx to the other
 	// node. Neither side modifies the command, and both may keep it.
 	Forward(ctx context.Context, to raft.NodeID, command []byte) (reply []byte, sent bool, err error)
+	// ForwardReserved is like Forward, for a small command that must get through even if
+	// others fill the connection: see reserve.go.
+	ForwardReserved(ctx context.Context, to raft.NodeID, command []byte) (reply []byte, sent bool, err error)
+	// RoundTrip returns the round-trip time to the most distant node, or zero if it is unknown.
+	RoundTrip() time.Duration
 }
 
 // forward sends commands to another node, in one message, and sets their outcomes there.
 func (s *Store) forward(ctx context.Context, to raft.NodeID, submissions []*submission) {
 	send := s.forwarder.Forward
-	if f, ok := s.forwarder.(reserveForwarder); ok && submissions[0].reserved {
-		send = f.ForwardReserved
+	if submissions[0].reserved {
+		send = s.forwarder.ForwardReserved
 	}
 	reply, sent, err := send(ctx, to, encodeMessage(submissions))
 	switch {
@@ -71,18 +76,4 @@ func (s *Store) admitForwarded(ctx context.Context, submissions []*submission) {
 		defer s.waiting.release(admitted)
 		s.propose(ctx, admitted.submissions)
 	}
-}
-
-// roundTrip returns the round-trip time to the most distant node, if the forwarder measures it, as the
-// transport of package rpc does.
-func (s *Store) roundTrip() time.Duration {
-	if f, ok := s.forwarder.(interface{ RoundTrip() time.Duration }); ok {
-		return f.RoundTrip()
-	}
-	return 0
-}
-
-// reserveForwarder is a [Forwarder] that has a reserve of its own, like the transport of package rpc.
-type reserveForwarder interface {
-	ForwardReserved(ctx context.Context, to raft.NodeID, command []byte) (reply []byte, sent bool, err error)
 }

@@ -14,7 +14,7 @@ import (
 
 func TestFollowerForwardsToLeader(t *testing.T) {
 	leaderState := openMem(t)
-	leader := NewStore(leaderState, &fakeNode{answers: []answer{leads(t, leaderState)}}, nil, StoreOptions{})
+	leader := NewStore(leaderState, &fakeNode{answers: []answer{leads(t, leaderState)}}, &fakeWire{}, StoreOptions{})
 	n, w := &fakeNode{leader: 3}, &fakeWire{answers: []wireAnswer{executes(leader)}}
 	s := storeWith(t, n, w)
 
@@ -82,7 +82,7 @@ func TestFollowerForwardsWithoutProposing(t *testing.T) {
 
 // Node 2 is unreachable or rejects the write, until this node learns of its successor.
 func TestWriteReachesSuccessorOfLeader(t *testing.T) {
-	for _, old := range []wireAnswer{breaks(false), replies(outcome{code: outcomeNotLeader, leader: 3})} {
+	for _, old := range []wireAnswer{breaks(false), replies(outcome{code: outcomeNotLeader})} {
 		for _, successor := range []raft.NodeID{testIdentity.Node, 3} {
 			synctest.Test(t, func(t *testing.T) {
 				w := &fakeWire{}
@@ -110,7 +110,7 @@ func TestExecuteNeverForwards(t *testing.T) {
 	}{
 		"applied":       {becomes(deleted(3)), deleted(3)},
 		"conflict":      {becomes(conflict(3)), conflict(3)},
-		"not leader":    {notLeader(2), outcome{code: outcomeNotLeader, leader: 2}},
+		"not leader":    {notLeader(2), outcome{code: outcomeNotLeader}},
 		"no leader":     {notLeader(raft.None), outcome{code: outcomeNotLeader}},
 		"busy":          {fails(raft.ErrBusy), outcome{code: outcomeBusy}},
 		"dropped":       {fails(node.ErrDropped), outcome{code: outcomeDropped}},

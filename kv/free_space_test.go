@@ -91,7 +91,7 @@ func TestFullClusterRejectsOnlyCommandsThatAddData(t *testing.T) {
 	state := openMem(t)
 	n := &fakeNode{leader: 1, room: raft.ErrNoRoom}
 	n.answers = []answer{leads(t, state)}
-	s := NewStore(state, n, nil, StoreOptions{})
+	s := NewStore(state, n, &fakeWire{}, StoreOptions{})
 	_, putErr := s.Put(inTime(t), []byte("k"), []byte("v"))
 	_, setErr := s.CompareAndSet(inTime(t), []byte("k"), 0, []byte("v"))
 	wantError(t, putErr, raft.ErrNoRoom)

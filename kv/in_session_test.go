@@ -23,7 +23,7 @@ func loses(a answer) answer {
 
 func TestSessionLifecycle(t *testing.T) {
 	state := openMem(t)
-	s := NewStore(state, &fakeNode{answers: []answer{leads(t, state)}}, nil, StoreOptions{})
+	s := NewStore(state, &fakeNode{answers: []answer{leads(t, state)}}, &fakeWire{}, StoreOptions{})
 	ctx, key := inTime(t), []byte("k")
 	id, err := s.OpenSession(ctx)
 	if id != 1 || err != nil {
@@ -62,7 +62,7 @@ func TestRequestWithLostAnswerIsRetried(t *testing.T) {
 			return &fakeNode{answers: []answer{loses(leader), leader}}, nil
 		},
 		"of another one": func(state *State, leader answer) (*fakeNode, *fakeWire) {
-			there := executes(NewStore(state, &fakeNode{answers: []answer{leader}}, nil, StoreOptions{}))
+			there := executes(NewStore(state, &fakeNode{answers: []answer{leader}}, &fakeWire{}, StoreOptions{}))
 			return &fakeNode{leader: 3}, &fakeWire{answers: []wireAnswer{
 				func(ctx context.Context, command []byte) ([]byte, bool, error) {
 					_, _, _ = there(ctx, command)
@@ -122,7 +122,7 @@ func TestMinRevisionReadAsksLeader(t *testing.T) {
 	s := NewStore(state, &fakeNode{readIndex: func(context.Context) (raft.Index, error) {
 		mustApply(t, state, l[1:])
 		return 2, nil
-	}}, nil, StoreOptions{})
+	}}, &fakeWire{}, StoreOptions{})
 	if item, _, err := s.GetMinRevision(inTime(t), []byte("k"), 2); string(item.Value) != "new" || err != nil {
 		t.Errorf("%+v, %v", item, err)
 	}
@@ -137,7 +137,7 @@ func TestMinRevisionReadWaits(t *testing.T) {
 			<-ctx.Done()
 			return 0, node.ErrNoQuorum
 		}
-		s := NewStore(state, &fakeNode{readIndex: noLeader}, nil, StoreOptions{})
+		s := NewStore(state, &fakeNode{readIndex: noLeader}, &fakeWire{}, StoreOptions{})
 		time.AfterFunc(time.Second, func() { mustApply(t, state, l[1:2]) })
 		if item, found, err := s.GetMinRevision(inTime(t), []byte("k"), 2); string(item.Value) != "new" || !found || err != nil {
 			t.Errorf("%+v, %v, %v", item, found, err)

@@ -45,7 +45,7 @@ func TestOverloadedClusterCompletesWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const perSecond, seconds = 8, 10
 		cluster := slowCluster{bytesPerSecond: perSecond << 20}
-		s := NewStore(openMem(t), &fakeNode{answers: []answer{cluster.execute}}, nil, StoreOptions{})
+		s := NewStore(openMem(t), &fakeNode{answers: []answer{cluster.execute}}, &fakeWire{}, StoreOptions{})
 		value := make([]byte, 1<<20-100)
 		end := time.Now().Add(seconds * time.Second)
 		var completed [128]int
@@ -93,7 +93,7 @@ func TestReadsAreAcceptedWhileWritesAreRejected(t *testing.T) {
 		}},
 		readIndex: func(context.Context) (raft.Index, error) { return 0, nil },
 	}
-	s := NewStore(openMem(t), n, nil, StoreOptions{MaxBytes: 1000})
+	s := NewStore(openMem(t), n, &fakeWire{}, StoreOptions{MaxBytes: 1000})
 	var write sync.WaitGroup
 	write.Go(func() {
 		if _, err := s.Put(inTime(t), []byte("k"), make([]byte, 2000)); err != nil {
@@ -129,7 +129,7 @@ func TestSmallWritesDoNotKeepOutLargeOne(t *testing.T) {
 // However slow the cluster is, the limit holds the longest value and small writes of other clients.
 func TestLargeWriteDoesNotKeepOutSmallOnes(t *testing.T) {
 	const longest = 8 << 20
-	l := NewStore(openMem(t), &fakeNode{}, nil, StoreOptions{MaxValue: longest}).waiting
+	l := NewStore(openMem(t), &fakeNode{}, &fakeWire{}, StoreOptions{MaxValue: longest}).waiting
 	l.measured(longest, time.Minute, true)
 	for _, size := range []int{MaxKey + longest, 4 << 10} {
 		if _, ok := l.enter(1, size); !ok {
@@ -144,7 +144,7 @@ func TestLargeWriteDoesNotKeepOutSmallOnes(t *testing.T) {
 func TestBatchesDoNotKeepOutSingleReads(t *testing.T) {
 	for _, limit := range []int{16, DefaultMaxRequests} {
 		n := &fakeNode{readIndex: func(context.Context) (raft.Index, error) { return 0, nil }}
-		s := NewStore(openMem(t), n, nil, StoreOptions{MaxRequests: limit})
+		s := NewStore(openMem(t), n, &fakeWire{}, StoreOptions{MaxRequests: limit})
 		for ok := true; ok; {
 			_, ok = s.waiting.enter(MaxBatch, 0)
 		}
@@ -154,25 +154,18 @@ func TestBatchesDoNotKeepOutSingleReads(t *testing.T) {
 	}
 }
 
-// abandoningNode is a leader whose log has commands that nobody waits for.
-type abandoningNode struct {
-	fakeNode
-	commands, bytes int
-}
-
-func (n *abandoningNode) Abandoned() (commands, bytes int) { return n.commands, n.bytes }
-
 // Otherwise, a client with a short timeout could make renewals wait behind a log of any length.
 //
 // Fault 67.
 func TestAbandonedWritesCountAgainstLimits(t *testing.T) {
-	n := &abandoningNode{fakeNode: fakeNode{answers: []answer{becomes(applied(1))}}}
-	s := NewStore(openMem(t), n, nil, StoreOptions{MaxRequests: 10, MaxBytes: 1000})
+	n := &fakeNode{answers: []answer{becomes(applied(1))}}
+	s := NewStore(openMem(t), n, &fakeWire{}, StoreOptions{MaxRequests: 10, MaxBytes: 1000})
 	for _, c := range []struct {
 		commands, bytes int
 		want            error
 	}{{10, 10, raft.ErrBusy}, {1, 1000, raft.ErrBusy}, {9, 900, nil}} {
-		n.commands, n.bytes = c.commands, c.bytes
+		n.abandoned.commands = c.commands
+		n.abandoned.bytes = c.bytes
 		_, err := s.Put(inTime(t), []byte("k"), nil)
 		wantError(t, err, c.want)
 	}

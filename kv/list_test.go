@@ -206,7 +206,7 @@ func TestListWaitsUntilStateIsRecent(t *testing.T) {
 		s := NewStore(state, &fakeNode{readIndex: func(context.Context) (raft.Index, error) {
 			mustApply(t, state, l[1:2]) // the node catches up to the read index
 			return 2, nil
-		}}, nil, StoreOptions{})
+		}}, &fakeWire{}, StoreOptions{})
 		for _, c := range []struct {
 			q    Query
 			want []string
@@ -226,7 +226,7 @@ func TestListWaitsUntilStateIsRecent(t *testing.T) {
 		s = NewStore(state, &fakeNode{readIndex: func(ctx context.Context) (raft.Index, error) {
 			<-ctx.Done()
 			return 0, ctx.Err()
-		}}, nil, StoreOptions{})
+		}}, &fakeWire{}, StoreOptions{})
 		_, err := s.List(inTime(t), Query{Limit: 10, MinRevision: 3})
 		wantError(t, err, ErrRevisionNotReached)
 	})

@@ -341,7 +341,7 @@ func TestReadsReportLostRevisions(t *testing.T) {
 	src := mustSnapshot(t, s)
 	mustTransfer(t, src, other, offerOf(src, 1))
 	for _, s := range []*State{s, other} {
-		store := NewStore(s, nil, nil, StoreOptions{})
+		store := NewStore(s, &fakeNode{}, &fakeWire{}, StoreOptions{})
 		for _, test := range []struct {
 			revision uint64
 			want     error

@@ -81,6 +81,12 @@ func (f wireFunc) Forward(ctx context.Context, to raft.NodeID, _ []byte) ([]byte
 	return o.encode(), true, err
 }
 
+func (f wireFunc) ForwardReserved(ctx context.Context, to raft.NodeID, command []byte) ([]byte, bool, error) {
+	return f.Forward(ctx, to, command)
+}
+
+func (wireFunc) RoundTrip() time.Duration { return 0 }
+
 // Node 2 never answers a command that arrives in the first two seconds. During that time, node 3 names it
 // as the leader. Later commands succeed on any node.
 func TestRequestMovesOnFromSilentLeader(t *testing.T) {
@@ -101,7 +107,7 @@ func TestRequestMovesOnFromSilentLeader(t *testing.T) {
 					case time.Since(n.began) >= 2*time.Second:
 						return applied(7), nil
 					case to == 3:
-						return outcome{code: outcomeNotLeader, leader: 2}, nil
+						return outcome{code: outcomeNotLeader}, nil
 					}
 					<-ctx.Done()
 					return outcome{}, ctx.Err()
@@ -150,7 +156,7 @@ func TestReelectedLeaderProposesOneCopy(t *testing.T) {
 			o, err := slowly(ctx)
 			return &o, err
 		}, 1, raft.None, 1)
-		s := NewStore(openMem(t), n, nil, StoreOptions{})
+		s := NewStore(openMem(t), n, &fakeWire{}, StoreOptions{})
 		if _, err := s.InSession(RequestID{1, 1}).Put(inTime(t), []byte("k"), nil); err != nil || n.proposals != 1 {
 			t.Errorf("%d copies, error %v; want one that succeeds", n.proposals, err)
 		}

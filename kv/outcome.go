@@ -55,9 +55,6 @@ type outcome struct {
 	// revision is the log index of an applied command. For a conflict, it is the actual
 	// revision of the key, or zero if that does not exist.
 	revision raft.Index
-	// leader is the leader as known to a node that rejected the command because it does
-	// not lead, or None. Only nodes of older releases use it.
-	leader raft.NodeID
 }
 
 // failures maps errors to outcome codes and back, so that they can travel between
@@ -89,11 +86,7 @@ func outcomeOf(proposed node.Outcome) outcome {
 	}
 	for _, f := range failures {
 		if errors.Is(proposed.Err, f.err) {
-			o := outcome{code: f.code}
-			if e, ok := errors.AsType[*raft.NotLeaderError](proposed.Err); ok {
-				o.leader = e.Leader
-			}
-			return o
+			return outcome{code: f.code}
 		}
 	}
 	return outcome{code: outcomeUnknown}
@@ -140,7 +133,7 @@ func (o outcome) result(c command) (Result, error) {
 const outcomeSize = 1 + 1 + 8 + 8
 
 // encode returns the binary form of the outcome, which is the reply to a forwarded
-// command: code, existed, revision, and the leader or, for a conflict, the failed comparison.
+// command: code, existed, revision, and the failed comparison of a conflict.
 func (o outcome) encode() []byte {
 	b := make([]byte, outcomeSize)
 	o.put(b)
@@ -154,15 +147,11 @@ func (o outcome) put(b []byte) {
 		b[1] = 1
 	}
 	binary.LittleEndian.PutUint64(b[2:], uint64(o.revision))
-	last := uint64(o.leader)
-	if o.code == outcomeConflict {
-		last = uint64(o.failed)
-	}
-	binary.LittleEndian.PutUint64(b[10:], last)
+	binary.LittleEndian.PutUint64(b[10:], uint64(o.failed))
 }
 
-// decodeOutcome is the inverse of encode. It rejects anything that encode does not
-// produce.
+// decodeOutcome is the inverse of encode. It ignores the last field unless there is a conflict,
+// because release a4aba3ee puts the leader's ID there.
 func decodeOutcome(b []byte) (outcome, error) {
 	if len(b) != outcomeSize {
 		return outcome{}, fmt.Errorf("kv: reply has %d bytes, want %d", len(b), outcomeSize)
@@ -174,13 +163,13 @@ func decodeOutcome(b []byte) (outcome, error) {
 		code:     outcomeCode(b[0]),
 		existed:  b[1] == 1,
 		revision: raft.Index(binary.LittleEndian.Uint64(b[2:])),
-		leader:   raft.NodeID(binary.LittleEndian.Uint64(b[10:])),
 	}
 	if o.code == outcomeConflict {
-		if o.leader >= MaxTxnSteps {
+		failed := binary.LittleEndian.Uint64(b[10:])
+		if failed >= MaxTxnSteps {
 			return outcome{}, errors.New("kv: reply names a comparison that does not exist")
 		}
-		o.failed, o.leader = uint16(o.leader), raft.None
+		o.failed = uint16(failed)
 	}
 	if o.code < outcomeApplied || o.code > outcomeTooManySessions {
 		return outcome{}, fmt.Errorf("kv: reply has unknown code %d", o.code)

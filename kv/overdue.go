@@ -32,7 +32,7 @@ const (
 )
 
 // hasOverdue reports whether there may be overdue keys that commands delete first.
-func (all *sessions) hasOverdue() bool { return all.version >= versionFairDeletion && all.hasBacklog() }
+func (all *sessions) hasOverdue() bool { return !all.deletesInOldOrder() && all.hasBacklog() }
 
 // liveVersion is like currentVersion, but first deletes the key if it is overdue.
 func (s *State) liveVersion(batch *pebble.Batch, i raft.Index, key []byte) (keyVersion, error) {
@@ -86,7 +86,7 @@ func (s *State) isOverdue(item Item) bool {
 // deleteOverdue submits a command that names an overdue key, and reports whether it was applied. It has
 // no effect if the key was written again. It is submitted alone, so that it can use the [reserve].
 func (s *Store) deleteOverdue(ctx context.Context, key []byte, revision uint64) bool {
-	ctx, cancel := context.WithTimeout(ctx, overdueWait+2*s.roundTrip())
+	ctx, cancel := context.WithTimeout(ctx, overdueWait+2*s.forwarder.RoundTrip())
 	defer cancel()
 	deletion := newSubmission(command{kind: commandCompareAndDelete, key: key, expected: raft.Index(revision)})
 	return s.submitAll(ctx, []*submission{deletion}) == nil && deletion.outcome.wasApplied()

@@ -28,7 +28,7 @@ func withOverdueLock(t *testing.T, version StateVersion) (*stepper, raft.Index) 
 // leaderStore returns the store of a cluster with one node.
 func leaderStore(t *testing.T, s *State) *Store {
 	n := &fakeNode{answers: []answer{leads(t, s)}, readIndex: func(context.Context) (raft.Index, error) { return 0, nil }}
-	return NewStore(s, n, nil, StoreOptions{})
+	return NewStore(s, n, &fakeWire{}, StoreOptions{})
 }
 
 // Rules: expiry.overdue.

@@ -52,6 +52,8 @@ func (w fullWire) ForwardReserved(ctx context.Context, _ raft.NodeID, command []
 	return w.to.Execute(ctx, command), true, nil
 }
 
+func (fullWire) RoundTrip() time.Duration { return 0 }
+
 // Fault 67.
 func TestOnlySessionsAndLocksPassFullQueues(t *testing.T) {
 	take := ownedBy(waiter, put("lock", "me"))
@@ -100,7 +102,7 @@ func TestOnlySessionsAndLocksPassFullQueues(t *testing.T) {
 	}
 	state := lockedState(t)
 	leader := func() *Store {
-		return NewStore(state, &fakeNode{answers: []answer{becomes(applied(1))}}, nil, StoreOptions{})
+		return NewStore(state, &fakeNode{answers: []answer{becomes(applied(1))}}, &fakeWire{}, StoreOptions{})
 	}
 	follower := func(w Forwarder) *Store { return NewStore(state, &fakeNode{leader: 2}, w, StoreOptions{}) }
 	wireTo := func(s *Store) Forwarder { return &fakeWire{answers: []wireAnswer{executes(s)}} }
@@ -156,7 +158,7 @@ func TestFloodFillsOnlyItsShareOfReserve(t *testing.T) {
 					return becomes(applied(1))(ctx, c)
 				}
 				n := &fakeNode{answers: []answer{slow}}
-				s := overload(NewStore(lockedState(t, opens...), n, nil, StoreOptions{}))
+				s := overload(NewStore(lockedState(t, opens...), n, &fakeWire{}, StoreOptions{}))
 				var clients sync.WaitGroup
 				defer clients.Wait()
 				for i := range 2 * sessions {
@@ -234,7 +236,7 @@ func TestReserveIsBounded(t *testing.T) {
 func TestClockRunsWhileWritesAreRejected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		state := lockedState(t)
-		s := overload(NewStore(state, &fakeNode{answers: []answer{leads(t, state)}}, nil, StoreOptions{}))
+		s := overload(NewStore(state, &fakeNode{answers: []answer{leads(t, state)}}, &fakeWire{}, StoreOptions{}))
 		ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
 		defer cancel()
 		s.RunClock(ctx, func(context.Context) raft.Term { return 1 })

@@ -35,8 +35,6 @@ const (
 	// maxUnusedSessions limits those among them that were only opened: see toEvict.
 	maxSessions       = 100_000
 	maxUnusedSessions = 10_000
-	// maxOldSessions is the only limit before versionUnusedSessions.
-	maxOldSessions = 10_000
 	// sessionLifetime is how long a session may be unused, by the replicated clock.
 	sessionLifetime milliseconds = 60 * 60 * 1000
 )
@@ -175,16 +173,9 @@ func (all *sessions) toEvict(client string) *session {
 	}
 	unused, used := firstOf(&q.unused), firstOf(&q.used)
 	total := q.unused.Len() + q.used.Len()
-	if all.version < versionUnusedSessions {
-		switch {
-		case total < maxOldSessions:
-			return nil
-		case used == nil || unused != nil && unused.used < used.used:
-			return unused
-		}
-		return used
-	}
 	switch {
+	case all.evictsInOldOrder():
+		return toEvictInOldOrder(unused, used, total)
 	case q.unused.Len() >= maxUnusedSessions:
 		return unused
 	case total >= maxSessions:
@@ -225,17 +216,10 @@ func (s *State) closeSession(batch *pebble.Batch, i, id raft.Index, o *outcome) 
 	}
 	o.existed = true
 	d := s.newDeletion(batch, i)
-	if all.version >= versionFairDeletion {
-		return d.closeInTurn(closing)
+	if all.deletesInOldOrder() {
+		return d.closeInOldOrder(closing)
 	}
-	work := maxEnded
-	ended, err := d.endSession(closing, &work)
-	if ended || err != nil {
-		return err
-	}
-	closing.closed = true
-	heap.Fix(&all.byDeadline, closing.position)
-	return closing.save(batch)
+	return d.closeInTurn(closing)
 }
 
 // applyClock advances the replicated clock, and ends the sessions that have been unused
@@ -261,7 +245,7 @@ func (s *State) applyClock(batch *pebble.Batch, i raft.Index, elapsed millisecon
 	}
 	d := s.newDeletion(batch, i)
 	deleteKeys := d.takeTurns
-	if all.version < versionFairDeletion {
+	if all.deletesInOldOrder() {
 		deleteKeys = d.endOneByOne
 	}
 	err := deleteKeys()
@@ -269,8 +253,8 @@ func (s *State) applyClock(batch *pebble.Batch, i raft.Index, elapsed millisecon
 	return err
 }
 
-// endIdle ends the sessions in q that have been unused for too long. From versionFairDeletion on, it ends
-// at most maxEnded, so that other entries need not wait for long, and reports whether there are more.
+// endIdle ends the sessions in q that have been unused for too long. It ends at most maxEnded,
+// so that other entries need not wait for long, and reports whether there are more.
 func (all *sessions) endIdle(batch *pebble.Batch, q *queues) (more bool, err error) {
 	ended := 0
 	for _, queue := range []*list.List{&q.unused, &q.used} {
@@ -278,7 +262,7 @@ func (all *sessions) endIdle(batch *pebble.Batch, q *queues) (more bool, err err
 			if all.clock-oldest.usedAt < sessionLifetime { // rule:session.expire thesis 6.3
 				break
 			}
-			if ended++; ended > maxEnded && all.version >= versionFairDeletion {
+			if ended++; ended > maxEnded && !all.deletesInOldOrder() {
 				return true, nil
 			}
 			if err := all.end(batch, oldest); err != nil {

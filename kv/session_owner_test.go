@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"bytes"
 	"maps"
 	"reflect"
 	"slices"
@@ -50,17 +51,23 @@ func TestClientEvictsOnlyItsOwnSessions(t *testing.T) {
 	}
 }
 
-// Programs that know only version 2 reject longer records of sessions.
-func TestBackupHasNoClientsOfSessions(t *testing.T) {
-	named, plain := openMem(t), openMem(t)
-	mustApply(t, named, logOf(openFor("shop", 0), openFor("blog", 5000)))
-	mustApply(t, plain, logOf(opening, opensFor(5000)))
-	for _, key := range [][]byte{sessionKey(1), sessionKey(2)} {
-		record, err := read(named.db, key)
-		want, _ := read(plain.db, key)
-		if got := recordInBackup(key, record); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("the backup has %x, want %x; error %v", got, want, err)
-		}
+func TestRestoreEndsSessionsWithClients(t *testing.T) {
+	p := newStepper(t, openMem(t), NewestVersion)
+	p.do(openFor("shop", 0))
+	p.do(openFor("blog", 5000))
+	p.do(closing(p.session("large", 2*maxEnded, "")))
+	p.do(put("kept", ""))
+	file := writeBackup(t, mustBackup(t, storeOf(p.State)))
+	restored := openMem(t)
+	if err := restored.Restore(bytes.NewReader(file), mustVerify(t, file)); err != nil {
+		t.Fatal(err)
+	}
+	if err := restored.BeginCluster(newIdentity.Cluster, restoreTime); err != nil {
+		t.Fatal(err)
+	}
+	wantSessionCount(t, restored, 0)
+	if version, err := restored.Version(); err != nil || version != NewestVersion || len(keyRecords(t, restored)) != 1 {
+		t.Errorf("version %d, %d keys, error %v", version, len(keyRecords(t, restored)), err)
 	}
 }
 

@@ -114,10 +114,8 @@ func (src *source) fill() (last bool, err error) {
 		record, readErr := recordAt(iter)
 		_, err = verifyChecksum(key, record)
 		err = cmp.Or(readErr, err)
-		if src.forBackup {
-			record = recordInBackup(key, record)
-		}
-		if record != nil {
+		// A restore rejects the record closeWorkKey, and does not need it: it ends all sessions.
+		if !src.forBackup || !bytes.Equal(key, closeWorkKey) {
 			src.chunk = appendRecord(src.chunk, key, record)
 		}
 		src.after = append(src.after[:0], key...)

@@ -36,14 +36,6 @@ const (
 	defaultMaxBytes    = 64 << 20
 )
 
-// abandonedCounter is implemented by [*node.Node]. With another [node.Proposer], a write no longer
-// counts against the limits once its caller has given up.
-type abandonedCounter interface {
-	Abandoned() (commands, bytes int)
-}
-
-var _ abandonedCounter = (*node.Node)(nil)
-
 // NewStore returns the store of the node that state and proposer belong to. The
 // forwarder sends commands to other nodes. The store starts no goroutines and needs no
 // Close.
@@ -57,9 +49,7 @@ func NewStore(state *State, proposer node.Proposer, forwarder Forwarder, opts St
 	maxValue, maxBytes := min(orDefault(opts.MaxValue, DefaultMaxValue), MaxValue), orDefault(opts.MaxBytes, defaultMaxBytes)
 	waiting := newLimiter(orDefault(opts.MaxRequests, DefaultMaxRequests), maxBytes)
 	waiting.allowFor(commandOverhead + max(MaxKey+maxValue, MaxTxnBytes))
-	if n, ok := proposer.(abandonedCounter); ok {
-		waiting.abandoned = n.Abandoned
-	}
+	waiting.abandoned = proposer.Abandoned
 	return &Store{
 		state:       state,
 		self:        state.identity.Node,

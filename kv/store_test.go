@@ -26,12 +26,15 @@ type fakeNode struct {
 	proposals int
 	readIndex func(ctx context.Context) (raft.Index, error)
 	room      error // returned by CheckRoom
+	abandoned struct{ commands, bytes int }
 }
 
 type answer func(ctx context.Context, command []byte) (any, error)
 
 func (n *fakeNode) Leader() raft.NodeID { return n.leader }
 func (n *fakeNode) CheckRoom() error    { return n.room }
+
+func (n *fakeNode) Abandoned() (commands, bytes int) { return n.abandoned.commands, n.abandoned.bytes }
 
 func (n *fakeNode) ProposeAll(ctx context.Context, commands [][]byte) []node.Outcome {
 	outcomes := make([]node.Outcome, len(commands))
@@ -86,6 +89,12 @@ func (w *fakeWire) Forward(ctx context.Context, to raft.NodeID, command []byte) 
 	return w.answers[min(len(w.sentTo), len(w.answers))-1](ctx, command)
 }
 
+func (w *fakeWire) ForwardReserved(ctx context.Context, to raft.NodeID, command []byte) ([]byte, bool, error) {
+	return w.Forward(ctx, to, command)
+}
+
+func (*fakeWire) RoundTrip() time.Duration { return 0 }
+
 func replies(o outcome) wireAnswer {
 	return func(context.Context, []byte) ([]byte, bool, error) { return o.encode(), true, nil }
 }
@@ -127,7 +136,7 @@ func storeWith(t *testing.T, n *fakeNode, w *fakeWire) *Store {
 
 func TestStoreOnLeader(t *testing.T) {
 	state := openMem(t)
-	s := NewStore(state, &fakeNode{answers: []answer{leads(t, state)}}, nil, StoreOptions{})
+	s := NewStore(state, &fakeNode{answers: []answer{leads(t, state)}}, &fakeWire{}, StoreOptions{})
 	ctx := inTime(t)
 	check := func(what string, got Result, err error, want Result) {
 		t.Helper()
@@ -165,7 +174,7 @@ func TestStoreOnLeader(t *testing.T) {
 func TestStoreRejectsOversizedRequests(t *testing.T) {
 	n := &fakeNode{answers: []answer{becomes(applied(1))}}
 	n.readIndex = func(context.Context) (raft.Index, error) { n.proposals++; return 0, nil }
-	s := NewStore(openMem(t), n, nil, StoreOptions{MaxValue: 10})
+	s := NewStore(openMem(t), n, &fakeWire{}, StoreOptions{MaxValue: 10})
 	ctx := inTime(t)
 	large := make([]byte, MaxKey+1)
 	for what, try := range map[string]struct {
@@ -200,7 +209,7 @@ func TestMaxValueIsBoundedByEntrySize(t *testing.T) {
 		}
 		return becomes(applied(1))(nil, nil)
 	}}}
-	s := NewStore(openMem(t), n, nil, StoreOptions{MaxValue: 1 << 40})
+	s := NewStore(openMem(t), n, &fakeWire{}, StoreOptions{MaxValue: 1 << 40})
 	key, value := make([]byte, MaxKey), make([]byte, raft.MaxEntryData)
 	_, err := s.CompareAndSet(inTime(t), key, 1, value)
 	wantError(t, err, raft.ErrTooLarge)
@@ -317,7 +326,7 @@ func stuckStore(t *testing.T, opts StoreOptions) (s *Store, entered <-chan struc
 		}},
 		readIndex: func(context.Context) (raft.Index, error) { wait(); return 1, nil },
 	}
-	return NewStore(openMem(t), n, nil, opts), in, sync.OnceFunc(func() { close(out) })
+	return NewStore(openMem(t), n, &fakeWire{}, opts), in, sync.OnceFunc(func() { close(out) })
 }
 
 func TestWaitingWriteKeepsOnlyItsEncoding(t *testing.T) {
@@ -407,7 +416,7 @@ func TestConfirmedReadWaitsForReadIndex(t *testing.T) {
 		mustApply(t, state, l[1:]) // the node catches up to the read index
 		return 2, nil
 	}}
-	item, found, err := NewStore(state, n, nil, StoreOptions{}).LinearizableGet(inTime(t), []byte("k"))
+	item, found, err := NewStore(state, n, &fakeWire{}, StoreOptions{}).LinearizableGet(inTime(t), []byte("k"))
 	if err != nil || !found || string(item.Value) != "new" || item.Applied < 2 {
 		t.Errorf("read %+v, %v, %v; want the new value", item, found, err)
 	}
@@ -423,7 +432,7 @@ func TestUnconfirmedReadFails(t *testing.T) {
 		state := openMem(t)
 		mustApply(t, state, logOf(put("k", "stale")))
 		n := &fakeNode{readIndex: func(context.Context) (raft.Index, error) { return 0, said }}
-		item, found, err := NewStore(state, n, nil, StoreOptions{}).LinearizableGet(inTime(t), []byte("k"))
+		item, found, err := NewStore(state, n, &fakeWire{}, StoreOptions{}).LinearizableGet(inTime(t), []byte("k"))
 		wantError(t, err, want)
 		if found || item.Value != nil {
 			t.Errorf("%v: the failed read returns %+v", said, item)

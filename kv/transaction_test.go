@@ -96,7 +96,7 @@ func newTxnStore(t *testing.T) (*Store, *State, *fakeNode) {
 	l.command(raiseTo(2, 1))
 	mustApply(t, state, l.entries)
 	n := &fakeNode{leader: 1, answers: []answer{leads(t, state)}}
-	return NewStore(state, n, nil, StoreOptions{MaxValue: MaxValue}), state, n
+	return NewStore(state, n, &fakeWire{}, StoreOptions{MaxValue: MaxValue}), state, n
 }
 
 func TestTxn(t *testing.T) {
@@ -157,7 +157,7 @@ func TestTxnNeedsStateVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		state := openMem(t)
 		n := &fakeNode{leader: 1, answers: []answer{leads(t, state)}, readIndex: func(context.Context) (raft.Index, error) { return 0, nil }}
-		_, err := NewStore(state, n, nil, StoreOptions{}).Txn(inTime(t), Txn{Then: []Op{{Key: []byte("k")}}})
+		_, err := NewStore(state, n, &fakeWire{}, StoreOptions{}).Txn(inTime(t), Txn{Then: []Op{{Key: []byte("k")}}})
 		wantError(t, err, ErrUnknownCommand)
 		if n.proposals > 0 {
 			t.Error("the transaction was proposed")

@@ -1,8 +1,6 @@
 package kv
 
 import (
-	"bytes"
-	"container/heap"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -24,6 +22,8 @@ import (
 // Example: node 3 of a cluster is upgraded last. Until then, its state has version 1, and
 // POST /api/txn fails with unsupported-command. A second after the upgrade, it succeeds. From
 // then on, a node with the old program cannot join.
+//
+// old_versions.go has the effects that commands had in earlier versions.
 type StateVersion uint32
 
 const (
@@ -83,35 +83,6 @@ func (s *State) raiseVersion(batch *pebble.Batch, i raft.Index, r raising, o *ou
 	s.sessions.raise(r.to)
 	*o = outcome{code: outcomeApplied, revision: i}
 	return batch.Set(versionKey, encodeVersion(s.sessions.version), nil)
-}
-
-// raise raises the version, and moves the closed sessions to the heap in which they then belong.
-func (all *sessions) raise(to StateVersion) {
-	all.version = max(all.version, to)
-	for all.version >= versionFairDeletion && all.isDue() && all.byDeadline[0].closed { // these come first
-		heap.Push(&all.byTurn, heap.Pop(&all.byDeadline))
-	}
-}
-
-// recordInBackup returns a record as a backup contains it, or nil if a backup omits it. Versions 3
-// and 4 only concern sessions, and a restore ends them all. So a backup has neither these versions nor
-// what they add, and programs that do not know them can restore it, which is the way back after an upgrade.
-func recordInBackup(key, record []byte) []byte {
-	switch {
-	case bytes.Equal(key, closeWorkKey):
-		return nil
-	case bytes.Equal(key, versionKey):
-		if version, err := decodeVersion(record); err == nil && (version == versionUnusedSessions || version == versionFairDeletion) {
-			return encodeVersion(versionTransactions)
-		}
-	case key[0] == prefixSession && len(record) > expiringSessionSize:
-		if s, err := decodeSession(key, record); err == nil {
-			s.client = ""
-			record = make([]byte, s.recordSize())
-			s.put(record, key)
-		}
-	}
-	return record
 }
 
 // Version returns the version of the local state.
@@ -194,7 +165,8 @@ func (s *Store) awaitVersion(ctx context.Context, needed StateVersion) error {
 	if needed <= max(firstVersion, StateVersion(s.state.version.Load())) {
 		return nil
 	}
-	wait := versionWait + 8*s.roundTrip() // the leader asks each member over a new connection, perhaps twice
+	// The leader asks each member over a new connection, perhaps twice.
+	wait := versionWait + 8*s.forwarder.RoundTrip()
 	waiting, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	var missedSince time.Time

@@ -148,7 +148,7 @@ func TestSlowRaiseIsNotMistakenForOldProgram(t *testing.T) {
 // All nodes of a new cluster lose power. Their states are then older than their logs, and lack the
 // version until there is a leader. Clients must wait for it: there is no older program to upgrade.
 func TestOldStateIsNotMistakenForOldProgram(t *testing.T) {
-	s := storeWith(t, nil, nil)
+	s := storeWith(t, &fakeNode{}, nil)
 	current := false
 	s.proposer = &fakeNode{
 		answers: []answer{leads(t, s.state)},

@@ -227,7 +227,7 @@ func renumbered(entries []raft.Entry, n raft.Index) []raft.Entry {
 func TestWatchWaitsForRevision(t *testing.T) {
 	s := openMem(t)
 	unreachable := func(context.Context) (raft.Index, error) { return 0, node.ErrNoQuorum }
-	store := NewStore(s, &fakeNode{readIndex: unreachable}, nil, StoreOptions{})
+	store := NewStore(s, &fakeNode{readIndex: unreachable}, &fakeWire{}, StoreOptions{})
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	_, err := store.Watch(ended, 1, everyKey)

@@ -99,11 +99,8 @@ const (
 )
 
 func newCompactor(n *Node, first, last raft.Index) *compactor {
-	c := &compactor{node: n, saved: newSavedLog(last, n.cfg.TailBytes)}
-	if log, ok := n.cfg.Log.(measuredLog); ok {
-		c.saved = newSavedLog(first-1, n.cfg.TailBytes)
-		c.saved.measure(log, last)
-	}
+	c := &compactor{node: n, saved: newSavedLog(first-1, n.cfg.TailBytes)}
+	c.saved.measure(n.cfg.Log, last)
 	c.checks = newStage(c.check)
 	c.checks.add(compactionCheck{}) // an earlier run may have left something to delete
 	return c

@@ -222,22 +222,11 @@ func TestFullLeaderKeepsLogUntilFollowerHasCaughtUpFromSnapshot(t *testing.T) {
 	})
 }
 
-// measuredMemoryLog is a [measuredLog].
-type measuredMemoryLog struct{ LogStore }
-
-func (l measuredMemoryLog) Size(first, last raft.Index) (bytes uint64, err error) {
-	entries, err := l.Entries(first, last, 1<<30)
-	for _, e := range entries {
-		bytes += uint64(e.Size())
-	}
-	return bytes, err
-}
-
 func TestFullNodeCompactsLargeEntriesFromBeforeItsRestart(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 1)
 		c.kvs[1].lazy = true
-		n := c.start(func(_ raft.NodeID, cfg *Config) { cfg.Log, cfg.TailBytes = measuredMemoryLog{cfg.Log}, tailDivisor<<20 }).leader()
+		n := c.start(func(_ raft.NodeID, cfg *Config) { cfg.TailBytes = tailDivisor << 20 }).leader()
 		c.propose(n, 20, quarterMiB)
 		check(t, n.Stop())
 		n = c.startNode(1)

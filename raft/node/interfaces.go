@@ -30,6 +30,9 @@ type LogStore interface {
 	// log does not hold entry first, for example because it was compacted, the result
 	// is empty and the error nil.
 	Entries(first, last raft.Index, maxBytes int) ([]raft.Entry, error)
+	// Size estimates the bytes of the entries from first to last without reading them.
+	// The node calls it before the first Save.
+	Size(first, last raft.Index) (uint64, error)
 	// Compact removes the stored entries up to and including last. The log writer calls
 	// it between two calls of Save, and only for entries whose effects the state
 	// machine has on disk. It need not be durable when it returns: after a crash, the
@@ -118,6 +121,10 @@ type Proposer interface {
 	//     was accepted; it may or may not take effect
 	//   - ErrStopped: the node had stopped before anything was appended
 	ProposeAll(ctx context.Context, commands [][]byte) []Outcome
+	// Abandoned returns the number and the total size of the commands that are still
+	// waiting in the log, although their calls of ProposeAll have returned. It does not
+	// block.
+	Abandoned() (commands, bytes int)
 	// ReadIndex returns when this node's state machine contains every write that was
 	// acknowledged anywhere in the cluster before the call (thesis 6.4). A read of the
 	// local state is then linearizable. It works on every member, not only on the

@@ -91,17 +91,12 @@ func (s *savedLog) forget(i raft.Index) {
 	s.marks = slices.Delete(s.marks, 0, n)
 }
 
-// measuredLog is a [LogStore] that can estimate the size of its entries without reading them.
-type measuredLog interface {
-	Size(first, last raft.Index) (uint64, error)
-}
-
 // minMeasuredBytes is the size at which measure stops splitting a range. The estimates are no more precise anyway.
 const minMeasuredBytes = 128 << 10
 
 // measure counts the entries up to last, which were saved before this process started. Otherwise a node that
 // restarts on a full disk would take a few hundred large entries for a short log, and keep them.
-func (s *savedLog) measure(log measuredLog, last raft.Index) {
+func (s *savedLog) measure(log LogStore, last raft.Index) {
 	first := s.last.index + 1
 	if first > last {
 		return

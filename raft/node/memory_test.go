@@ -124,6 +124,14 @@ func (l *memoryLog) Entries(first, last raft.Index, maxBytes int) ([]raft.Entry,
 	return entries, nil
 }
 
+func (l *memoryLog) Size(first, last raft.Index) (bytes uint64, err error) {
+	entries, err := l.Entries(first, last, 1<<30)
+	for _, e := range entries {
+		bytes += uint64(e.Size())
+	}
+	return bytes, err
+}
+
 // Compact panics if the log does not hold the entry, like the real log store.
 func (l *memoryLog) Compact(last raft.EntryID) error {
 	l.mu.Lock()

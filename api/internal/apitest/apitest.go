@@ -61,7 +61,7 @@ func openStore(fatal func(error)) (*Store, error) {
 	}
 	options := kv.StoreOptions{MaxValue: MaxValue}
 	p := &proposer{state: state}
-	return &Store{store: kv.NewStore(state, p, nil, options), state: state, proposer: p}, nil
+	return &Store{store: kv.NewStore(state, p, noPeers{}, options), state: state, proposer: p}, nil
 }
 
 // Serve serves the API of an empty store with the newest state version, until stop is called. It is
@@ -96,6 +96,8 @@ type proposer struct {
 func (p *proposer) Leader() raft.NodeID { return 1 }
 func (p *proposer) CheckRoom() error    { return nil }
 
+func (p *proposer) Abandoned() (commands, bytes int) { return 0, 0 }
+
 func (p *proposer) ProposeAll(_ context.Context, commands [][]byte) []node.Outcome {
 	outcomes := make([]node.Outcome, len(commands))
 	for i, command := range commands {
@@ -124,6 +126,11 @@ func (p *proposer) ReadIndex(context.Context) (raft.Index, error) {
 	last, err := p.state.Applied()
 	return last.Index, err
 }
+
+// noPeers is the forwarder of a node that always leads, and so never forwards a command.
+type noPeers struct{ kv.Forwarder }
+
+func (noPeers) RoundTrip() time.Duration { return 0 }
 
 // FailWith makes every later call, including local reads, call f first. If f returns an
 // error, the call fails with it. A nil f disables this.
@@ -210,6 +217,11 @@ func (s *Store) Backup(ctx context.Context, program string) (*kv.Backup, error) 
 	return s.store.Backup(ctx, program)
 }
 
+// StaleBackup implements api.Store, like Backup.
+func (s *Store) StaleBackup(program string) (*kv.Backup, error) {
+	return s.Backup(context.Background(), program)
+}
+
 // InSession implements api.Store.
 func (s *Store) InSession(request kv.RequestID) kv.Writer {
 	return writer{s, s.store.InSession(request)}
@@ -266,7 +278,7 @@ func (s *Store) OpenExpiringSession(ctx context.Context, lifetime time.Duration)
 	return s.store.OpenExpiringSession(ctx, lifetime)
 }
 
-// OpenSessionFor is like that of kv.Store.
+// OpenSessionFor implements api.Store.
 func (s *Store) OpenSessionFor(ctx context.Context, client string, lifetime time.Duration) (uint64, error) {
 	if err := s.begin(ctx); err != nil {
 		return 0, err
@@ -274,7 +286,7 @@ func (s *Store) OpenSessionFor(ctx context.Context, client string, lifetime time
 	return s.store.OpenSessionFor(ctx, client, lifetime)
 }
 
-// SessionOwner is like that of kv.Store.
+// SessionOwner implements api.Store.
 func (s *Store) SessionOwner(ctx context.Context, session uint64) (kv.SessionOwner, bool, error) {
 	if err := s.begin(ctx); err != nil {
 		return kv.SessionOwner{}, false, err

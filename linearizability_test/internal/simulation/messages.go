@@ -163,6 +163,13 @@ func (t transport) sameConnection(ctx context.Context, to *process) error {
 	return err
 }
 
+// ForwardReserved is Forward, because these connections never fill up.
+func (t transport) ForwardReserved(ctx context.Context, to raft.NodeID, command []byte) ([]byte, bool, error) {
+	return t.Forward(ctx, to, command)
+}
+
+func (transport) RoundTrip() time.Duration { return 0 }
+
 // Forward sends a command to the store of another server.
 func (t transport) Forward(ctx context.Context, id raft.NodeID, command []byte) ([]byte, bool, error) {
 	to, err := t.reach(ctx, id)

@@ -118,7 +118,7 @@ func (m *metrics) count(n *node.Node) node.Proposer {
 }
 
 type countedProposer struct {
-	*node.Node                                          // not a node.Proposer, which would hide Abandoned from the store
+	*node.Node
 	applied, notLeader, busy, dropped, unknown, stopped prometheus.Counter
 }
 

@@ -14,7 +14,7 @@ import (
 // once, which would otherwise wait for the disk until their timeout.
 //
 // It does not embed the store, so it inherits nothing. A new method of api.Store does not compile
-// until it is added here, and the API does not find an optional one.
+// until it is added here.
 type readOnlyStore struct {
 	store     explainingStore
 	rejection error
