@@ -95,6 +95,12 @@ func (r release) unpack(t *testing.T, name string) (dir string, c contents) {
 	return dir, decode[contents](t, readFile(t, filepath.Join(dir, contentsFile)))
 }
 
+// withoutSessions returns the keys that remain after a restore, which ends all sessions.
+func (c contents) withoutSessions() contents {
+	c.Items = slices.DeleteFunc(slices.Clone(c.Items), func(item client.Item) bool { return item.Session != 0 })
+	return c
+}
+
 // verify returns an error unless the node has all keys and sessions.
 func (c contents) verify(t *testing.T, n *testcluster.Node) error {
 	t.Helper()

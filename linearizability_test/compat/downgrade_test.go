@@ -1,9 +1,11 @@
 package compat
 
 import (
+	"path/filepath"
 	"testing"
 
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
 
 // The node is the only one, so that no other can hide a loss. After a kill, its write-ahead log has no trailer.
@@ -24,4 +26,24 @@ func TestLastReleaseOpensTodaysDirectory(t *testing.T) {
 			check(t, c.verify(t, n))
 		}
 	}
+}
+
+// Closing a session with many keys leaves a record in the state, which a restore would reject.
+func TestLastReleaseRestoresTodaysBackup(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	program := lastRelease().program(t)
+	n := startCluster(t, "", 1)[0]
+	var c contents
+	c.write(t, n, "")
+	closeSessions(t, n, largeSession(t, n, 1))
+	file := filepath.Join(t.TempDir(), "backup")
+	mustRun(t, "", testcluster.Program(t), "backup", file, "--endpoints", n.API)
+
+	back := testcluster.New(t, 1)[0]
+	back.Program = program
+	mustRun(t, "", program, "restore", file, "--id", "1", "--data-dir", back.Dir)
+	back.Start()
+	waitUntilReady(t, back)
+	check(t, c.withoutSessions().verifyKeys(t, back))
 }

@@ -4,11 +4,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
-	"balsa/api/client"
 	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
@@ -84,9 +82,7 @@ func TestBackupsAreRestored(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "data")
 		mustRun(t, "", testcluster.Program(t), "inspect", path)
 		mustRun(t, "", testcluster.Program(t), "restore", path, "--id", "1", "--data-dir", dir)
-		// A restore ends all sessions.
-		c.Items = slices.DeleteFunc(c.Items, func(item client.Item) bool { return item.Session != 0 })
-		check(t, c.verifyKeys(t, startAlone(t, dir)))
+		check(t, c.withoutSessions().verifyKeys(t, startAlone(t, dir)))
 	})
 }
 

@@ -15,8 +15,8 @@ import (
 	"balsa/raft/node"
 )
 
-// These tests check that today's nodes and a release's nodes understand each other's piggybacked values: see
-// raft/piggyback.go.
+// These tests check that today's nodes and those of the last release understand two numbers that share their bytes with
+// other fields: see raft/stored_by_all.go and lastNumber in raft/encoding.go.
 
 // Without the leader's announcement, a follower would keep node.DefaultTailBytes of its log.
 func TestFollowersOfOtherVersionCompactEarly(t *testing.T) {

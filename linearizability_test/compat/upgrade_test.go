@@ -4,6 +4,7 @@ package compat
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -166,7 +167,7 @@ func compareStates(t *testing.T, nodes []*testcluster.Node) {
 				return fmt.Errorf("node 1 is at %d, node %d at %d (error: %v)", revision, n.ID, other, err)
 			}
 			if !bytes.Equal(got, want) {
-				// The first difference is in the checksum of a chunk. The last one follows a key.
+				// The last difference follows a key.
 				for len(got) > 0 && len(want) > 0 && got[len(got)-1] == want[len(want)-1] {
 					got, want = got[:len(got)-1], want[:len(want)-1]
 				}
@@ -191,8 +192,22 @@ func stateOf(t *testing.T, n *testcluster.Node) (revision uint64, state []byte, 
 		} else if err != nil {
 			return 0, nil, err
 		}
-		state = append(state, chunk...)
+		state = appendRecords(state, chunk)
 	}
+}
+
+// appendRecords appends the records of a chunk, except the state version, which a4aba3ee lowers to 2 in a backup.
+func appendRecords(state, chunk []byte) []byte {
+	const checksum, header = 4, 2 + 4
+	for rest := chunk[checksum:]; len(rest) > 0; {
+		keyEnd := header + int(binary.LittleEndian.Uint16(rest))
+		end := keyEnd + int(binary.LittleEndian.Uint32(rest[2:]))
+		if string(rest[header:keyEnd]) != "mversion" {
+			state = append(state, rest[:end]...)
+		}
+		rest = rest[end:]
+	}
+	return state
 }
 
 // finish ends the run, and fails unless the history is linearizable and no write is lost.
