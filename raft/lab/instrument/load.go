@@ -79,6 +79,13 @@ func (l *loader) Import(name string) (*types.Package, error) {
 	if !ok {
 		return l.standard.Import(name)
 	}
+	if directory == "raft/platform" { // it has no rules, and imports another module
+		compiled, err := l.compiled([]string{name})
+		if err != nil {
+			return nil, err
+		}
+		return compiled.Import(name)
+	}
 	p, err := l.load(directory)
 	if err != nil {
 		return nil, err
