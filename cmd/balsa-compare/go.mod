@@ -126,3 +126,6 @@ replace balsa => ../..
 
 // hashicorp/raft and raft-wal need package compat, which later versions do not have.
 replace github.com/hashicorp/go-metrics => github.com/hashicorp/go-metrics v0.5.4
+
+// Go ignores the replace line in balsa's go.mod here.
+replace github.com/cockroachdb/swiss => ../internal/swiss

@@ -3,6 +3,7 @@
 FROM golang:1.26 AS build
 WORKDIR /balsa
 COPY go.mod go.sum ./
+COPY cmd/internal/swiss/go.mod cmd/internal/swiss/
 RUN go mod download
 COPY . .
 RUN bash .ci/licenses /image/licenses

@@ -81,14 +81,13 @@ func TestReleasesAreDemandedOnlyIfTheyCanBeHad(t *testing.T) {
 	}
 }
 
-// stubGo makes the program go list $VERSIONS, of which 1.27.5 is the newest release. With go1.28rc1, it builds swiss
-// only with the tag. It prints the settings of each test run, and fails the run if its toolchain is $BROKEN.
+// stubGo makes the program go list $VERSIONS, of which 1.27.5 is the newest release. It prints the settings of each
+// test run, and fails the run if its toolchain is $BROKEN.
 const stubGo = `cat >"$PATH/go" <<'END'
 #!/bin/sh
 case "$*" in
 "list -m -versions go") [ -n "$VERSIONS" ] && echo "go $VERSIONS" ;;
 list*go@latest) echo 1.27.5 ;;
-"build github.com/cockroachdb/swiss") [ "$GOTOOLCHAIN" != go1.28rc1 ] ;;
 *"go test ./..."*) echo "tested $GOTOOLCHAIN${GOFLAGS#*auto}"; [ "$GOTOOLCHAIN" != "$BROKEN" ] ;;
 esac
 END
@@ -96,7 +95,7 @@ cat "$PATH/gcc" >"$PATH/curl"; chmod +x "$PATH/curl"
 `
 
 func TestNewestGoIncludesTheReleaseCandidate(t *testing.T) {
-	const candidate, both = `VERSIONS="1.27.5 1.28rc1" `, "go1.28rc1 -tags=untested_go_version, go1.27.5"
+	const candidate, both = `VERSIONS="1.27.5 1.28rc1" `, "go1.28rc1, go1.27.5"
 	for _, test := range []struct {
 		variables, want string
 		fails           bool
@@ -116,9 +115,6 @@ func TestNewestGoIncludesTheReleaseCandidate(t *testing.T) {
 		if got := strings.Join(tested, ", "); got != test.want || (err != nil) != test.fails {
 			t.Errorf("%s: tested %q, %v; want %q, failure: %t\n%s",
 				test.variables, got, err, test.want, test.fails, out)
-		}
-		if strings.Contains(out, "swiss does not allow") != (test.want == both) {
-			t.Errorf("%s: want a notice about swiss only with the tag:\n%s", test.variables, out)
 		}
 	}
 }
