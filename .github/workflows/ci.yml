@@ -31,7 +31,7 @@ jobs:
           fetch-depth: 0 # the step compat builds the releases
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26" # go.mod names the oldest patch that works
+          go-version-file: .ci/.go-version
           check-latest: true
       # The scripts in .ci use micromamba to install the linters and Kubernetes.
       - uses: mamba-org/setup-micromamba@v3

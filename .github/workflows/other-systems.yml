@@ -19,7 +19,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26" # go.mod names the oldest patch that works
+          go-version-file: .ci/.go-version
           check-latest: true
       - name: Run the demo, write and read
         shell: bash

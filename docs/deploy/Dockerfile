@@ -1,6 +1,6 @@
 # An image with nothing but balsa, which runs as an ordinary user. In the directory of the source code:
 #   docker build -f docs/deploy/Dockerfile -t balsa .
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /balsa
 COPY go.mod go.sum ./
 COPY cmd/internal/swiss/go.mod cmd/internal/swiss/

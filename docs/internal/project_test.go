@@ -115,19 +115,16 @@ func TestTopLevelHasOnlyItsEightParts(t *testing.T) {
 	}
 }
 
-// A reader whose Go is too new for Pebble must be sent to a version that CI tests.
-func TestReadmeAdvisesTheGoOfCI(t *testing.T) {
-	find := func(file, pattern string) string {
-		t.Helper()
-		found := regexp.MustCompile(pattern).FindStringSubmatch(readText(t, "../"+file))
-		if found == nil {
-			t.Fatalf("%s has no match for %s", file, pattern)
+// The workflows and .ci/release read the version from .ci/.go-version. These two files have to repeat it.
+func TestImageAndManualNameTheGoOfCI(t *testing.T) {
+	version := strings.TrimSpace(readText(t, "../.ci/.go-version"))
+	for file, want := range map[string]string{
+		"deploy/Dockerfile": "FROM golang:" + version + " ",
+		"run/installing.md": "export GOTOOLCHAIN=go" + version + ".", // Go needs the patch number, too
+	} {
+		if !strings.Contains(readText(t, file), want) {
+			t.Errorf("CI uses Go %s, but docs/%s lacks %q: update its version", version, file, want)
 		}
-		return found[1]
-	}
-	advised := find("README.md", `export GOTOOLCHAIN=go(\d+\.\d+)\.\d+`) // Go needs the patch number, too
-	if tested := find(".github/workflows/ci.yml", `go-version: "(\d+\.\d+)`); advised != tested {
-		t.Errorf("README.md advises Go %s, but CI tests Go %s: set GOTOOLCHAIN to its newest patch", advised, tested)
 	}
 }
 
