@@ -250,6 +250,6 @@ func TestRevokedTokenEndsWatch(t *testing.T) {
 		rest.WriteString(events.Text() + "\n")
 	}
 	if text := rest.String(); strings.Contains(text, "secret") || !strings.Contains(text, wire.Unauthenticated) {
-		t.Errorf("after the token was revoked, the watch received\n%s", text)
+		t.Errorf("after the token was revoked, the watch received (error: %v)\n%s", events.Err(), text)
 	}
 }

@@ -109,6 +109,7 @@ func TestCommandUnderLockReadsTerminal(t *testing.T) {
 	lines := bufio.NewScanner(user)
 	for lines.Scan() && !strings.Contains(lines.Text(), "continue?") {
 	}
+	noErrors(t, lines.Err())
 	if _, err := user.WriteString("yes\n"); err != nil {
 		t.Fatal(err)
 	}
