@@ -11,6 +11,10 @@ import (
 	"balsa/linearizability_test/testcluster"
 )
 
+// clusterArchive has the data directories n1 to n3 of one cluster. Node 1 was stopped, node 2 was killed, and node 3
+// lacks the second half of the data.
+const clusterArchive = "cluster.zip"
+
 func TestDataDirectoriesOpen(t *testing.T) {
 	t.Parallel()
 	forEachRelease(t, releases, func(t *testing.T, r release) {

@@ -74,10 +74,6 @@ func recordDirectory(t *testing.T, program, archive string, end func(*testcluste
 	zipDir(t, dir, archive)
 }
 
-// clusterArchive has the data directories n1 to n3 of one cluster. Node 1 was stopped, node 2 was killed, and node 3
-// lacks the second half of the data.
-const clusterArchive = "cluster.zip"
-
 func recordCluster(t *testing.T, program, archive string) {
 	dir := t.TempDir()
 	nodes := startCluster(t, program, 3, shortLog(t, program)...)
