@@ -13,11 +13,7 @@ import (
 // finds damage.
 
 // createMarker creates the marker of a new store.
-func (s *Store) createMarker(id Identity) error {
-	stored, err := readMarker(s.files, s.dir)
-	if err != nil {
-		return err
-	}
+func (s *Store) createMarker(stored storedMarker, id Identity) error {
 	if err := s.checkUnused(stored); err != nil {
 		return err
 	}
@@ -37,8 +33,8 @@ func (s *Store) checkUnused(stored storedMarker) error {
 }
 
 // verify compares an existing log with its marker, and removes the entries that cannot be trusted.
-func (s *Store) verify(o Options) error {
-	stored, err := s.loadMarker(o)
+func (s *Store) verify(stored storedMarker, o Options) error {
+	stored, err := s.loadMarker(stored, o)
 	if err != nil {
 		return err
 	}
@@ -63,12 +59,9 @@ func (s *Store) verify(o Options) error {
 	return s.reconcileMarker(newest, o.ForRecovery)
 }
 
-// loadMarker reads the marker of an existing log.
-func (s *Store) loadMarker(o Options) (storedMarker, error) {
-	stored, err := readMarker(s.files, s.dir)
+// loadMarker checks the marker of an existing log, and takes over its state.
+func (s *Store) loadMarker(stored storedMarker, o Options) (storedMarker, error) {
 	switch {
-	case err != nil:
-		return stored, err
 	case stored.problem != "" && !o.ForRecovery:
 		return stored, &MarkerError{Dir: s.dir, File: stored.name, Problem: stored.problem}
 	case stored.problem != "":

@@ -172,9 +172,9 @@ func (s *Store) open(o *pebble.Options, opts Options) error {
 		return errors.Join(s.readError(0, err), s.db.Close())
 	}
 	s.batch = s.db.NewBatch()
-	err := s.migrate(opts) // upgrade.go
+	marker, err := s.migrate(opts) // upgrade.go
 	if err == nil {
-		err = s.load(opts)
+		err = s.load(marker, opts)
 	}
 	if err != nil {
 		return errors.Join(err, s.marker.close(), s.batch.Close(), s.db.Close())
@@ -223,13 +223,13 @@ func (s *Store) openError(err error) error {
 
 // load reads the state that the store keeps in memory, or creates the store if the
 // database is empty.
-func (s *Store) load(o Options) error {
+func (s *Store) load(marker storedMarker, o Options) error {
 	format, found, err := readRecord(s, formatKey, decodeFormat)
 	if err != nil {
 		return err
 	}
 	if !found {
-		return s.create(o)
+		return s.create(marker, o)
 	}
 	if format != formatVersion {
 		return &FormatError{Dir: s.dir, Stored: format, Known: formatVersion}
@@ -240,7 +240,7 @@ func (s *Store) load(o Options) error {
 	if s.hard, err = mustReadRecord(s, hardStateKey, decodeHardState); err != nil {
 		return err
 	}
-	return s.verify(o)
+	return s.verify(marker, o)
 }
 
 // loadIdentityAndStart rejects the store of another node.
@@ -269,7 +269,7 @@ func (s *Store) loadIdentityAndStart(self raft.NodeID) error {
 // The marker is created before the log. So if a log has no marker, the marker was lost,
 // however new the log is. And if an empty directory has a marker that records any
 // state, the log was lost.
-func (s *Store) create(o Options) error {
+func (s *Store) create(marker storedMarker, o Options) error {
 	it, err := s.db.NewIter(nil)
 	if err != nil {
 		return s.readError(0, err)
@@ -283,7 +283,7 @@ func (s *Store) create(o Options) error {
 	}
 
 	id := Identity{NodeID: o.NodeID, InstanceID: newInstanceID()}
-	if err := s.createMarker(id); err != nil {
+	if err := s.createMarker(marker, id); err != nil {
 		return err
 	}
 	s.stageRecord(formatKey, encodeFormat(formatVersion))

@@ -34,38 +34,34 @@ import (
 
 const previousFormatVersion = 3
 
-// migrate converts a store of an earlier release, even with ForRecovery. It leaves any other store alone.
-func (s *Store) migrate(o Options) error {
+// migrate converts a store of an earlier release, even with ForRecovery, and leaves any other store alone. It returns
+// the tail marker.
+func (s *Store) migrate(o Options) (storedMarker, error) {
 	format, found, err := readRecord(s, formatKey, decodeFormat)
 	if err != nil || found && format != previousFormatVersion && format != formatVersion {
-		return err // load rejects an unknown layout
+		return storedMarker{}, err // load rejects an unknown layout
 	}
 	stored, err := readAnyMarker(s.files, s.dir)
-	if err != nil {
-		return err
-	}
 	_, witnessErr := s.files.Stat(oldMarkerName(s.dir))
-	if format != previousFormatVersion && !stored.isVersion2 && witnessErr != nil {
-		return nil
+	if err != nil || format != previousFormatVersion && !stored.isVersion2 && witnessErr != nil {
+		return stored.storedMarker, err
 	}
 	if !found {
 		if err := s.checkUnused(stored.storedMarker); err != nil {
-			return err
+			return storedMarker{}, err
 		}
-		return s.removeOldMarker()
+		return stored.storedMarker, s.removeOldMarker()
 	}
-	if err := s.upgradeLayout(format, stored, o); err != nil {
-		return err
-	}
-	if stored.problem != "" {
-		return nil // with a new marker, the log would count as complete; Recover writes one
+	// Keep a damaged marker until Recover replaces it. With a new one, the log would count as complete.
+	if err := s.upgradeLayout(format, stored, o); err != nil || stored.problem != "" {
+		return stored.storedMarker, err
 	}
 	replacement := newMarker(s.files, s.dir, o)
 	replacement.durable = stored.newest.state
 	if err := errors.Join(replacement.sync(), replacement.close()); err != nil {
-		return err
+		return storedMarker{}, err
 	}
-	return s.removeOldMarker()
+	return stored.storedMarker, s.removeOldMarker()
 }
 
 // upgradeLayout is the first step.

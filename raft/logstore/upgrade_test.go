@@ -119,6 +119,21 @@ func TestReleasedStoreOpensForRecovery(t *testing.T) {
 	}
 }
 
+// The readable slots of a damaged marker still tell the operator how much is lost.
+func TestLookAtReleasedStoreUsesReadableSlots(t *testing.T) {
+	m := releasedImage(t, "ce76c38")
+	cut := m[testMarker][:version2Size-1]
+	s, _, err := openImage(t, m.with(testMarker, cut), true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	want := decodeMarkerVersion2("", cut).newest.state.last
+	if got := s.marker.durable.last; got != want || want.Index == 0 {
+		t.Errorf("the marker ends with %v, want %v", got, want)
+	}
+}
+
 // The conversion must not replace a damaged marker, or the log would count as complete at the next start.
 func TestLookAtReleasedStoreKeepsDamagedMarker(t *testing.T) {
 	for _, c := range []struct {
