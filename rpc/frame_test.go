@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	netrpc "net/rpc"
 	"os"
 	"reflect"
 	"slices"
@@ -72,6 +73,20 @@ func TestFrameBytes(t *testing.T) {
 		if got := hex.EncodeToString(mustFrame(t, tt.kind, 3, tt.content)); got != tt.want {
 			t.Errorf("%s is\n%s, was\n%s", tt.name, got, tt.want)
 		}
+	}
+}
+
+// Without this byte, a replica of release a4aba3ee returns an empty result as nil.
+func TestForwardedCommandHasRevision(t *testing.T) {
+	here, there := net.Pipe()
+	defer there.Close()
+	commands, _ := protocolOf(classCommands)
+	codec := newClientCodec(newConn(t.Context(), here, Identity{}, time.Minute), commands)
+	sent := make(chan error, 1)
+	go func() { sent <- codec.WriteRequest(&netrpc.Request{ServiceMethod: methodExecute, Seq: 7}, &command{}) }()
+	f, err := newFrameReader(there, 4<<10, frameLimits{frameExecute: MaxCommand}, time.Minute).next()
+	if err := errors.Join(err, <-sent); err != nil || f.sequence != 1<<56|7 {
+		t.Errorf("the sequence number is %#x (error: %v)", f.sequence, err)
 	}
 }
 

@@ -37,6 +37,12 @@ func TestLastReleaseRestoresTodaysBackup(t *testing.T) {
 	var c contents
 	c.write(t, n, "")
 	closeSessions(t, n, largeSession(t, n, 1))
+	check(t, c.withoutSessions().verifyKeys(t, restoreWith(t, program, n)))
+}
+
+// restoreWith takes a backup of a node, and returns a node of the given program that has restored it.
+func restoreWith(t *testing.T, program string, n *testcluster.Node) *testcluster.Node {
+	t.Helper()
 	file := filepath.Join(t.TempDir(), "backup")
 	mustRun(t, "", testcluster.Program(t), "backup", file, "--endpoints", n.API)
 
@@ -45,5 +51,5 @@ func TestLastReleaseRestoresTodaysBackup(t *testing.T) {
 	mustRun(t, "", program, "restore", file, "--id", "1", "--data-dir", back.Dir)
 	back.Start()
 	waitUntilReady(t, back)
-	check(t, c.withoutSessions().verifyKeys(t, back))
+	return back
 }

@@ -41,7 +41,8 @@ func TestExamplesOfLastReleaseWork(t *testing.T) {
 
 	t.Run("a missing name is noticed", func(t *testing.T) {
 		dir := copyExamples(t, []step{{"docs/example/counter/main.go", "cluster.Replicate(", "cluster.Gone("}})
-		if r := run(t, dir, "go", "vet", "./docs/example/counter"); !strings.Contains(r.stderr, "undefined: cluster.Gone") {
+		r := run(t, dir, "go", "vet", "./docs/example/counter")
+		if !strings.Contains(r.stderr, "undefined: cluster.Gone") {
 			t.Errorf("go vet: exit code %d, %s", r.code, r.stderr)
 		}
 	})

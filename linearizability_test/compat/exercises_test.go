@@ -55,7 +55,8 @@ func recordSolved(t *testing.T, program, module, archive string) {
 	mustRun(t, module, program, "exercise", "start", "vote.once")
 	check(t, os.CopyFS(dir, os.DirFS(started)))
 	check(t, os.RemoveAll(started))
-	writeFile(t, filepath.Join(dir, "vote.once/raft/election.go"), readFile(t, filepath.Join(module, "raft/election.go")))
+	solution := readFile(t, filepath.Join(module, "raft/election.go"))
+	writeFile(t, filepath.Join(dir, "vote.once/raft/election.go"), solution)
 	writeFile(t, filepath.Join(dir, "vote.once/progress.json"), `{"Solved":true}`)
 	// By name, because the folders differ between the releases.
 	for name, pattern := range map[string]string{"your-store": "*/testdata/frugal/store.go", "host": "*/balsa_host.py"} {

@@ -32,8 +32,9 @@ func TestRollingUpgradeOfReplicas(t *testing.T) {
 	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
 	processes := make([]*testcluster.Process, len(web))
 	start := func(i int, program string, flags ...string) {
-		processes[i] = testcluster.Start(t, exec.Command(program, append(flags, "-id", strconv.Itoa(i+1), "-dir", dirs[i],
-			"-http", web[i], "-rpc", rpc[i], "-gossip", gossip[i], "-seed", gossip[(i+1)%len(gossip)])...))
+		flags = append(flags, "-id", strconv.Itoa(i+1), "-dir", dirs[i],
+			"-http", web[i], "-rpc", rpc[i], "-gossip", gossip[i], "-seed", gossip[(i+1)%len(gossip)])
+		processes[i] = testcluster.Start(t, exec.Command(program, flags...))
 	}
 	for i := range web {
 		start(i, old, "-expect", "3")

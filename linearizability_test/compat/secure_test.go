@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -101,6 +102,20 @@ func TestClientsKeepTheirRights(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A backup has the name of a limited client in the record of its session.
+func TestLastReleaseRestoresSessionsOfLimitedClients(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	program := lastRelease().program(t)
+	n := startAlone(t, filepath.Join(lastRelease().extract(t, secureArchive), "data"))
+	back := restoreWith(t, program, n)
+	for key, want := range map[string]int{"prices/a": http.StatusOK, "shop/lock": http.StatusNotFound} {
+		if got := send(t, back.API, "GET /api/kv/"+key, "").status; got != want {
+			t.Errorf("%s after the restore: status %d, want %d", key, got, want)
+		}
+	}
 }
 
 // Virtual time lets the handshake happen while the certificates are valid.
