@@ -76,7 +76,7 @@ type MemberReport struct {
 	Condition string `json:"condition" doc:"Its condition in a few words, according to all reports. A healthy member is the leader or up to date." example:"unreachable for 11 min"`
 	Responds  bool   `json:"responds" doc:"Whether the node itself has responded. The fields below are from its own report." example:"true"`
 
-	Version            string            `json:"version,omitempty" doc:"The version of its program, as balsa version prints it. Missing if the program is too old to report it." example:"v1.2.0"`
+	Version            string            `json:"version,omitempty" doc:"The version of its program, as balsa version prints it. Missing if it has not reported it." example:"v1.2.0"`
 	Term               uint64            `json:"term,omitempty" doc:"Its current term." example:"7"`
 	FirstIndex         uint64            `json:"first_index,omitempty" doc:"The first entry of its log." example:"1"`
 	LastIndex          uint64            `json:"last_index,omitempty" doc:"The last entry of its log." example:"15"`

@@ -209,8 +209,9 @@ var ProblemTypes = []ProblemType{
 		Explanation: "The program has a defect, or a disk has failed. A write may or may not have happened.",
 		Remedy:      "See the log of the node for the cause. Read the key before you write again."},
 	{URI: UnsupportedCommand, Title: "Unsupported command", Status: http.StatusNotImplemented,
-		Explanation: "A node runs an older version of the program, which does not support this command. Nothing was written.",
-		Remedy:      "Upgrade all nodes first: balsa status shows which ones are missing."},
+		Explanation: "This kind of write is not enabled yet, because a member is down or runs an older version. " +
+			"Nothing was written.",
+		Remedy: "Start, upgrade or remove that member: balsa status shows which one it is."},
 	{URI: NoLeader, Title: "No leader", Status: http.StatusServiceUnavailable, Temporary: true,
 		Explanation: "The node knows no leader, or the leader changed before it accepted the request. Nothing was written, and nothing will be.",
 		Remedy:      "Try again after the time in Retry-After: an election takes less than a second. If there is still no leader, see /api/cluster for the voters that are missing."},
