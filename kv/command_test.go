@@ -115,7 +115,7 @@ func FuzzDecodeCommand(f *testing.F) {
 func TestOutcomesRoundTrip(t *testing.T) {
 	for _, o := range []outcome{
 		applied(1), deleted(math.MaxUint64), conflict(0), conflict(9), {code: outcomeConflict, revision: 3, failed: MaxTxnSteps - 1},
-		{code: outcomeUnknownCommand}, {code: outcomeNotLeader}, {code: outcomeNotLeader},
+		{code: outcomeUnknownCommand}, {code: outcomeNotLeader},
 		{code: outcomeDropped}, {code: outcomeBusy}, {code: outcomeUnknown}, {code: outcomeStopped},
 		mismatch, stale, {code: outcomeRequestMismatch},
 	} {

@@ -9,8 +9,8 @@ import "container/heap"
 // member keeps it there. So the behaviour in this file must never change.
 //
 // Old states can also contain a key with a lifetime of its own whose session is missing, because earlier
-// releases could end the session and keep the key. endAlone and renewKey accept that. With an error, all
-// nodes would stop at the next write of the key, and again after each restart.
+// releases could end the session and keep the key. endAlone and renewKey accept that. If they returned an
+// error, all nodes would stop at the next write of the key, and again after each restart.
 
 // evictsInOldOrder reports whether used and unused sessions still share one limit, maxOldSessions.
 func (all *sessions) evictsInOldOrder() bool { return all.version < versionUnusedSessions }

@@ -34,6 +34,3 @@ func (s *Store) Applied() uint64 {
 	applied, _ := s.state.Applied()
 	return uint64(applied.Index)
 }
-
-// Version returns the state version that this node has reached.
-func (s *Store) Version() (StateVersion, error) { return s.state.Version() }

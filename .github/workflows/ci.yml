@@ -28,7 +28,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # the step compat builds the releases
+          fetch-depth: 0 # the step compat builds the last release
       - uses: actions/setup-go@v6
         with:
           go-version-file: .ci/.go-version

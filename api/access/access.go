@@ -11,7 +11,7 @@
 // name, which the cluster's CA has signed. Their rights apply to the whole store, and that of shop
 // only to the keys with its prefixes.
 //
-// Limited clients have tokens and certificates of their own kind, which fit no line without prefixes.
+// Limited clients have tokens and certificates of their own kind, which fit only a line with prefixes.
 // So neither a slip in editing nor a node with an outdated file can make such a client unlimited.
 package access
 

@@ -148,7 +148,8 @@ func (d *driver) exchange(in history.Input) ([]byte, error) {
 		return nil, err
 	}
 	answer, err := d.answers.ReadBytes('\n')
-	answer = platform.PlainText(answer) // not the whole stream, whose decoder would wait after an answer such as "1"
+	// Decode each line, not the stream: the decoder waits for three bytes, and a wrong answer can be shorter.
+	answer = platform.PlainText(answer)
 	if err == nil {
 		fmt.Fprintf(d.trace, "< %s", answer)
 	}

@@ -113,13 +113,6 @@ func (p *Page) Allow(origins ...string) {
 	p.allowed = append(p.allowed, origins...)
 }
 
-// Requested reports whether the page has sent a request to the address.
-func (p *Page) Requested(address string) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return slices.Contains(p.requests, address)
-}
-
 // Do performs actions. If one fails, it saves a screenshot and ends the test.
 func (p *Page) Do(steps ...chromedp.Action[chromedp.Void]) {
 	p.t.Helper()

@@ -168,7 +168,7 @@ func (s replicaService) ChangeMembers(ctx context.Context, request []byte) []byt
 	return s.reply(ctx, request, s.remove)
 }
 
-// Report is not empty, because release a4aba3ee delays the removal of a voter if the leader's report is.
+// Report returns an empty object. If a leader sends no bytes, release a4aba3ee delays the removal of a voter.
 func (replicaService) Report(context.Context) []byte { return []byte("{}") }
 
 func (replicaService) CheckSnapshot(context.Context, node.SnapshotOffer) error { return nil }

@@ -337,9 +337,6 @@ func (s *Store) Watch(ctx context.Context, after uint64, selection changes.Selec
 // Applied implements api.Store.
 func (s *Store) Applied() uint64 { return s.store.Applied() }
 
-// Version returns the state version.
-func (s *Store) Version() (kv.StateVersion, error) { return s.store.Version() }
-
 // GetMinRevision implements api.Store.
 func (s *Store) GetMinRevision(ctx context.Context, key []byte, revision uint64) (kv.Item, bool, error) {
 	if err := s.begin(ctx); err != nil {

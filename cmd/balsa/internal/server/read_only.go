@@ -64,8 +64,6 @@ func (s readOnlyStore) StaleBackup(program string) (*kv.Backup, error) {
 
 func (s readOnlyStore) Applied() uint64 { return s.store.Applied() }
 
-func (s readOnlyStore) Version() (kv.StateVersion, error) { return s.store.Version() }
-
 func (s readOnlyStore) Accepts(bytes int) bool { return s.store.Accepts(bytes) }
 
 func (s readOnlyStore) InSession(kv.RequestID) kv.Writer { return rejectingWriter{s.rejection} }

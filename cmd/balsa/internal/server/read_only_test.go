@@ -14,7 +14,7 @@ import (
 // Each method either is listed here as one that writes nothing, or refuses without using the store.
 func TestReadOnlyStoreRefusesAllButReads(t *testing.T) {
 	reads := []string{"Accepts", "Applied", "Backup", "Get", "GetMinRevision", "LinearizableGet", "List",
-		"ReadBarrier", "Session", "SessionOwner", "StaleBackup", "Version", "Watch"}
+		"ReadBarrier", "Session", "SessionOwner", "StaleBackup", "Watch"}
 	store := newReadOnlyStore(explainingStore{}, "the files are missing")
 	for _, name := range reads {
 		if !reflect.ValueOf(store).MethodByName(name).IsValid() {
