@@ -10,9 +10,13 @@ import (
 // A reader removes the rule of Figure 8, and renames a function that another mutant calls.
 func TestMutantsThatDoNotFitAreOmitted(t *testing.T) {
 	edited := filepath.Join(t.TempDir(), "balsa [copy]") // a path is no pattern
+	const sources = "[^.]*.go"
 	edit := strings.NewReplacer("term != c.currentTerm {", "term == 0 {", "truncateFrom(", "cutFrom(")
-	for _, directory := range []string{"raft", "raft/check", "raft/course", "raft/platform", "raft/sim"} {
-		files, _ := filepath.Glob(filepath.Join(root, directory, "[^.]*.go"))
+	for directory, pattern := range map[string]string{
+		".": "go.[ms]*", "cmd/internal/swiss": "go.mod",
+		"raft": sources, "raft/check": sources, "raft/course": sources, "raft/platform": sources, "raft/sim": sources,
+	} {
+		files, _ := filepath.Glob(filepath.Join(root, directory, pattern))
 		if err := os.MkdirAll(filepath.Join(edited, directory), 0o755); err != nil {
 			t.Fatal(err)
 		}
