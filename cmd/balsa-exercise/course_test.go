@@ -12,6 +12,7 @@ import (
 
 	"balsa/cmd/internal/course/judge"
 	"balsa/linearizability_test/level"
+	"balsa/raft/platform/texttest"
 )
 
 // student has started the course in a folder outside the source tree.
@@ -253,6 +254,17 @@ func TestFourServersFailNoStageInGo(t *testing.T) {
 		s.write(strings.NewReplacer(edits...).Replace(correct))
 		if r, out := s.checkWith("1"); !r.Solved || !strings.Contains(out, want) {
 			t.Errorf("want all stages, and the advice %q: %s", want, out)
+		}
+	}
+}
+
+func TestServerMayHaveAnyEncoding(t *testing.T) {
+	s := newStudent(t)
+	f := folder{Dir: filepath.Dir(s.file())}
+	for name, text := range texttest.Encodings(s.skeleton) {
+		s.write(text)
+		if files, err := f.goFiles(); err != nil || files["server.go"] != s.skeleton {
+			t.Errorf("%s: the source differs (%v)", name, err)
 		}
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"balsa/raft/platform"
-	"balsa/raft/platform/texttest"
 )
 
 // windowsCopy copies the files that match the patterns, as an editor on Windows may save them.
@@ -59,17 +58,6 @@ func TestExercisesAreTheSameWithCRLF(t *testing.T) {
 	}
 	if err := run(io.Discard, copied, []string{"start", "vote.once"}); err != nil {
 		t.Error(err)
-	}
-}
-
-func TestServerMayHaveAnyEncoding(t *testing.T) {
-	s := newStudent(t)
-	f := folder{Dir: filepath.Dir(s.file())}
-	for name, text := range texttest.Encodings(s.skeleton) {
-		s.write(text)
-		if files, err := f.goFiles(); err != nil || files["server.go"] != s.skeleton {
-			t.Errorf("%s: the source differs (%v)", name, err)
-		}
 	}
 }
 
