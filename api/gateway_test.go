@@ -65,7 +65,7 @@ func newNodeOf(t *testing.T, cluster string) (node http.Handler, put func(key, v
 }
 
 // TestEventSourceOfManualInBrowser runs the example of api.md through an outage behind a proxy, and
-// then replaces the cluster.
+// then puts another cluster at the address for a while.
 func TestEventSourceOfManualInBrowser(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
@@ -105,8 +105,13 @@ func TestEventSourceOfManualInBrowser(t *testing.T) {
 
 	putInOther("app/a", "4")
 	g.use(other)
+	browser.Evaluate[int](page, "failures = 0")
 	g.CloseClientConnections()
-	shows("1 keys, a = 4")
+	page.WaitFor("failures > 1")
+	shows("1001 keys, a = 3")
+	put("app/a", "5")
+	g.use(node)
+	shows("1001 keys, a = 5")
 }
 
 func TestPagesRecognizeProxyInBrowser(t *testing.T) {

@@ -31,9 +31,9 @@ func (c *Client) StaleBackup(ctx context.Context, receive func(io.Reader) error)
 
 func (c *Client) backup(ctx context.Context, path string, receive func(io.Reader) error) error {
 	// A node may need long to begin, and the leader is not the better choice.
-	r := request{method: http.MethodGet, path: path, cluster: c.current.Load(), staysAtNode: true}
+	r := request{method: http.MethodGet, path: path, staysAtNode: true}
 	var last error
-	for _, at := range c.followersFirst(ctx, r.cluster) {
+	for _, at := range c.followersFirst(ctx) {
 		err := c.backupFrom(ctx, at, r, receive)
 		if e, failed := errors.AsType[*Error](err); !failed || !e.retryable || ctx.Err() != nil {
 			return err
@@ -45,12 +45,16 @@ func (c *Client) backup(ctx context.Context, path string, receive func(io.Reader
 
 // followersFirst returns the indexes of all nodes: first those that follow a leader, then
 // the others that respond, and last those that do not.
-func (c *Client) followersFirst(ctx context.Context, in *cluster) []int {
-	r := request{method: http.MethodGet, path: "/api/cluster", deadline: c.deadline(ctx), cluster: in}
+func (c *Client) followersFirst(ctx context.Context) []int {
+	r := request{method: http.MethodGet, path: "/api/cluster", deadline: c.deadline(ctx)}
 	var followers, others, silent []int
+	var clusters otherClusters
 	for at := range c.nodes {
 		var status wire.ClusterStatus
 		answer, err := c.attempt(ctx, at, r, c.nodes[at].newConnection(r.lane))
+		if err != nil {
+			c.isReplaced(&clusters, at, err) // to follow a restore
+		}
 		switch {
 		case err != nil || json.Unmarshal(answer.body, &status) != nil:
 			silent = append(silent, at)

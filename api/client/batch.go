@@ -284,7 +284,7 @@ func (q *queue) take(n *node) (*operation, *batch) {
 func (q *queue) newBatch(n *node) *batch {
 	first := q.waiting[0].request
 	b := &batch{request: request{method: http.MethodPost, path: "/api/batch", contentType: "application/json",
-		writes: first.writes, cluster: first.cluster, staysAtNode: first.staysAtNode, patient: first.patient}}
+		writes: first.writes, staysAtNode: first.staysAtNode, patient: first.patient}}
 	b.conn = n.newConnection(urgentLane)
 	body := []byte(`{"operations":[`)
 	for i, o := range q.waiting[:min(len(q.waiting), wire.MaxBatchOperations)] {
@@ -293,7 +293,7 @@ func (q *queue) newBatch(n *node) *batch {
 			body = append(body, ',')
 		}
 		body = o.request.appendOperation(body)
-		if len(body)+len("]}") > wire.MaxBatchBytes || o.request.cluster != first.cluster {
+		if len(body)+len("]}") > wire.MaxBatchBytes {
 			body = body[:before]
 			break
 		}
@@ -408,7 +408,9 @@ func (o *operation) resultOf(answer *answer, result *wire.BatchResult) operation
 		// The response had no space for the value, or the leader is an older version.
 		return operationResult{alone: true}
 	}
-	return operationResult{err: responseError(o.request, answer.address, problem)}
+	failed := responseError(o.request, answer.address, problem)
+	failed.applied = result.AppliedIndex
+	return operationResult{err: failed}
 }
 
 var batchOps = map[string]string{http.MethodGet: wire.OpGet, http.MethodPut: wire.OpPut, http.MethodDelete: wire.OpDelete}

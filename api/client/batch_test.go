@@ -455,7 +455,7 @@ func TestCancelledWriteJoinsNoBatch(t *testing.T) {
 	ended, end := context.WithCancel(t.Context())
 	end()
 	// As if another write had arrived at the same moment.
-	other := &operation{request: request{method: http.MethodPut, key: []byte("other"), writes: true, cluster: n.client.first},
+	other := &operation{request: request{method: http.MethodPut, key: []byte("other"), writes: true},
 		deadline: fixedDeadline(time.Now().Add(time.Minute)), result: make(chan operationResult, 1)}
 	n.client.nodes[0].writes.waiting = []*operation{other}
 	if _, err := n.client.Put(ended, []byte("k"), nil); !errors.Is(err, ErrUnavailable) || !errors.Is(err, context.Canceled) {
@@ -531,7 +531,7 @@ func TestBatchCountsAsProgressBeforeItsFirstResult(t *testing.T) {
 	c := startBatchNode(t, apitest.NewStore(t), nil).client
 	q := &c.nodes[0].reads
 	for range 2 {
-		q.add(&operation{request: request{method: http.MethodGet, key: []byte("k"), cluster: c.first},
+		q.add(&operation{request: request{method: http.MethodGet, key: []byte("k")},
 			deadline: movableDeadline(time.Minute), result: make(chan operationResult)})
 	}
 	first, second := q.waiting[0], q.waiting[1]

@@ -79,14 +79,13 @@
 // A client belongs to the cluster that responds first, or to Config.ClusterID. It skips the
 // addresses of other clusters.
 //
-// Without Config.ClusterID, it continues in a cluster that was restored or recovered from its own, as
-// soon as only that one responds. Its sessions and locks have then ended, and watches fail with
-// [ErrCompacted] if changes were lost. In a cluster that was created anew, revisions, sessions and
-// locks have another meaning.
+// It continues in a cluster that was restored or recovered from its own, as soon as only that one
+// responds. Its sessions and locks have then ended, and watches fail with [ErrCompacted] if changes were
+// lost. With Config.ClusterID, that needs Config.FollowRestore.
 //
-// If all addresses belong to one cluster that was created anew, the operations in progress fail with
-// [ErrOtherCluster]. Later ones use the new cluster if they need neither a [Session] nor a revision
-// from the caller. The others keep failing: create a new client, and read the keys again.
+// It never continues in an unrelated cluster, such as one that nodes have created after they lost their
+// disks. Operations fail with [ErrOtherCluster] until the client's own cluster is back. To use the other
+// one, create a new client.
 //
 // # Batches
 //
@@ -136,6 +135,9 @@ type Config struct {
 	Token string
 	// ClusterID, if it is set, is the only cluster that the client uses: see [Client.ClusterID].
 	ClusterID string
+	// FollowRestore lets a client with ClusterID continue in a cluster that was restored or recovered
+	// from that one, as other clients do.
+	FollowRestore bool
 	// Timeout limits an operation, including all its attempts, if its context has no
 	// deadline. By default, StallTimeout applies instead.
 	Timeout time.Duration
@@ -166,11 +168,9 @@ type Client struct {
 	// lastWorking is the index in nodes of the node that worked last, and leader that
 	// of the node to send requests to that need the leader.
 	lastWorking, leader atomic.Int64
-	// first is the cluster that has responded first. current is the same, until all addresses
-	// belong to another one. With onlyFirst, it never changes.
-	first     *cluster
-	current   atomic.Pointer[cluster]
-	onlyFirst bool
+	// cluster is the ID of the client's cluster, or nil until a node has sent one. Only a restore changes it.
+	cluster        atomic.Pointer[string]
+	followsRestore bool
 	// reconnected is when the client has last closed its idle connections to leave a node.
 	reconnected atomic.Pointer[time.Time]
 
@@ -187,8 +187,10 @@ type Client struct {
 // New returns a client. It does not connect to any node yet.
 func New(config Config) (*Client, error) {
 	c := &Client{timeout: config.Timeout, withoutSessions: config.WithoutSessions, withoutBatches: config.WithoutBatches}
-	c.first, c.onlyFirst = clusterWithID(strings.ToLower(config.ClusterID)), config.ClusterID != ""
-	c.current.Store(c.first)
+	if config.ClusterID != "" {
+		c.cluster.Store(new(strings.ToLower(config.ClusterID)))
+	}
+	c.followsRestore = config.ClusterID == "" || config.FollowRestore
 	c.latency.Store(new(latency))
 	for _, address := range config.Addresses {
 		if address = strings.TrimSpace(address); address == "" {
@@ -276,7 +278,10 @@ type Item struct {
 }
 
 // Get reads a key. The read is linearizable: it reflects every write that any node
-// acknowledged before the call. It fails with ErrNotFound if the key does not exist.
+// acknowledged before the call.
+//
+// It fails with ErrNotFound if the key does not exist, but still sets Item.Applied. To wait for the key,
+// pass that to [Client.Watch].
 func (c *Client) Get(ctx context.Context, key []byte) (Item, error) {
 	return c.get(ctx, request{method: http.MethodGet, key: key, forLeader: true}, key)
 }
@@ -293,11 +298,14 @@ func (c *Client) GetStale(ctx context.Context, key []byte) (Item, error) {
 // in Item.Applied.
 func (c *Client) GetMinRevision(ctx context.Context, key []byte, revision uint64) (Item, error) {
 	query := "?consistency=stale&min_revision=" + strconv.FormatUint(revision, 10)
-	return c.get(ctx, request{method: http.MethodGet, path: keyPath(key) + query, cluster: c.clusterOf(revision), lane: waitingLane}, key)
+	return c.get(ctx, request{method: http.MethodGet, path: keyPath(key) + query, lane: waitingLane}, key)
 }
 
 func (c *Client) get(ctx context.Context, r request, key []byte) (Item, error) {
 	answer, err := c.do(ctx, r)
+	if failed, ok := errors.AsType[*Error](err); ok && failed.Kind == ErrNotFound {
+		return Item{Applied: failed.applied}, err
+	}
 	if err != nil {
 		return Item{}, err
 	}
@@ -341,9 +349,6 @@ func (c *Client) CompareAndDelete(ctx context.Context, key []byte, expected uint
 
 func (c *Client) write(ctx context.Context, r request) (uint64, error) {
 	r.writes, r.forLeader = true, true
-	if r.cluster == nil && r.expected != nil {
-		r.cluster = c.clusterOf(*r.expected)
-	}
 	answer, err := c.do(ctx, r)
 	if err != nil {
 		return 0, err

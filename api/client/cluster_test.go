@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"sync/atomic"
 	"testing"
@@ -87,16 +88,32 @@ func TestNothingCarriesOnInReplacedCluster(t *testing.T) {
 			return nil
 		}
 		errorOf := func(_ any, err error) error { return err }
+		follow := func() error {
+			for _, err := range c.Follow(ctx, nil) {
+				return err
+			}
+			return nil
+		}
 		before := replacement.Applied()
 		for i, err := range []error{
 			watch(0),
 			watch(3),
+			watch(0),
+			follow(),
+			errorOf(c.Get(ctx, k)),
+			errorOf(c.GetStale(ctx, k)),
+			errorOf(c.List(ctx, nil, client.ListOptions{})),
+			errorOf(c.Put(ctx, k, nil)),
+			errorOf(c.Delete(ctx, k)),
+			errorOf(c.CompareAndSet(ctx, []byte("absent"), 0, nil)),
+			errorOf(c.Txn(ctx, client.Txn{Then: []client.Op{client.PutOp(k, nil)}})),
+			c.Backup(ctx, func(io.Reader) error { return nil }),
 			errorOf(c.GetMinRevision(ctx, k, 3)),
 			errorOf(c.List(ctx, nil, client.ListOptions{Stale: true, MinRevision: 3})),
 			errorOf(c.CompareAndSet(ctx, k, 3, nil)),
 			errorOf(c.CompareAndDelete(ctx, k, 3)),
 			errorOf(c.CompareAndSetExpiring(ctx, k, 3, nil, time.Minute)),
-			errorOf(c.Fence(k, 3).Put(ctx, k, nil)),
+			errorOf(c.Fence(k, 3).Put(ctx, []byte("other"), nil)),
 			errorOf(c.Txn(ctx, client.Txn{Then: []client.Op{{Key: k, Session: s.ID()}}})),
 			errorOf(s.Put(ctx, k, nil)),
 			errorOf(s.TryLock(ctx, []byte("lock"), nil)),
@@ -118,28 +135,27 @@ func TestNothingCarriesOnInReplacedCluster(t *testing.T) {
 			t.Errorf("%d writes in the new cluster; the client belongs to %q", replacement.Applied()-before, c.ClusterID())
 		}
 
-		if item, err := c.Get(ctx, k); err != nil || string(item.Value) != "new" {
-			t.Errorf("a plain read: %q, %v", item.Value, err)
+		a.set(old)
+		if item, err := c.Get(ctx, k); err != nil || string(item.Value) != "old" {
+			t.Errorf("a read after the cluster has returned: %q, %v", item.Value, err)
 		}
 		if _, err := c.Put(ctx, k, nil); err != nil {
-			t.Errorf("a plain write: %v", err)
+			t.Errorf("a write after the cluster has returned: %v", err)
 		}
 	})
 }
 
-func TestFollowReadsReplacedClusterAgain(t *testing.T) {
+func TestFollowEndsWithItsCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, replacement := new(address).set(newNamed(t, "old")), newNamed(t, "new")
 		for update, err := range pipedClient(t, client.Config{}, a.serve).Follow(t.Context(), nil) {
-			switch {
-			case err != nil:
-				t.Fatal(err)
-			case a.cluster.Load() == replacement:
-				if !update.Full || string(update.Changes[0].Value) != "new" {
-					t.Errorf("got %+v, want all keys of the new cluster", update)
+			if a.cluster.Load() == replacement {
+				if !errors.Is(err, client.ErrOtherCluster) {
+					t.Errorf("got %+v, %v", update, err)
 				}
 				return
-			case !update.Full:
+			}
+			if !update.Full {
 				a.set(replacement)
 			}
 		}
@@ -156,7 +172,6 @@ func TestPagesComeFromOneCluster(t *testing.T) {
 		var last error
 		for _, last = range c.All(t.Context(), nil, client.ListOptions{Limit: 1}) {
 			a.set(replacement)
-			_, _ = c.Get(t.Context(), []byte("k")) // the client learns of the new cluster
 		}
 		if !errors.Is(last, client.ErrOtherCluster) {
 			t.Errorf("the list ends with %v", last)
@@ -220,6 +235,7 @@ func TestClientContinuesInRestoredCluster(t *testing.T) {
 		first, second := new(address).set(old), new(address).set(old)
 		c := pipedClient(t, client.Config{}, first.serve, second.serve)
 		pinned := pipedClient(t, client.Config{ClusterID: id}, first.serve, second.serve)
+		following := pipedClient(t, client.Config{ClusterID: id, FollowRestore: true}, first.serve, second.serve)
 		s := openSession(t, c, time.Minute)
 		for _, start := range []string{"11111111", "22222222"} { // the same backup, twice
 			restoredID := fmt.Sprintf("%s-0000-8000-8000-%x", start, origin[:6])
@@ -249,6 +265,10 @@ func TestClientContinuesInRestoredCluster(t *testing.T) {
 		}
 		if _, err := pinned.Get(ctx, k); !errors.Is(err, client.ErrOtherCluster) {
 			t.Errorf("with Config.ClusterID: %v", err)
+		}
+		err := following.Backup(ctx, func(io.Reader) error { return nil })
+		if err != nil || following.ClusterID() != c.ClusterID() {
+			t.Errorf("with Config.FollowRestore, a backup: %v, in cluster %s", err, following.ClusterID())
 		}
 	})
 }

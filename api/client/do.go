@@ -43,9 +43,6 @@ type request struct {
 	// forLeader is set if other nodes need the leader for the request: they forward a write, and
 	// ask whether a read is up to date. Writes with forLeader can use a session.
 	forLeader bool
-	// cluster is the cluster that the request is meant for. For do, nil means the current one,
-	// and for send that of all sessions with a lifetime: the first.
-	cluster *cluster
 	// followed is the term of the last leader for which the request has left a silent node. It does so once per term,
 	// because two addresses can lead to the same slow node. With staysAtNode, it never does.
 	followed    uint64
@@ -103,9 +100,6 @@ func (c *Client) do(ctx context.Context, r request) (*answer, error) {
 	if r.deadline.at.IsZero() {
 		r.deadline = c.deadline(ctx)
 	}
-	if r.cluster == nil {
-		r.cluster = c.current.Load()
-	}
 	if r.writes && r.forLeader && !r.idempotent && !c.withoutSessions {
 		return c.writeInSession(ctx, r)
 	}
@@ -125,7 +119,6 @@ func (c *Client) deadline(ctx context.Context) deadline {
 
 // send implements do. r must have a deadline.
 func (c *Client) send(ctx context.Context, r request) (*answer, error) {
-	r.cluster = cmp.Or(r.cluster, c.first)
 	// Requests that cannot be repeated go to a node that is known to work, even if it
 	// is not the leader.
 	preferred := &c.lastWorking
@@ -160,7 +153,7 @@ func (c *Client) send(ctx context.Context, r request) (*answer, error) {
 		if err.retryable || err.Kind == ErrOutcomeUnknown {
 			r.followed = c.moveOn(at, err, r.followed)
 		}
-		if inTime() && c.isReplaced(r.cluster, &others, at, err) {
+		if inTime() && c.isReplaced(&others, at, err) {
 			err.retryable = false
 		}
 		if r.once {
@@ -251,7 +244,7 @@ func (c *Client) exchange(ctx context.Context, at int, r request, conn *connecti
 	}
 	defer response.Body.Close()
 	got := &answer{writes: r.writes, address: base, status: response.StatusCode, header: response.Header}
-	if err := r.cluster.check(got); err != nil {
+	if err := c.checkCluster(got); err != nil {
 		return nil, err
 	}
 	if response.StatusCode == http.StatusOK {
@@ -274,7 +267,9 @@ func (c *Client) exchange(ctx context.Context, at int, r request, conn *connecti
 		return nil, transportError(r, base, conn.established.Load(), incomplete{cause(ctx, err)})
 	}
 	if response.StatusCode != http.StatusOK && response.StatusCode != http.StatusAccepted {
-		return nil, responseError(r, base, got.problem())
+		failed = responseError(r, base, got.problem())
+		failed.applied, _ = strconv.ParseUint(got.header.Get(wire.HeaderAppliedIndex), 10, 64) // only reads have it
+		return nil, failed
 	}
 	c.learnLeader(int64(at), r, got.header)
 	return got, nil
@@ -289,7 +284,7 @@ func (c *Client) newRequest(ctx context.Context, r request, base string) (*http.
 		return nil, err
 	}
 	guardKey(httpRequest.Header, r.path)
-	if id := r.cluster.String(); id != "" {
+	if id := c.ClusterID(); id != "" {
 		httpRequest.Header.Set(wire.HeaderCluster, id)
 	}
 	if c.authorization != "" {

@@ -55,6 +55,8 @@ type Error struct {
 	ended error
 	// found is the ID of the cluster of the node, if Kind is ErrOtherCluster.
 	found string
+	// applied is the index of the last log entry that a read reflects, if Kind is ErrNotFound.
+	applied uint64
 	// credit is the time from the attempt's start to its last progress: see progress.go.
 	credit time.Duration
 	// After a timeout, needs is the least time for another attempt, and skip the number of nodes to pass over.

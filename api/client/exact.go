@@ -10,9 +10,9 @@ import (
 
 // contents returns all keys that begin with prefix, in the order of their bytes, as of one
 // revision. See [ListOptions.Exact].
-func (c *Client) contents(ctx context.Context, in *cluster, prefix []byte, options ListOptions) ([]Item, uint64, error) {
+func (c *Client) contents(ctx context.Context, prefix []byte, options ListOptions) ([]Item, uint64, error) {
 	for attempt := 1; ; attempt++ {
-		l := &exactList{client: c, cluster: in, prefix: prefix, options: options, after: options.After, items: map[string]Item{}}
+		l := &exactList{client: c, prefix: prefix, options: options, after: options.After, items: map[string]Item{}}
 		err := l.read(ctx)
 		if errors.Is(err, ErrCompacted) && attempt < 3 {
 			continue // a page took longer than the history of the nodes
@@ -26,7 +26,6 @@ func (c *Client) contents(ctx context.Context, in *cluster, prefix []byte, optio
 // each page, the list applies the changes up to its revision to the keys that it has.
 type exactList struct {
 	client  *Client
-	cluster *cluster
 	prefix  []byte
 	options ListOptions
 	// after is the caller's ListOptions.After. options.After moves on with each page.
@@ -38,7 +37,7 @@ type exactList struct {
 
 func (l *exactList) read(ctx context.Context) error {
 	for first, more := true, true; more; first = false {
-		page, err := l.client.list(ctx, l.cluster, l.prefix, l.options)
+		page, err := l.client.List(ctx, l.prefix, l.options)
 		if err != nil {
 			return err
 		}
@@ -64,7 +63,7 @@ func (l *exactList) read(ctx context.Context) error {
 // update applies the changes up to a revision, or a later one.
 func (l *exactList) update(ctx context.Context, revision uint64, more bool) error {
 	for l.revision < revision {
-		w := watch{client: l.client, cluster: l.cluster, prefix: l.prefix, after: l.revision}
+		w := watch{client: l.client, prefix: l.prefix, after: l.revision}
 		changes, err := w.poll(ctx, 0)
 		if err != nil {
 			return err

@@ -44,7 +44,7 @@ type Session struct {
 // longer need the session.
 func (c *Client) OpenSession(ctx context.Context, ttl time.Duration) (*Session, error) {
 	sent := time.Now()
-	r := request{method: http.MethodPost, path: "/api/sessions", forLeader: true, cluster: c.first}.withJSON(wire.SessionRequest{TTL: ttl.String()})
+	r := request{method: http.MethodPost, path: "/api/sessions", forLeader: true}.withJSON(wire.SessionRequest{TTL: ttl.String()})
 	opened, err := requestJSON(ctx, c, r, func(s wire.Session) bool { return s.Session != 0 && s.TTL != "" })
 	if err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func (c *Client) OpenSession(ctx context.Context, ttl time.Duration) (*Session, 
 	s := &Session{client: c, id: opened.Session, ttl: lifetime(ttl), openedIn: time.Since(sent)}
 	s.ctx, s.end = context.WithCancelCause(c.open)
 	s.renewed.Store(&sent)
-	s.idle.Store(&session{id: s.id, cluster: c.first})
+	s.idle.Store(&session{id: s.id})
 	s.done = c.spawnAndSignal(func() { s.run(sent) })
 	return s, nil
 }
@@ -158,7 +158,7 @@ func (s *Session) renew(deadline time.Time) (time.Time, error) {
 
 // request returns the request that renews or closes the session.
 func (s *Session) request(method string) request {
-	return request{method: method, path: fmt.Sprintf("/api/sessions/%d", s.id), forLeader: true, cluster: s.client.first}
+	return request{method: method, path: fmt.Sprintf("/api/sessions/%d", s.id), forLeader: true}
 }
 
 // Put writes a key that is deleted with the session, and returns its new revision. It fails with
@@ -176,8 +176,7 @@ func (s *Session) Create(ctx context.Context, key, value []byte) (revision uint6
 }
 
 func (s *Session) put(key, value []byte) request {
-	return request{method: http.MethodPut, path: fmt.Sprintf("%s?session=%d", keyPath(key), s.id), body: value, contentType: octetStream,
-		cluster: s.client.first}
+	return request{method: http.MethodPut, path: fmt.Sprintf("%s?session=%d", keyPath(key), s.id), body: value, contentType: octetStream}
 }
 
 // Close ends the session, and deletes its keys. If it fails, the cluster does so when the lifetime

@@ -50,7 +50,7 @@ func FuzzAnswer(f *testing.F) {
 			header := http.Header{"Etag": {tag}, "Balsa-Applied-Index": {"9"}}
 			return &http.Response{StatusCode: status, Header: header, Body: io.NopCloser(bytes.NewReader(body))}, nil
 		})
-		r := request{method: http.MethodGet, path: "/api/kv/k", deadline: fixedDeadline(time.Now().Add(time.Minute)), writes: write, cluster: c.first}
+		r := request{method: http.MethodGet, path: "/api/kv/k", deadline: fixedDeadline(time.Now().Add(time.Minute)), writes: write}
 		got, failure := c.attempt(t.Context(), 0, r, c.nodes[0].newConnection(r.lane))
 		if (got == nil) == (failure == nil) {
 			t.Fatalf("%d: the answer is %v, and the error %v", status, got, failure)

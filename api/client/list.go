@@ -45,26 +45,14 @@ type Page struct {
 // keys than the limit if the page would exceed 4 MiB. Unless it is stale, the page reflects
 // every write that any node acknowledged before the call.
 func (c *Client) List(ctx context.Context, prefix []byte, options ListOptions) (Page, error) {
-	return c.list(ctx, c.clusterOfList(options), prefix, options)
-}
-
-// clusterOfList returns the cluster that all pages of a list must come from.
-func (c *Client) clusterOfList(options ListOptions) *cluster {
-	if options.Stale {
-		return c.clusterOf(options.MinRevision)
-	}
-	return c.current.Load()
-}
-
-func (c *Client) list(ctx context.Context, in *cluster, prefix []byte, options ListOptions) (Page, error) {
-	answer, err := c.do(ctx, options.request(in, prefix))
+	answer, err := c.do(ctx, options.request(prefix))
 	if err != nil {
 		return Page{}, err
 	}
 	return decodePage(answer)
 }
 
-func (options ListOptions) request(in *cluster, prefix []byte) request {
+func (options ListOptions) request(prefix []byte) request {
 	query := url.Values{"prefix": {string(prefix)}, "after": {string(options.After)}}
 	if options.Limit != 0 {
 		query.Set("limit", strconv.Itoa(options.Limit))
@@ -75,7 +63,7 @@ func (options ListOptions) request(in *cluster, prefix []byte) request {
 	if options.Sessions {
 		query.Set("sessions", "true")
 	}
-	r := request{method: http.MethodGet, cluster: in}
+	r := request{method: http.MethodGet}
 	if options.Stale {
 		r.lane = waitingLane
 		query.Set("consistency", "stale")
@@ -93,10 +81,9 @@ func (options ListOptions) request(in *cluster, prefix []byte) request {
 // The timeouts in Config apply to each page. A deadline of ctx limits the whole list.
 func (c *Client) All(ctx context.Context, prefix []byte, options ListOptions) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
-		in := c.clusterOfList(options)
-		pages := c.pages(ctx, in, prefix, options)
+		pages := c.pages(ctx, prefix, options)
 		if options.Exact {
-			items, _, err := c.contents(ctx, in, prefix, options)
+			items, _, err := c.contents(ctx, prefix, options)
 			pages = func(yield func(Page, error) bool) { yield(Page{Items: items}, err) }
 		}
 		for page, err := range pages {
@@ -115,7 +102,7 @@ func (c *Client) All(ctx context.Context, prefix []byte, options ListOptions) it
 
 // pages returns the pages of a list. In a long one, the node reads the next page while the client
 // decodes this one, which takes about as long.
-func (c *Client) pages(ctx context.Context, in *cluster, prefix []byte, options ListOptions) iter.Seq2[Page, error] {
+func (c *Client) pages(ctx context.Context, prefix []byte, options ListOptions) iter.Seq2[Page, error] {
 	return func(yield func(Page, error) bool) {
 		var reading sync.WaitGroup
 		defer reading.Wait()
@@ -129,7 +116,7 @@ func (c *Client) pages(ctx context.Context, in *cluster, prefix []byte, options 
 		for first := true; ; first = false {
 			reading.Wait()
 			answer, err := ahead.answer, ahead.err
-			if r := options.request(in, prefix); r.path != ahead.request.path || ctx.Err() != nil {
+			if r := options.request(prefix); r.path != ahead.request.path || ctx.Err() != nil {
 				answer, err = c.do(ctx, r)
 			}
 			if err != nil {
@@ -138,7 +125,7 @@ func (c *Client) pages(ctx context.Context, in *cluster, prefix []byte, options 
 			}
 			ahead.request = request{}
 			if next, found := guessNext(answer, options); found && !first { // many callers want only the beginning
-				ahead.request = next.request(in, prefix)
+				ahead.request = next.request(prefix)
 				ahead.request.answerSize = len(answer.body) + len(answer.body)/16
 				reading.Go(func() { ahead.answer, ahead.err = c.do(ctx, ahead.request) })
 			}

@@ -51,18 +51,32 @@ func (f *Fence) Delete(ctx context.Context, key []byte) (revision uint64, err er
 
 // Txn carries out a transaction if the lock is still held. Else must be empty, because it would
 // also be carried out if the lock is lost.
+//
+// Neither Txn nor Put can set the lock's own key, because its new revision would no longer be the token.
+// Publish a value that changes in another key.
 func (f *Fence) Txn(ctx context.Context, txn Txn) (TxnResult, error) {
+	return f.SendTxn(ctx, txn.wire())
+}
+
+// SendTxn is like [Fence.Txn], for a transaction in the form of the HTTP API.
+func (f *Fence) SendTxn(ctx context.Context, txn wire.Txn) (TxnResult, error) {
 	if len(txn.Else) > 0 {
 		return TxnResult{}, fmt.Errorf("%w: a transaction under a lock must not have operations in Else: they would also be carried out without the lock", ErrRejected)
 	}
-	result, err := f.client.Txn(ctx, f.guard(txn))
+	for _, op := range txn.Then {
+		if key, _ := op.Bytes(); op.Op == wire.OpPut && bytes.Equal(key, f.key) {
+			return TxnResult{}, fmt.Errorf("%w: %.60q is the key of the lock itself, and a new value would end the lock: "+
+				"write the value to another key", ErrRejected, key)
+		}
+	}
+	txn.If = append(f.guard().wire().If, txn.If...)
+	result, err := f.client.SendTxn(ctx, txn)
 	return result, f.explain(err)
 }
 
-// guard adds the lock to the conditions of a transaction.
-func (f *Fence) guard(txn Txn) Txn {
-	txn.If = append([]Condition{{Key: f.key, Revision: f.token}}, txn.If...)
-	return txn
+// guard returns a transaction that carries out operations if the lock is held.
+func (f *Fence) guard(then ...Op) Txn {
+	return Txn{If: []Condition{{Key: f.key, Revision: f.token}}, Then: then}
 }
 
 // explain turns a conflict on the lock's key into ErrLockLost.

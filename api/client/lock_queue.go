@@ -129,7 +129,7 @@ const briefHold = 200 * time.Millisecond
 // It polls, because a watch ends by closing its connection, and the write that takes the lock would
 // have to open a new one.
 func (c *Client) followHandover(ctx context.Context, lock []byte, left uint64) (taken, released bool) {
-	w := watch{client: c, cluster: c.first, prefix: lock, after: left - 1, shortcut: true}
+	w := watch{client: c, prefix: lock, after: left - 1, shortcut: true}
 	for range 2 { // one for each of the two changes
 		changes, err := w.poll(ctx, briefHold)
 		if err != nil {

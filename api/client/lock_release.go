@@ -19,7 +19,7 @@ type release struct {
 }
 
 func (s *Session) newRelease(f *Fence) *release {
-	return &release{fence: f, write: s.newLockWrite(f.guard(Txn{Then: []Op{DeleteOp(f.key)}}))}
+	return &release{fence: f, write: s.newLockWrite(f.guard(DeleteOp(f.key)))}
 }
 
 // attempt sends the release, unless that is done, and reports whether it is done now.

@@ -166,3 +166,22 @@ func TestHolderNoticesDeletedLock(t *testing.T) {
 		t.Errorf("the context ended with %v, want ErrLockLost", err)
 	}
 }
+
+func TestHolderCannotDetachItsLock(t *testing.T) {
+	_, c, _ := startForLocks(t)
+	ctx, s := t.Context(), openLockSession(t, c, time.Hour)
+	l := lock(t, s)
+	if _, err := l.Put(ctx, lockKey, []byte("new")); !errors.Is(err, client.ErrRejected) {
+		t.Errorf("Put of the lock's key: %v", err)
+	}
+	inSession := []client.Op{client.PutOp([]byte("other"), nil), {Key: lockKey, Session: s.ID()}}
+	if _, err := l.Txn(ctx, client.Txn{Then: inSession}); !errors.Is(err, client.ErrRejected) {
+		t.Errorf("a transaction that sets the lock's key: %v", err)
+	}
+	if item, err := c.Get(ctx, lockKey); err != nil || item.Session != s.ID() || item.Revision != l.Token() {
+		t.Errorf("the lock is %+v, %v", item, err)
+	}
+	if _, err := l.Delete(ctx, lockKey); err != nil {
+		t.Errorf("Delete of the lock's key: %v", err)
+	}
+}

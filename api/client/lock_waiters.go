@@ -34,7 +34,7 @@ const maxPolls = 3
 // recentWaiter is like lastWaiter, but does not list the queue. It reads the changes since the arrival
 // of any earlier waiter. The result is zero if these do not show the last one, or cannot be read.
 func (c *Client) recentWaiter(ctx context.Context, lock []byte, since, before uint64) (last Item) {
-	w := watch{client: c, cluster: c.first, prefix: queuePrefix(lock), after: since - 1, shortcut: true}
+	w := watch{client: c, prefix: queuePrefix(lock), after: since - 1, shortcut: true}
 	waiters := make(map[string]Item)
 	for polls := 0; w.after < before; polls++ {
 		if polls == maxPolls {

@@ -23,7 +23,7 @@ type lockWrite struct {
 }
 
 func (s *Session) newLockWrite(txn Txn) *lockWrite {
-	r := request{method: http.MethodPost, path: "/api/txn", writes: true, forLeader: true, cluster: s.client.first}
+	r := request{method: http.MethodPost, path: "/api/txn", writes: true, forLeader: true}
 	return &lockWrite{owner: s, request: r.withTxn(txn.wire())}
 }
 

@@ -15,7 +15,6 @@ import (
 // session is a session of the cluster. It handles one write at a time.
 type session struct {
 	id, serial uint64
-	cluster    *cluster
 }
 
 // asLatestOf returns r with the idempotency key of a session's latest request.
@@ -103,9 +102,6 @@ func (c *Client) sendInSession(ctx context.Context, r request) (*answer, *sessio
 				r.deadline, first = r.deadline.postponed(c.sessions.served.credit(began)), false
 			}
 		}
-		if s.cluster != r.cluster {
-			continue
-		}
 		s.serial++
 		answer, err := c.send(ctx, r.asLatestOf(s))
 		if isSessionExpired(err) {
@@ -141,7 +137,7 @@ func (c *Client) awaitSession(ctx context.Context, r request) (*session, error) 
 	if s := p.take(); s != nil {
 		return s, nil
 	}
-	s, err := c.openSession(ctx, r.cluster, r.deadline.postponed(credit()))
+	s, err := c.openSession(ctx, r.deadline.postponed(credit()))
 	if failed, ok := errors.AsType[*Error](err); ok {
 		return nil, p.explain(failed, earlier)
 	}
@@ -176,13 +172,13 @@ func isSessionGone(err error) bool {
 
 // openSession opens a session. If a response is lost, the retry opens another one, and
 // the first expires.
-func (c *Client) openSession(ctx context.Context, in *cluster, d deadline) (*session, error) {
-	r := request{method: http.MethodPost, path: "/api/sessions", deadline: d, forLeader: true, cluster: in}
+func (c *Client) openSession(ctx context.Context, d deadline) (*session, error) {
+	r := request{method: http.MethodPost, path: "/api/sessions", deadline: d, forLeader: true}
 	opened, err := requestJSON(ctx, c, r, func(s wire.Session) bool { return s.Session != 0 })
 	if err != nil {
 		return nil, err
 	}
-	return &session{id: opened.Session, cluster: in}, nil
+	return &session{id: opened.Session}, nil
 }
 
 // closeTimeout limits how long Close tries to close sessions. Those that remain expire.
@@ -193,7 +189,7 @@ func (c *Client) closeSessions() {
 	at, d := int(c.leader.Load()), fixedDeadline(time.Now().Add(closeTimeout))
 	var closing sync.WaitGroup
 	for _, s := range c.sessions.clear() {
-		r := request{method: http.MethodDelete, path: fmt.Sprintf("/api/sessions/%d", s.id), deadline: d, cluster: s.cluster, staysAtNode: true}
+		r := request{method: http.MethodDelete, path: fmt.Sprintf("/api/sessions/%d", s.id), deadline: d, staysAtNode: true}
 		closing.Go(func() { _, _ = c.exchange(context.Background(), at, r, c.nodes[at].newConnection(ordinaryLane)) })
 	}
 	closing.Wait()

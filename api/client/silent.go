@@ -127,7 +127,7 @@ func (c *Client) awaitReasonToLeave(ctx context.Context, other int, r request, c
 		case asking <- struct{}{}:
 			asking = nil
 			c.spawn(func() {
-				c.askRole(ctx, other, r.cluster, conn.lane)
+				c.askRole(ctx, other, conn.lane)
 				asked <- struct{}{}
 				sleep(c.open, askInterval)
 				<-role.asking
@@ -152,7 +152,7 @@ func (c *Client) awaitReasonToLeave(ctx context.Context, other int, r request, c
 //
 // The query may continue for connectTimeout after waiting has ended. Cancelling it at once would close its connection,
 // so each slow request would cost a new handshake. But after a stream, usually no other request follows.
-func (c *Client) askRole(waiting context.Context, at int, in *cluster, l lane) {
+func (c *Client) askRole(waiting context.Context, at int, l lane) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
 	defer context.AfterFunc(waiting, func() {
@@ -162,7 +162,7 @@ func (c *Client) askRole(waiting context.Context, at int, in *cluster, l lane) {
 			time.AfterFunc(connectTimeout, func() { cancel(errDialNotNeeded) })
 		}
 	})()
-	r := request{method: http.MethodGet, path: "/api/cluster", deadline: movableDeadline(c.timeout), cluster: in,
+	r := request{method: http.MethodGet, path: "/api/cluster", deadline: movableDeadline(c.timeout),
 		lane: urgentLane, staysAtNode: true, patient: true}
 	conn := c.nodes[at].newConnection(r.lane)
 	answer, err := c.attempt(ctx, at, r, conn)

@@ -62,11 +62,6 @@ func (c *Client) Txn(ctx context.Context, txn Txn) (TxnResult, error) {
 // that it is valid; otherwise, the error is ErrRejected.
 func (c *Client) SendTxn(ctx context.Context, txn wire.Txn) (TxnResult, error) {
 	r := request{method: http.MethodPost, path: "/api/txn", writes: true, forLeader: true}.withTxn(txn)
-	hasRevision := func(c wire.Condition) bool { return c.Revision != nil && *c.Revision != 0 }
-	hasSession := func(op wire.TxnOperation) bool { return op.Session != 0 }
-	if slices.ContainsFunc(txn.If, hasRevision) || slices.ContainsFunc(txn.Then, hasSession) || slices.ContainsFunc(txn.Else, hasSession) {
-		r.cluster = c.first
-	}
 	result, err := requestJSON(ctx, c, r, func(result wire.TxnResult) bool { return result.Revision != 0 })
 	return TxnResult{Succeeded: result.Succeeded, Revision: result.Revision}, err
 }

@@ -43,9 +43,12 @@ type Change struct {
 }
 
 // Watch returns every change of the keys that begin with prefix, in the order of the
-// revisions. It starts after the given revision, or at the current state of a node if that is
-// 0. If a node fails, the watch continues on another one without losing or repeating a
+// revisions. If a node fails, the watch continues on another one without losing or repeating a
 // change.
+//
+// It starts after the given revision, or at the current state of a node if that is 0. The call sends
+// nothing: a watch begins only with its loop, so with 0, it misses the writes before its first update.
+// To miss none, read first, and pass Item.Applied or Page.Revision.
 //
 // It ends with [ErrCompacted] if no node has the changes after the revision any more: read
 // the keys again, or use [Client.Follow], which does so. If no node serves the watch for
@@ -54,7 +57,7 @@ type Change struct {
 // the whole watch, and [Client.Close] ends it. The caller may take any time for an update.
 func (c *Client) Watch(ctx context.Context, prefix []byte, after uint64) iter.Seq2[Update, error] {
 	return func(yield func(Update, error) bool) {
-		w := &watch{client: c, cluster: c.clusterOf(after), prefix: prefix, after: after, yield: yield}
+		w := &watch{client: c, prefix: prefix, after: after, yield: yield}
 		if err := w.run(ctx); err != nil {
 			yield(Update{}, err)
 		}
@@ -63,16 +66,15 @@ func (c *Client) Watch(ctx context.Context, prefix []byte, after uint64) iter.Se
 
 // Follow returns all keys that begin with prefix, as one update with Full set, and then their
 // changes like [Client.Watch]. If the changes since the last update are no longer available,
-// or all addresses belong to a new cluster, it returns all keys again. The keys are in memory
-// at the same time.
+// it returns all keys again. The keys are in memory at the same time.
 //
 // Like a watch, it ends with [ErrUnavailable] if the cluster is away for the client's timeout. A
 // long-running program must then call it again, as the package's service example does.
 func (c *Client) Follow(ctx context.Context, prefix []byte) iter.Seq2[Update, error] {
 	return func(yield func(Update, error) bool) {
 		for {
-			w := &watch{client: c, cluster: c.current.Load(), prefix: prefix, yield: yield}
-			items, revision, err := c.contents(ctx, w.cluster, prefix, ListOptions{})
+			w := &watch{client: c, prefix: prefix, yield: yield}
+			items, revision, err := c.contents(ctx, prefix, ListOptions{})
 			if err == nil {
 				w.after = revision
 				if !yield(fullUpdate(items, revision), nil) {
@@ -81,9 +83,6 @@ func (c *Client) Follow(ctx context.Context, prefix []byte) iter.Seq2[Update, er
 				if err = w.run(ctx); errors.Is(err, ErrCompacted) {
 					continue
 				}
-			}
-			if errors.Is(err, ErrOtherCluster) && c.current.Load() != w.cluster {
-				continue
 			}
 			if err != nil {
 				yield(Update{}, err)
@@ -103,9 +102,8 @@ func fullUpdate(items []Item, revision uint64) Update {
 
 // watch is a watch in progress.
 type watch struct {
-	client  *Client
-	cluster *cluster
-	prefix  []byte
+	client *Client
+	prefix []byte
 	// after is the revision of the last update.
 	after uint64
 	yield func(Update, error) bool
@@ -159,7 +157,7 @@ func (w *watch) run(ctx context.Context) error {
 		} else if failed.Problem != nil {
 			o.reason = failed
 		}
-		if c.isReplaced(w.cluster, &o.others, at, failed) {
+		if c.isReplaced(&o.others, at, failed) {
 			return failed
 		}
 		if followed := c.moveOn(at, failed, o.followed); followed != o.followed {
@@ -198,7 +196,7 @@ func (c *Client) anyBut(at int) int {
 // the loop. It reports whether the node has served the watch. A first mark is not enough for
 // that: a node that fails right after it must still count as failed.
 func (w *watch) stream(ctx context.Context, at int) (served bool, failed *Error) {
-	r := request{method: http.MethodGet, path: "/api/watch?" + w.query().Encode(), cluster: w.cluster, followed: w.outage.followed}
+	r := request{method: http.MethodGet, path: "/api/watch?" + w.query().Encode(), followed: w.outage.followed}
 	body, failed := w.client.openStream(ctx, at, r, silence)
 	if failed != nil {
 		return false, failed
@@ -247,7 +245,7 @@ func (w *watch) stream(ctx context.Context, at int) (served bool, failed *Error)
 func (w *watch) poll(ctx context.Context, wait time.Duration) (Update, error) {
 	query := w.query()
 	query.Set("wait", wait.String())
-	r := request{method: http.MethodGet, path: "/api/watch?" + query.Encode(), cluster: w.cluster, once: w.shortcut, lane: waitingLane}
+	r := request{method: http.MethodGet, path: "/api/watch?" + query.Encode(), once: w.shortcut, lane: waitingLane}
 	changes, err := requestJSON(ctx, w.client, r, func(c wire.Changes) bool { return c.Revision >= w.after })
 	w.after = max(w.after, changes.Revision)
 	return updateOf(changes), err

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -248,4 +249,39 @@ func TestExactListIsStateAtOneRevision(t *testing.T) {
 			t.Errorf("pages of %d keys: got\n%v\nwant the state at revision %d\n%v", limit, got, applied, states[applied])
 		}
 	}
+}
+
+func TestWatchAfterMissingKeyMissesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := newNamed(t, "cluster")
+		c := pipedClient(t, client.Config{}, store.ServeHTTP)
+		key := []byte("awaited")
+		var reads [20]client.Item // most of them in a batch
+		var reading sync.WaitGroup
+		for i := range reads {
+			reading.Go(func() {
+				read := c.Get
+				if i == 0 {
+					read = c.GetStale
+				}
+				var err error
+				reads[i], err = read(t.Context(), key)
+				if !errors.Is(err, client.ErrNotFound) || reads[i].Applied != store.Applied() {
+					t.Errorf("read %d: %+v, %v; want ErrNotFound at index %d", i, reads[i], err, store.Applied())
+				}
+			})
+		}
+		reading.Wait()
+		put(t, store.Store, "awaited", "now")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		for update, err := range c.Watch(ctx, key, reads[1].Applied) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if len(update.Changes) > 0 {
+				return
+			}
+		}
+	})
 }

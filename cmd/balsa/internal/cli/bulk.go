@@ -29,23 +29,24 @@ const (
 
 // openForMany returns a client for a command that writes many keys. It retries each write until a
 // node responds, because the longer a command runs, the more likely it is that a node fails.
-func (c *connection) openForMany(cmd *cobra.Command) (*client.Client, error) {
-	c.retry = true
-	return c.open(cmd)
+func (k *writeCommand) openForMany(cmd *cobra.Command) (*client.Client, error) {
+	k.retry = true
+	return k.open(cmd)
 }
 
 // writeMany carries out the operations that fill adds to the writer, and prints how many keys were
 // written or deleted.
-func (k *keyCommand) writeMany(cmd *cobra.Command, c *client.Client, what string, fill func(*bulkWriter) error) error {
+func (k *writeCommand) writeMany(cmd *cobra.Command, c *client.Client, what string, fill func(*bulkWriter) error) error {
 	w := &bulkWriter{
 		client: c,
+		fence:  k.fence,
 		batch:  map[string]client.Op{},
 	}
 	stop := startProgress(cmd, func() string { return fmt.Sprintf("keys %s: %d", what, w.written.Load()) })
 	err := fill(w)
 	stop()
 	if err != nil {
-		return k.connection.withAdvice(fmt.Errorf("stopped after %s: %w", w.count(), err))
+		return k.explain(fmt.Errorf("stopped after %s: %w", w.count(), err))
 	}
 	if k.output == outputJSON {
 		return printJSON(cmd.OutOrStdout(), map[string]int64{what: w.written.Load()})
@@ -55,7 +56,7 @@ func (k *keyCommand) writeMany(cmd *cobra.Command, c *client.Client, what string
 }
 
 // deletePrefix deletes all keys that begin with prefix.
-func (k *keyCommand) deletePrefix(cmd *cobra.Command, prefix string) error {
+func (k *writeCommand) deletePrefix(cmd *cobra.Command, prefix string) error {
 	if prefix == "" { // probably an unset variable in a script
 		return usageErrorf(cmd, "the prefix is empty: this would delete all keys")
 	}
@@ -72,6 +73,8 @@ func (k *keyCommand) deletePrefix(cmd *cobra.Command, prefix string) error {
 // bulkWriter writes batches of keys.
 type bulkWriter struct {
 	client *client.Client
+	// fence guards each write, unless it is nil.
+	fence *client.Fence
 	// batch contains the operations that have not been sent yet, by their keys.
 	batch map[string]client.Op
 	// size is the number of bytes that have been added to batch.
@@ -81,6 +84,14 @@ type bulkWriter struct {
 	unknown atomic.Int64
 	// single is set after the cluster has rejected a transaction.
 	single bool
+}
+
+// maxKeys returns how many keys fit into a batch. The fence takes the place of one.
+func (w *bulkWriter) maxKeys() int {
+	if w.fence != nil {
+		return batchKeys - 1
+	}
+	return batchKeys
 }
 
 // putAll writes all items. If several have the same key, the last one is written last.
@@ -111,7 +122,7 @@ func (w *bulkWriter) deleteAll(ctx context.Context, prefix []byte) error {
 			return err
 		}
 		pending = append(pending, page.Items)
-		if listed += len(page.Items); listed > batchKeys {
+		if listed += len(page.Items); listed > w.maxKeys() {
 			for _, items := range pending {
 				if err := w.deleteItems(ctx, items); err != nil {
 					return err
@@ -139,7 +150,7 @@ func (w *bulkWriter) deleteItems(ctx context.Context, items []client.Item) error
 // fit, add writes the batch first, so a very large operation has a batch of its own.
 func (w *bulkWriter) add(ctx context.Context, op client.Op) error {
 	length := len(op.Key) + len(op.Value)
-	if len(w.batch) == batchKeys || w.size+length > batchBytes {
+	if len(w.batch) == w.maxKeys() || w.size+length > batchBytes {
 		if err := w.flush(ctx); err != nil {
 			return err
 		}
@@ -183,7 +194,11 @@ func (w *bulkWriter) write(ctx context.Context, batch map[string]client.Op) erro
 	if len(batch) < 2 || w.single {
 		return w.writeSingly(ctx, batch)
 	}
-	_, err := w.client.Txn(ctx, client.Txn{Then: slices.Collect(maps.Values(batch))})
+	send := w.client.Txn
+	if w.fence != nil {
+		send = w.fence.Txn
+	}
+	_, err := send(ctx, client.Txn{Then: slices.Collect(maps.Values(batch))})
 	if w.single = isRejected(err); w.single {
 		return w.writeSingly(ctx, batch)
 	}
@@ -221,7 +236,9 @@ func (w *bulkWriter) writeSingly(ctx context.Context, batch map[string]client.Op
 }
 
 func (w *bulkWriter) writeOne(ctx context.Context, op client.Op) (err error) {
-	if op.Delete {
+	if w.fence != nil {
+		_, err = w.fence.Txn(ctx, client.Txn{Then: []client.Op{op}})
+	} else if op.Delete {
 		_, err = w.client.Delete(ctx, op.Key)
 	} else {
 		_, err = w.client.Put(ctx, op.Key, op.Value)

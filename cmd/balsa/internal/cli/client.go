@@ -57,7 +57,7 @@ const (
 func (c *connection) addFlags(flags *pflag.FlagSet) {
 	c.flags = flags
 	flags.StringSliceVar(&c.endpoints, endpointsFlag, defaultEndpoints, "API `addresses` of one or more nodes of the cluster, separated by commas")
-	flags.StringVar(&c.clusterID, clusterIDFlag, "", "use only the cluster with this `ID` (default: the one that responds first)")
+	flags.StringVar(&c.clusterID, clusterIDFlag, "", "use only the cluster with this `ID`, and not even one that was restored from it (default: the one that responds first)")
 	flags.DurationVar(&c.timeout, timeoutFlag, 5*time.Second, "how long to retry before giving up; if set, it also ends a request whose data is still flowing")
 	flags.StringVar(&c.certificates.Dir, certsDirFlag, "", "`directory` with ca.crt and, if this client has one, its certificate; switches on TLS")
 	addCertificateFlags(flags, &c.certificates.CA, &c.certificates.Cert, &c.certificates.Key, "client")
@@ -90,6 +90,10 @@ func (c *connection) openAt(cmd *cobra.Command, endpoints ...string) (*client.Cl
 	}
 	config := client.Config{Addresses: endpoints, ClusterID: c.clusterID, TLS: secure, Token: c.token, StallTimeout: c.timeout,
 		WithoutSessions: !c.retry, WithoutBatches: c.singleRequests}
+	if c.clusterID == "" {
+		config.ClusterID = c.parentCluster()
+		config.FollowRestore = true
+	}
 	if c.timeoutIsSet() {
 		config.Timeout = c.timeout
 	}
@@ -178,7 +182,8 @@ const checkNetwork = "check the network (firewall, MTU)"
 // wasAnswered reports whether a node had begun to respond, or had responded to an earlier request,
 // before the command failed with err.
 func (c *connection) wasAnswered(err error) bool {
-	return errors.Is(err, io.ErrUnexpectedEOF) || c.clusterID == "" && c.opened != nil && c.opened.ClusterID() != ""
+	learnedID := c.clusterID == "" && c.opened != nil && c.opened.ClusterID() != c.parentCluster()
+	return errors.Is(err, io.ErrUnexpectedEOF) || learnedID
 }
 
 // withoutCA adds the next step to the error of a client that does not know the CA of the cluster.

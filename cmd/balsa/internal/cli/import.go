@@ -23,7 +23,7 @@ const includeExpiringFlag = "include-expiring"
 
 func newImport() *cobra.Command {
 	var (
-		k       keyCommand
+		k       writeCommand
 		options dump.Options
 		dryRun  bool
 	)

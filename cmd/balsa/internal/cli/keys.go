@@ -4,9 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -45,10 +43,9 @@ const maxFromStdin = raft.MaxEntryData + 1
 
 func newPut() *cobra.Command {
 	var (
-		k        keyCommand
+		k        writeCommand
 		expected *uint64
 		ttl      time.Duration
-		ifHeld   bool
 	)
 	cmd := &cobra.Command{
 		Use:        "put KEY VALUE",
@@ -58,12 +55,11 @@ func newPut() *cobra.Command {
 		Example: `  balsa put hello world
   balsa put config - < config.json
   balsa put config v2 --if-revision 12 --retry
-  balsa put cache/page - --ttl 30s < page.html
-  balsa lock locks/nightly -- balsa put report done --if-held`,
+  balsa put cache/page - --ttl 30s < page.html`,
 		Args: exactly("a key", "a value"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if ifHeld && ttl != 0 {
-				return usageErrorf(cmd, "--ttl cannot be used with --if-held, which writes a key that does not expire")
+			if k.isFenced() && ttl != 0 {
+				return cannotFence(cmd, "a write with --ttl")
 			}
 			value := []byte(args[1])
 			if args[1] == "-" {
@@ -72,13 +68,6 @@ func newPut() *cobra.Command {
 					return fmt.Errorf("reading the value from stdin: %w", err)
 				}
 			}
-			if ofLock := os.Getenv(lockClusterVariable); ifHeld && ofLock != "" {
-				// Another cluster may have a lock with the same key and token.
-				if k.clusterID != "" && !strings.EqualFold(k.clusterID, ofLock) {
-					return usageErrorf(cmd, "the lock is held in cluster %s, but --cluster-id is %s", ofLock, k.clusterID)
-				}
-				k.clusterID = ofLock
-			}
 			c, err := k.open(cmd)
 			if err != nil {
 				return err
@@ -86,8 +75,8 @@ func newPut() *cobra.Command {
 			defer c.Close()
 			var revision uint64
 			switch {
-			case ifHeld:
-				revision, err = writeIfHeld(cmd, c, client.PutOp([]byte(args[0]), value), expected)
+			case k.fence != nil:
+				revision, err = k.writeFenced(cmd.Context(), client.PutOp([]byte(args[0]), value), expected)
 			case ttl != 0 && expected != nil:
 				revision, err = c.CompareAndSetExpiring(cmd.Context(), []byte(args[0]), *expected, value, ttl)
 			case ttl != 0:
@@ -98,7 +87,7 @@ func newPut() *cobra.Command {
 				revision, err = c.Put(cmd.Context(), []byte(args[0]), value)
 			}
 			if err != nil {
-				return k.withAdvice(err, args[0])
+				return nameMissingKey(k.explain(err), args[0])
 			}
 			return k.printWritten(cmd, args[0], revision)
 		},
@@ -107,7 +96,6 @@ func newPut() *cobra.Command {
 	addTTLFlag(cmd.Flags(), &ttl, "delete the key after this `time`, from 2s to 720h, unless it is written again")
 	k.addRetryFlag(cmd.Flags())
 	k.addFlags(cmd)
-	addIfHeldFlag(cmd.Flags(), &ifHeld)
 	return cmd
 }
 
@@ -147,7 +135,7 @@ To read several keys, use balsa list.`,
 			}
 			item, err := read(cmd.Context(), []byte(args[0]))
 			if err != nil {
-				return k.withAdvice(err, args[0])
+				return nameMissingKey(k.withAdvice(err), args[0])
 			}
 			out := cmd.OutOrStdout()
 			if k.output == outputJSON {
@@ -172,7 +160,7 @@ func addStaleFlag(flags *pflag.FlagSet, stale *bool) {
 
 func newDel() *cobra.Command {
 	var (
-		k        keyCommand
+		k        writeCommand
 		expected *uint64
 		prefix   bool
 	)
@@ -204,13 +192,18 @@ clients see some of them deleted before the others.
 			}
 			defer c.Close()
 			var revision uint64
-			if expected != nil {
-				revision, err = c.CompareAndDelete(cmd.Context(), []byte(args[0]), *expected)
-			} else {
-				revision, err = c.Delete(cmd.Context(), []byte(args[0]))
+			switch key := []byte(args[0]); {
+			case k.fence != nil && expected != nil:
+				revision, err = k.writeFenced(cmd.Context(), client.DeleteOp(key), expected)
+			case k.fence != nil:
+				revision, err = k.deleteFenced(cmd.Context(), key)
+			case expected != nil:
+				revision, err = c.CompareAndDelete(cmd.Context(), key, *expected)
+			default:
+				revision, err = c.Delete(cmd.Context(), key)
 			}
 			if err != nil {
-				return k.withAdvice(err, args[0])
+				return nameMissingKey(k.explain(err), args[0])
 			}
 			return k.printWritten(cmd, args[0], revision)
 		},
@@ -245,9 +238,9 @@ type missingKeyError struct {
 func (e *missingKeyError) Error() string { return fmt.Sprintf("%v: %q", client.ErrNotFound, e.key) }
 func (e *missingKeyError) Unwrap() error { return e.err }
 
-func (k *keyCommand) withAdvice(err error, key string) error {
+func nameMissingKey(err error, key string) error {
 	if errors.Is(err, client.ErrNotFound) {
 		return &missingKeyError{key, err}
 	}
-	return k.connection.withAdvice(err)
+	return err
 }

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,13 +17,6 @@ import (
 	"balsa/kv"
 )
 
-// lockVariable names the lock in the environment of a program that runs under it, as KEY@TOKEN.
-const lockVariable = envPrefix + "LOCK"
-
-// lockClusterVariable names the cluster of that lock. A cluster that was created anew issues the
-// same tokens again.
-const lockClusterVariable = lockVariable + "_CLUSTER"
-
 const lockHelp = `If the cluster does not answer, the command gets SIGTERM after 60% of --ttl, and is killed after
 90%, before another process can get the lock. Suspending balsa for more than half of --ttl can
 kill it too. It is killed if balsa is killed, or if the lock's key is deleted or overwritten, which
@@ -33,7 +24,7 @@ balsa may notice up to 6 seconds late.
 
 balsa cannot stop another user's processes (sudo), work handed to a service, or a job on a machine
 that is asleep. The job also survives if balsa and its helper process, job-guard, are killed
-together. So fence your writes.
+together.
 
 ` + jobHelp + `
 
@@ -109,17 +100,20 @@ func newLock() *cobra.Command {
 		Long: `Wait for a lock, run a command, and release the lock when the command ends. At most one process
 has the lock KEY at a time.
 
-A lock alone does not prevent concurrent writes: a process can be suspended, lose its lock, and
-continue without noticing. So have the command write its results with balsa put --if-held, which
-fails once another process could have the lock. For other systems, pass on the token: $` + lockVariable + `
-contains KEY@TOKEN, and each holder has a higher token than the one before. The system must reject
-tokens that are lower than the highest one it has seen.
+A process can be suspended, lose its lock, and continue without noticing. So under the lock, balsa
+put, del, txn and import are fenced: they write nothing and exit with 4 once another process could
+have the lock. If locks are nested, the innermost one counts. To write to another cluster, or with a
+token that cannot read KEY, give those commands --if-held=false.
+
+To fence writes to other systems, pass on the token: $` + lockVariable + ` contains KEY@TOKEN, and each holder
+has a higher token than the one before. The system must reject tokens that are lower than the
+highest one it has seen.
 
 ` + lockHelp + `
 
 While the lock is held, balsa get KEY prints the host and the process that hold it.`,
 		Example: `  balsa lock locks/nightly -- ./nightly.sh
-  balsa lock locks/nightly --wait 0s -- sh -c './report | balsa put report - --if-held'`,
+  balsa lock locks/nightly --wait 0s -- sh -c './report | balsa put report -'`,
 		Args: wordsBeforeCommand(true, "a key"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			host, _ := os.Hostname() // only for people
@@ -147,8 +141,8 @@ The leader writes VALUE to KEY, such as its address: balsa get KEY prints the cu
 unrelated to the cluster's own leader. balsa watch KEY reports every change, but treats KEY as a
 prefix, so choose a name that no other key begins with.
 
-This is a lock with a value, so what balsa lock --help says about balsa put --if-held and
-$` + lockVariable + ` applies here, too.
+This is a lock with a value, so what balsa lock --help says about fencing applies here, too.
+The leader cannot change VALUE: publish what changes in another key.
 
 ` + lockHelp,
 		Example: `  balsa elect web/leader 10.0.0.5:8080 -- ./web --leader
@@ -172,7 +166,7 @@ func (l *lockCommand) run(cmd *cobra.Command, key, value string, words []string)
 	s := supervise.New(cmd.Context(), supervise.Config{Notices: c.notices, Contain: true})
 	defer s.Close()
 	defer c.Close() // first: the supervisor keeps a closed stderr from ending the process
-	program, err := l.newProgram(cmd, words)
+	program, err := newProgram(cmd, words)
 	if err != nil {
 		return err // before others wait for this process
 	}
@@ -184,7 +178,8 @@ func (l *lockCommand) run(cmd *cobra.Command, key, value string, words []string)
 	if program == nil {
 		return l.leadWithoutProgram(s.Context(), cmd, c, lock)
 	}
-	program.Env = append(program.Env, fmt.Sprintf("%s=%s@%d", lockVariable, key, lock.Token()), lockClusterVariable+"="+c.ClusterID())
+	program.Env = append(l.jobEnvironment(),
+		fmt.Sprintf("%s=%s@%d", lockVariable, key, lock.Token()), lockClusterVariable+"="+c.ClusterID())
 	err = s.Run(program, lockLease{lock, session})
 	if _, cut := errors.AsType[*supervise.CutShortError](err); cut {
 		return &lockError{"the command was cut short, because its lock could not be kept" + l.whyLost(c, lock), err}
@@ -329,32 +324,4 @@ func (c *connection) failure(s *supervise.Supervisor, err error) error {
 		return context.Cause(s.Context())
 	}
 	return c.withAdvice(err)
-}
-
-// addIfHeldFlag adds the flag --if-held. It is not set by a variable of its own, because the
-// variable with the lock is set for everything that runs under it.
-func addIfHeldFlag(flags *pflag.FlagSet, ifHeld *bool) {
-	flags.BoolVar(ifHeld, "if-held", false, "write only while the lock in $"+lockVariable+" is held: see balsa lock")
-	_ = flags.SetAnnotation("if-held", variableAnnotation, []string{lockVariable, lockClusterVariable})
-}
-
-// writeIfHeld carries out an operation if the lock in the environment is still held and, unless
-// expected is nil, the key has that revision.
-func writeIfHeld(cmd *cobra.Command, c *client.Client, op client.Op, expected *uint64) (revision uint64, err error) {
-	held := os.Getenv(lockVariable)
-	at := strings.LastIndexByte(held, '@')
-	token, err := strconv.ParseUint(held[at+1:], 10, 64)
-	if at < 0 || err != nil {
-		return 0, usageErrorf(cmd, "--if-held needs a lock in $%s, as KEY@REVISION, but it is %q; run this command with: balsa lock KEY -- COMMAND",
-			lockVariable, held)
-	}
-	txn := client.Txn{Then: []client.Op{op}}
-	if expected != nil {
-		txn.If = []client.Condition{{Key: op.Key, Revision: *expected}}
-	}
-	result, err := c.Fence([]byte(held[:at]), token).Txn(cmd.Context(), txn)
-	if errors.Is(err, client.ErrOtherCluster) {
-		return 0, &lockError{fmt.Sprintf("%v (%v)", client.ErrLockLost, err), client.ErrLockLost}
-	}
-	return result.Revision, err
 }

@@ -37,30 +37,19 @@ func (c *connection) openLongLived(cmd *cobra.Command) (*longLivedClient, error)
 	if err != nil {
 		return nil, err
 	}
-	l := &longLivedClient{notices: logqueue.New(cmd.ErrOrStderr(), nil), timeout: c.timeout}
+	l := &longLivedClient{Client: opened, notices: logqueue.New(cmd.ErrOrStderr(), nil), timeout: c.timeout}
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop
 	if c.usesTLS() || c.tokenFile != "" {
 		l.files = &credentials{certificates: c.certificates, tokenFile: c.tokenFile, token: c.token, notices: l.notices}
+		opened.RefreshCredentials(l.files.current)
 		l.checking.Go(func() { // for the warnings: a watch can go without a request for months
 			for pause(ctx, copyTime) {
 				l.files.current()
 			}
 		})
 	}
-	l.use(opened)
 	return l, nil
-}
-
-// use replaces the client. No operation may be in progress.
-func (l *longLivedClient) use(opened *client.Client) {
-	if l.Client != nil {
-		l.Client.Close()
-	}
-	if l.files != nil {
-		opened.RefreshCredentials(l.files.current)
-	}
-	l.Client = opened
 }
 
 // Close closes the client, and writes the remaining notices.

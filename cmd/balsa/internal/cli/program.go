@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -33,8 +34,8 @@ func wordsBeforeCommand(required bool, names ...string) cobra.PositionalArgs {
 }
 
 // newProgram returns the program that a command runs for the user, or nil if there are no words.
-// It gets the standard streams of this process. If it calls balsa, that uses the same cluster.
-func (c *connection) newProgram(cmd *cobra.Command, words []string) (*exec.Cmd, error) {
+// It gets the standard streams of this process.
+func newProgram(cmd *cobra.Command, words []string) (*exec.Cmd, error) {
 	if len(words) == 0 {
 		return nil, nil
 	}
@@ -43,20 +44,40 @@ func (c *connection) newProgram(cmd *cobra.Command, words []string) (*exec.Cmd, 
 		return nil, err
 	}
 	root := cmd.Root() // its streams do not escape control characters
-	program := &exec.Cmd{Path: path, Args: words, Stdin: root.InOrStdin(), Stdout: root.OutOrStdout(), Stderr: root.ErrOrStderr()}
+	return &exec.Cmd{Path: path, Args: words, Stdin: root.InOrStdin(), Stdout: root.OutOrStdout(), Stderr: root.ErrOrStderr()}, nil
+}
+
+// parentClusterVariable names the cluster of the command that runs a job, as ID@ENDPOINTS. Unlike
+// --cluster-id, it allows a restored cluster, and does not apply to other endpoints.
+const parentClusterVariable = envPrefix + "PARENT_CLUSTER"
+
+// parentCluster returns the ID of the cluster that this command inherits, or "".
+func (c *connection) parentCluster() string {
+	id, list, _ := strings.Cut(os.Getenv(parentClusterVariable), "@")
+	inherited := strings.Split(list, ",")
+	if slices.ContainsFunc(c.endpoints, func(endpoint string) bool { return !slices.Contains(inherited, endpoint) }) {
+		return ""
+	}
+	return id
+}
+
+// jobEnvironment lets a program that calls balsa use the same cluster. Call it after a node has responded.
+func (c *connection) jobEnvironment() []string {
+	endpoints := strings.Join(c.endpoints, ",")
 	token := c.token
 	if c.tokenFile != "" {
 		token = "" // it can be replaced
 	}
-	program.Env = append(os.Environ(),
-		envName("", endpointsFlag)+"="+strings.Join(c.endpoints, ","),
+	env := append(os.Environ(),
+		envName("", endpointsFlag)+"="+endpoints,
+		parentClusterVariable+"="+c.opened.ClusterID()+"@"+endpoints,
 		envName("", clusterIDFlag)+"="+c.clusterID,
 		envName("", tokenFlag)+"="+token,
 		envName("", clientTokenFileFlag)+"="+absolute(c.tokenFile))
 	for _, f := range certificateFlags(c.certificates) {
-		program.Env = append(program.Env, envName("", f.name)+"="+absolute(f.path))
+		env = append(env, envName("", f.name)+"="+absolute(f.path))
 	}
-	return program, nil
+	return env
 }
 
 // absolute returns a path that stays valid if the program changes its directory. "" stays empty.

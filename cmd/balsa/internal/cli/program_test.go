@@ -1,13 +1,14 @@
 package cli
 
 import (
-	"os"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"balsa/api/client"
 )
 
 func TestJobsAndSuggestedCommandsUseTheSameCluster(t *testing.T) {
@@ -25,11 +26,8 @@ func TestJobsAndSuggestedCommandsUseTheSameCluster(t *testing.T) {
 		if err := cmd.Flags().Set(f.Name, value); err != nil {
 			t.Fatal(err)
 		}
-		job, err := c.newProgram(cmd, []string{os.Args[0]})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !slices.Contains(job.Environ(), envName("", f.Name)+"="+value) {
+		c.opened = new(client.Client)
+		if !slices.Contains(c.jobEnvironment(), envName("", f.Name)+"="+value) {
 			t.Errorf("a job does not get --%s", f.Name)
 		}
 		line := c.command("status")

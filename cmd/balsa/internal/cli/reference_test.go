@@ -40,8 +40,9 @@ Other variables:
 
 | Variable | Effect |
 |---|---|
-| ~BALSA_LOCK~ | ~KEY@TOKEN~ of a lock; set by ~balsa lock~ and ~balsa elect~, read by ~--if-held~ |
+| ~BALSA_LOCK~ | ~KEY@TOKEN~ of a lock; set by ~balsa lock~ and ~balsa elect~, and fences ~put~, ~del~, ~txn~ and ~import~ |
 | ~BALSA_LOCK_CLUSTER~ | the ID of the cluster of that lock; set and read in the same way |
+| ~BALSA_PARENT_CLUSTER~ | ~ID@ENDPOINTS~; set for each job, so that it refuses an unrelated cluster at these endpoints |
 | ~NO_COLOR~ | no colours |
 | ~NOTIFY_SOCKET~ | a node reports its start and its state to systemd |
 | ~GITHUB_ACTIONS~ | if it is ~true~, ~balsa check~ and ~balsa torture~ also print an error as an annotation |
@@ -162,7 +163,7 @@ func flagRow(command string, f *pflag.Flag) string {
 	if f.Shorthand != "" {
 		name = "-" + f.Shorthand + ", " + name
 	}
-	// The help ends with the variable that sets the flag. --if-held reads variables, but none sets it.
+	// The help ends with the variable that sets the flag.
 	meaning, variable, _ := strings.Cut(meaning, " [$")
 	variable = strings.TrimSuffix(variable, "]")
 	value := strings.Trim(f.DefValue, "[]")

@@ -55,7 +55,8 @@ is killed, so is the command.
 ` + jobHelp + `
 
 If the machine fails, the registration disappears after --ttl and a few seconds. If the cluster
-becomes unavailable, the command continues to run, and balsa registers it again later.
+becomes unavailable, the command continues to run, and balsa registers it again later. It also
+does so if you delete or overwrite the key.
 
 ` + atBootHelp + `
 
@@ -101,7 +102,7 @@ func (r *registerCommand) run(cmd *cobra.Command, args []string) error {
 	defer s.Close()
 	defer c.Close() // first: the supervisor keeps a closed stderr from ending the process
 	defer unlist()
-	program, err := r.newProgram(cmd, args[1:])
+	program, err := newProgram(cmd, args[1:])
 	if err != nil {
 		return err
 	}
@@ -109,8 +110,12 @@ func (r *registerCommand) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return r.failure(s, err)
 	}
-	keeping.Go(func() { c.closeSession(r.keepRegistered(inUse, cmd, c, session, key, value)) })
+	keeping.Go(func() {
+		c.closeSession(r.keepRegistered(inUse, c, session, key, value))
+		deleteIfDetached(c, key)
+	})
 	if program != nil {
+		program.Env = r.jobEnvironment()
 		return s.Run(program, nil)
 	}
 	fmt.Fprintf(logqueue.LastWords{Out: cmd.OutOrStdout()}, "registered %s\n", word(key))
@@ -132,25 +137,20 @@ func (r *registerCommand) register(ctx context.Context, c *longLivedClient, key,
 	return session, nil
 }
 
-// keepRegistered registers the instance again whenever its session or its key is lost. The key can
-// be deleted by hand, or by another process with the same instance name that has ended. When ctx
-// ends, keepRegistered returns the last session.
-func (r *registerCommand) keepRegistered(ctx context.Context, cmd *cobra.Command, c *longLivedClient, session *client.Session, key, value []byte) *client.Session {
+// keepRegistered registers the instance again whenever its session or its key is lost. When ctx
+// ends, it returns the last session.
+func (r *registerCommand) keepRegistered(ctx context.Context, c *longLivedClient, session *client.Session, key, value []byte) *client.Session {
 	var unlisted outage
 	for {
 		var err error
 		select {
 		case <-ctx.Done():
 		case <-time.After(r.ttl / 3):
-			if _, err = c.Get(ctx, key); errors.Is(err, client.ErrNotFound) {
-				_, err = session.Create(ctx, key, value)
-			}
+			err = reclaim(ctx, c, session, key, value)
 		case <-session.Context().Done():
 			var again *client.Session
 			if again, err = r.register(ctx, c, key, value); err == nil {
 				session = again
-			} else if errors.Is(err, client.ErrOtherCluster) {
-				r.followReplacement(ctx, cmd, c, key)
 			}
 		}
 		switch {
@@ -165,15 +165,32 @@ func (r *registerCommand) keepRegistered(ctx context.Context, cmd *cobra.Command
 	}
 }
 
-// followReplacement lets the client open sessions in a cluster that has replaced the first one, as
-// after a restore. Reads go to that cluster only if all endpoints belong to it.
-func (r *registerCommand) followReplacement(ctx context.Context, cmd *cobra.Command, c *longLivedClient, key []byte) {
-	if _, err := c.Get(ctx, key); err != nil && !errors.Is(err, client.ErrNotFound) {
-		return
+// isDetached reports whether no process keeps a key alive. The session of a key with a ttl of its own has the
+// number of its revision.
+func isDetached(item client.Item) bool { return item.Session == 0 || item.Session == item.Revision }
+
+// reclaim writes the record again if its key is detached or missing. A person may have overwritten or deleted
+// it, or another process with the same instance name may have ended.
+func reclaim(ctx context.Context, c *longLivedClient, session *client.Session, key, value []byte) error {
+	item, err := c.Get(ctx, key)
+	if !isDetached(item) || err != nil && !errors.Is(err, client.ErrNotFound) {
+		return err
 	}
-	if opened, err := r.open(cmd); err == nil { // otherwise, the next attempt follows soon
-		notice(c.notices, "another cluster has replaced the first one; registering %s there", word(key))
-		c.use(opened)
+	_, err = c.Txn(ctx, client.Txn{
+		If:   []client.Condition{{Key: key, Revision: item.Revision}},
+		Then: []client.Op{{Key: key, Value: value, Session: session.ID()}},
+	})
+	return err
+}
+
+// deleteIfDetached deletes a key that was detached from its session since the last call of reclaim.
+func deleteIfDetached(c *longLivedClient, key []byte) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second+2*c.latency)
+	defer cancel()
+	if item, err := c.Get(ctx, key); err == nil && isDetached(item) {
+		if _, err := c.CompareAndDelete(ctx, key, item.Revision); err != nil && !errors.Is(err, client.ErrConflict) {
+			notice(c.notices, "%s was overwritten, and may stay until you delete it: %v", word(key), err)
+		}
 	}
 }
 

@@ -109,7 +109,7 @@ func warnOfUnknownVariables(cmd *cobra.Command) {
 // unknownVariables returns the variables that look like settings, but that no command uses.
 // They are not an error: they may belong to another version of balsa or to another program.
 func unknownVariables(root *cobra.Command) (unknown []string) {
-	known := map[string]bool{}
+	known := map[string]bool{lockVariable: true, lockClusterVariable: true, parentClusterVariable: true}
 	for _, c := range root.Commands() {
 		c.Flags().VisitAll(func(f *pflag.Flag) {
 			for _, name := range f.Annotations[variableAnnotation] {

@@ -20,7 +20,7 @@ import (
 
 func newTxn() *cobra.Command {
 	var (
-		k   keyCommand
+		k   writeCommand
 		txn wire.Txn
 	)
 	cmd := &cobra.Command{
@@ -115,16 +115,23 @@ func readTxn(in io.Reader, txn *wire.Txn) error {
 	return err
 }
 
-func (k *keyCommand) sendTxn(cmd *cobra.Command, txn wire.Txn) error {
+func (k *writeCommand) sendTxn(cmd *cobra.Command, txn wire.Txn) error {
+	if k.isFenced() && len(txn.Else) > 0 {
+		return cannotFence(cmd, `the writes in "else", because they would also happen once it is lost`)
+	}
 	c, err := k.open(cmd)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	result, err := c.SendTxn(cmd.Context(), txn)
+	send := c.SendTxn
+	if k.fence != nil {
+		send = k.fence.SendTxn
+	}
+	result, err := send(cmd.Context(), txn)
 	switch {
 	case err != nil:
-		return k.connection.withAdvice(err)
+		return k.explain(err)
 	case k.output == outputJSON:
 		return printJSON(cmd.OutOrStdout(), wire.TxnResult(result))
 	case result.Succeeded:

@@ -25,8 +25,6 @@ type watchCommand struct {
 	// existing is the flag --existing. lost means that the watch must read all keys, because it has
 	// just started or has missed changes.
 	existing, lost bool
-	// cluster is the ID of the cluster that sent the last full update, or "".
-	cluster string
 	// program is the command to run for each revision, or empty.
 	program []string
 	// jobs runs it.
@@ -50,10 +48,9 @@ By default, a watch reports only later changes. To keep a copy of the keys curre
 changes were lost. That update has "full":true in JSON, and begins with the line "REVISION full" in
 text. Any key that it lacks has been deleted.
 
-If another cluster replaces the first at all endpoints, --existing prints a notice and continues
-with that cluster's keys, which may be none. A COMMAND that calls balsa can reach that cluster
-before the watch does. To protect your copy, set --cluster-id to the ID that balsa status shows.
-The watch and its COMMAND then refuse any other cluster, even a restored one.
+The watch and its COMMAND stay with their cluster, and follow it through a restore. If an unrelated
+cluster replaces it at the endpoints, balsa exits with 1. Set --cluster-id if a supervisor restarts
+the watch, because a new process accepts the cluster that responds first.
 
 The last example keeps a file current. It waits while the cluster is unavailable (exit code 5), and
 reloads a program only if the file differs from the one that the program has loaded.
@@ -85,7 +82,7 @@ reloads a program only if the file differs from the one that the program has loa
 // run watches until the command is interrupted or fails. Once a node has served the watch, it
 // waits for the cluster as long as necessary.
 func (w *watchCommand) run(cmd *cobra.Command, prefix []byte) error {
-	if _, err := w.newProgram(cmd, w.program); err != nil {
+	if _, err := newProgram(cmd, w.program); err != nil {
 		return err // now, and not at the first change
 	}
 	c, err := w.openLongLived(cmd)
@@ -103,16 +100,12 @@ func (w *watchCommand) run(cmd *cobra.Command, prefix []byte) error {
 	for served := false; ctx.Err() == nil; {
 		serving := false
 		updates := c.Watch(ctx, prefix, w.after) // after an outage, resume from the last revision handled
-		// Watch would resume in the first cluster, where another cluster's revision means something else.
-		following := w.lost || w.cluster != "" && w.cluster != c.ClusterID()
+		following := w.lost
 		if following {
 			updates = c.Follow(ctx, prefix)
 		}
 		for update, err := range updates {
-			if update.Full {
-				err = w.noteCluster(ctx, c)
-			}
-			w.lost = w.existing && (errors.Is(err, client.ErrCompacted) || errors.Is(err, client.ErrOtherCluster))
+			w.lost = w.existing && errors.Is(err, client.ErrCompacted)
 			if ctx.Err() != nil || w.lost && !following {
 				break
 			}
@@ -136,24 +129,6 @@ func (w *watchCommand) run(cmd *cobra.Command, prefix []byte) error {
 	// SIGINT and SIGTERM are the normal end of a watch.
 	if code, ok := context.Cause(ctx).(supervise.ExitCode); ok && code != 128+supervise.ExitCode(syscall.SIGINT) && code != 128+supervise.ExitCode(syscall.SIGTERM) {
 		return code
-	}
-	return nil
-}
-
-// noteCluster records which cluster has sent a full update, and tells the user if that has changed.
-func (w *watchCommand) noteCluster(ctx context.Context, c *longLivedClient) error {
-	if w.cluster == "" {
-		w.cluster = c.ClusterID()
-		return nil
-	}
-	status, err := c.Status(ctx) // Follow switches silently, and ClusterID keeps naming the first cluster
-	if errors.Is(err, client.ErrUnavailable) {
-		return err // no other error is worth ending the watch for: a proxy may block just this route
-	}
-	if status.ClusterID != "" && status.ClusterID != w.cluster {
-		notice(c.notices, "cluster %s has replaced cluster %s; continuing with its keys. To refuse other clusters, set --%s",
-			status.ClusterID, w.cluster, clusterIDFlag)
-		w.cluster = status.ClusterID
 	}
 	return nil
 }
@@ -184,11 +159,12 @@ func (w *watchCommand) handle(cmd *cobra.Command, update client.Update) error {
 		_, err := line.WriteTo(cmd.OutOrStdout())
 		return err
 	}
-	program, err := w.newProgram(cmd, w.program)
+	program, err := newProgram(cmd, w.program)
 	if err != nil {
 		return err
 	}
 	program.Stdin = &line
+	program.Env = w.jobEnvironment()
 	if err := w.jobs.Run(program, nil); err != nil {
 		remedy := fmt.Sprint("use --after ", update.Revision-1)
 		if w.existing {

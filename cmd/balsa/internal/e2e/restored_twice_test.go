@@ -127,6 +127,44 @@ func TestOnlyFreshRestoreStopsForAnother(t *testing.T) {
 	}
 }
 
+// Node 1 has no seeds, as in the README, so it learns of the original only from the calls of its members.
+func TestRestoreWithoutSeedsStopsBesideOriginal(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	dir := t.TempDir()
+	first := startNode(t, 1, filepath.Join(dir, "1"))
+	second := startNode(t, 2, filepath.Join(dir, "2"), "--seed-gossip-addrs", first.gossip)
+	third := startNode(t, 3, filepath.Join(dir, "3"), "--seed-gossip-addrs", first.gossip)
+	eventually(t, "all nodes vote", func(ctx context.Context) error {
+		status, err := second.status(ctx)
+		if err == nil && len(status.Voters) < 3 {
+			err = fmt.Errorf("the voters are %v", status.Voters)
+		}
+		return err
+	})
+	put(t, clientOf(t, first), "key", "saved")
+	file := filepath.Join(dir, "backup")
+	saveCluster(t, file, first)
+	first.stopCleanly(t)
+	put(t, clientOf(t, second, third), "key", "later")
+
+	first.dir = filepath.Join(dir, "restored")
+	if out, code := runBalsa(t, "restore", file, "--id", "1", "--data-dir", first.dir); code != exitOK {
+		t.Fatalf("restore ended with %d: %s", code, out)
+	}
+	first.process = start(t, first.serve(t)...)
+	code, out := first.exitCode(), first.out.String()
+	if code != exitError || !strings.Contains(out, "Stop all old nodes") || strings.Contains(out, "this node is ready") {
+		t.Errorf("the restored node ended with code %d: %s", code, out)
+	}
+	wantValue(t, clientOf(t, second, third), "key", "later")
+
+	second.kill()
+	third.kill()
+	first.restart(t)
+	wantValue(t, clientOf(t, first), "key", "saved")
+}
+
 // A program that runs for months needs no new client after a restore, even if a node stays down.
 func TestGoClientContinuesAfterRestore(t *testing.T) {
 	level.CI(t)

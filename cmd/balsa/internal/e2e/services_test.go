@@ -5,10 +5,12 @@ package e2e
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"syscall"
 	"testing"
 
+	"balsa/api/client"
 	"balsa/linearizability_test/level"
 )
 
@@ -46,19 +48,52 @@ func TestRegisterCommand(t *testing.T) {
 	}
 }
 
-func TestServiceIsRegisteredInClusterThatReplacesFirst(t *testing.T) {
+func TestEditedRegistrationEndsWithItsProcess(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	n := aloneNode(t)
-	service := start(t, "register", "web", "--address", "a:1", "--ttl", "2s", "--endpoints", n.api)
-	service.printed(t, "registered")
-	n.kill()
-	n.dir = t.TempDir()
-	n.restart(t)
-	service.printed(t, "is registered again")
-	if out, errs, _ := n.balsa(t, "", "services"); !strings.Contains(out, "a:1") {
-		t.Errorf("the new cluster lists %q, %q", out, errs)
+	const key = "services/web/a:1"
+	wantGone := func(ctx context.Context) error {
+		if item, err := clientOf(t, n).Get(ctx, []byte(key)); !errors.Is(err, client.ErrNotFound) {
+			return fmt.Errorf("the key is %+v, %v", item, err)
+		}
+		return nil
 	}
+	for _, edit := range [][]string{{"put", key, "edited"}, {"put", key, "edited", "--ttl", "1h"}} {
+		service := start(t, "register", "web", "--address", "a:1", "--ttl", "2s", "--endpoints", n.api)
+		service.printed(t, "registered")
+		n.write(t, "", edit...)
+		eventually(t, "the key is taken back", func(context.Context) error {
+			if out, _, _ := n.balsa(t, "", "get", key); out != `{"address":"a:1"}` {
+				return errors.New(out)
+			}
+			return nil
+		})
+		service.kill()
+		eventually(t, "the key expires", wantGone)
+
+		// This job ends before the next check.
+		job := start(t, append([]string{"register", "web", "--address", "a:1", "--ttl", "1h", "--endpoints", n.api,
+			"--", "balsa"}, edit...)...)
+		if code := job.exitCode(); code != exitOK {
+			t.Fatalf("exit code %d: %s", code, job.out)
+		}
+		noErrors(t, wantGone(t.Context()))
+	}
+}
+
+func TestRegistrationLeavesKeyOfItsSuccessor(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	n := aloneNode(t)
+	var services [2]*process
+	for i, address := range []string{"old:1", "new:1"} {
+		services[i] = start(t, "register", "web", "--instance", "a", "--address", address, "--endpoints", n.api)
+		services[i].printed(t, "registered")
+	}
+	services[0].signal(syscall.SIGTERM)
+	services[0].exitCode()
+	wantValue(t, clientOf(t, n), "services/web/a", `{"address":"new:1"}`)
 }
 
 func TestServiceIsUnlistedBeforeItStops(t *testing.T) {

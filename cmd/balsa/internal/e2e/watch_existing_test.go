@@ -42,8 +42,6 @@ func wantNotices(t *testing.T, p *process, text string, n int) {
 	})
 }
 
-const switchNotice = "has replaced cluster"
-
 func TestWatchDeliversExistingKeys(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
@@ -74,9 +72,6 @@ func TestWatchDeliversExistingKeys(t *testing.T) {
 		n.ready(t)
 		watch.signal(syscall.SIGCONT)
 		wantOutput(t, watch, first+"N full\nN put app/a one\n")
-		if strings.Contains(watch.out.String(), switchNotice) {
-			t.Errorf("the cluster is the same, but the watch has printed %q", watch.out)
-		}
 	}
 }
 
@@ -143,50 +138,4 @@ func TestExampleOfWatchReloadsUntilFileIsLoaded(t *testing.T) {
 	awaitFile("config.jsonl")
 	n.write(t, "", "del", "config/a")
 	wantOutput(t, watch, "keys:\n")
-}
-
-func TestWatchReportsSwitchOfCluster(t *testing.T) {
-	level.CI(t)
-	t.Parallel()
-	n := aloneNode(t)
-	n.write(t, "", "put", "config/a", "one")
-	status, err := n.status(t.Context())
-	noErrors(t, err)
-	pinned := startExampleOfWatch(t, n, t.TempDir(), "true", "BALSA_CLUSTER_ID="+status.ClusterID)
-	wantOutput(t, pinned, "keys: config/a\n")
-	// Follow outlasts each outage of the patient watch, and switches without returning an error.
-	patient := start(t, "watch", "config/", "--existing", "--endpoints", n.api, "--timeout", "1m")
-	hasty := start(t, "watch", "config/", "--existing", "--endpoints", n.api, "--timeout", "1s")
-	var printed string
-	expect := func(lines string, switches int) {
-		t.Helper()
-		printed += lines
-		for _, watch := range []*process{patient, hasty} {
-			wantOutput(t, watch, printed)
-			wantNotices(t, watch, switchNotice, switches)
-		}
-	}
-	restartWith := func(dir string, outages int) {
-		t.Helper()
-		n.stopCleanly(t)
-		wantNotices(t, hasty, "waiting for the cluster", outages)
-		n.dir = dir
-		n.restart(t)
-		n.ready(t)
-	}
-	expect("N full\nN put config/a one\n", 0)
-
-	original := n.dir
-	restartWith(filepath.Join(t.TempDir(), "n1"), 1)
-	expect("N full\n", 1)
-	if code := pinned.exitCode(); code != exitError {
-		t.Errorf("exit code %d with --cluster-id", code)
-	}
-	wantOutput(t, pinned, "keys: config/a\n")
-
-	// The original cluster has this revision, too, but the watch must not resume from it there.
-	n.write(t, "", "put", "config/b", "two")
-	expect("N put config/b two\n", 1)
-	restartWith(original, 2)
-	expect("N full\nN put config/a one\n", 2)
 }

@@ -1,0 +1,127 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"balsa/api/client"
+	"balsa/api/wire"
+)
+
+// lockVariable names the lock in the environment of a program that runs under it, as KEY@TOKEN.
+const lockVariable = envPrefix + "LOCK"
+
+// lockClusterVariable names the cluster of that lock. Another cluster may issue the same tokens.
+const lockClusterVariable = lockVariable + "_CLUSTER"
+
+const (
+	ifHeldFlag = "if-held"
+	unfenced   = "to write without the lock, add --" + ifHeldFlag + "=false"
+)
+
+// writeCommand is a command that writes keys. In a job under a lock, it fences its writes.
+type writeCommand struct {
+	keyCommand
+	ifHeld bool
+	// fence is set by open, unless the writes are unfenced.
+	fence *client.Fence
+}
+
+func (w *writeCommand) addFlags(cmd *cobra.Command) {
+	w.keyCommand.addFlags(cmd)
+	// No variable sets this flag: a forgotten one would unfence all jobs.
+	cmd.Flags().BoolVar(&w.ifHeld, ifHeldFlag, false,
+		"write only while the lock in $"+lockVariable+" is held (default true under balsa lock and balsa elect)")
+}
+
+func (w *writeCommand) isFenced() bool {
+	if w.flags.Changed(ifHeldFlag) {
+		return w.ifHeld
+	}
+	return os.Getenv(lockVariable) != ""
+}
+
+// cannotFence returns the error for a write that a fenced command refuses.
+func cannotFence(cmd *cobra.Command, what string) error {
+	return usageErrorf(cmd, "a lock cannot fence %s; %s", what, unfenced)
+}
+
+// open returns a client. If the writes are fenced, it uses only the cluster of the lock.
+func (w *writeCommand) open(cmd *cobra.Command) (*client.Client, error) {
+	if !w.isFenced() {
+		return w.connection.open(cmd)
+	}
+	held := os.Getenv(lockVariable)
+	at := strings.LastIndexByte(held, '@')
+	token, err := strconv.ParseUint(held[at+1:], 10, 64)
+	if at < 1 || err != nil || token == 0 {
+		return nil, usageErrorf(cmd, "a fenced write needs a lock in $%s, as KEY@TOKEN, but it is %q; "+
+			"run this command with: balsa lock KEY -- COMMAND", lockVariable, held)
+	}
+	if ofLock := os.Getenv(lockClusterVariable); ofLock != "" {
+		if w.clusterID != "" && !strings.EqualFold(w.clusterID, ofLock) {
+			return nil, usageErrorf(cmd, "the lock is held in cluster %s, but --cluster-id is %s; %s",
+				ofLock, w.clusterID, unfenced)
+		}
+		w.clusterID = ofLock
+	}
+	c, err := w.connection.open(cmd)
+	if err == nil {
+		w.fence = c.Fence([]byte(held[:at]), token)
+	}
+	return c, err
+}
+
+// writeFenced carries out an operation if the lock is still held and, unless expected is nil, the key
+// has that revision.
+func (w *writeCommand) writeFenced(ctx context.Context, op client.Op, expected *uint64) (revision uint64, err error) {
+	txn := client.Txn{Then: []client.Op{op}}
+	if expected != nil {
+		txn.If = []client.Condition{{Key: op.Key, Revision: *expected}}
+	}
+	result, err := w.fence.Txn(ctx, txn)
+	return result.Revision, err
+}
+
+// deleteFenced deletes a key, and fails with ErrNotFound if it does not exist. A transaction does not report
+// that, so it compares the key's revision, and learns the current one from each conflict.
+func (w *writeCommand) deleteFenced(ctx context.Context, key []byte) (revision uint64, err error) {
+	var current uint64
+	if string(key) == string(w.fence.Key()) {
+		current = w.fence.Token()
+	}
+	for began := time.Now(); ; {
+		revision, err = w.writeFenced(ctx, client.DeleteOp(key), &current)
+		if err == nil && current == 0 {
+			return 0, client.ErrNotFound
+		}
+		failed, _ := errors.AsType[*client.Error](err)
+		if !errors.Is(err, client.ErrConflict) || current != 0 && time.Since(began) > w.timeout {
+			return revision, err
+		}
+		current = *failed.Problem.Revision
+	}
+}
+
+// explain adds the next step to an error of the client.
+func (w *writeCommand) explain(err error) error {
+	failed, _ := errors.AsType[*client.Error](err)
+	switch {
+	case w.fence == nil || failed == nil:
+	case failed.Kind == client.ErrOtherCluster:
+		return &lockError{fmt.Sprintf("the lock is lost, or belongs to another cluster (%v); %s", err, unfenced),
+			client.ErrLockLost}
+	case failed.Kind == client.ErrForbidden:
+		return fmt.Errorf("%w; a fenced write also reads the lock %s; %s", err, word(w.fence.Key()), unfenced)
+	case failed.Problem != nil && failed.Problem.Type == wire.TooLarge:
+		return fmt.Errorf("%w; a fenced write is a transaction with one more comparison; %s", err, unfenced)
+	}
+	return w.connection.withAdvice(err)
+}
