@@ -87,6 +87,27 @@ func TestSecondRestoreStops(t *testing.T) {
 	})
 }
 
+func TestRestoreStopsBesideOriginal(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		original := start(t, filled(t), new(text))
+		cfg := testConfig(t, 2)
+		cfg.Seeds = []string{original.server.Gossip.Self().GossipAddr}
+		wantError(t, restored(t, cfg, original.backup()).failure(), "Stop all old nodes")
+		original.append("c", "abc")
+		check(t, original.Close())
+		start(t, cfg, new(text)).expect("ab")
+	})
+}
+
+func TestRestoreRunsBesideUnrelatedCluster(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		file := start(t, filled(t), new(text)).backup()
+		cfg := testConfig(t, 2)
+		cfg.Seeds = []string{start(t, testConfig(t, 1), new(text)).server.Gossip.Self().GossipAddr}
+		restored(t, cfg, file).expect("ab")
+	})
+}
+
 func TestSecondRestoreWaitsForSlowLookupOfSeed(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		file := start(t, filled(t), new(text)).backup()

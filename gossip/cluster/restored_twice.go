@@ -14,9 +14,9 @@ import (
 
 // Each restore creates a cluster of its own. An operator who restores one backup on three machines,
 // as other stores require, would get three clusters that all grant the same lock. The same holds for
-// balsa recover. So the IDs of clusters that continue the same one have the same end, and a node looks
-// for such an ID in gossip before it first serves. After that, it never stops for another cluster:
-// clients may depend on it.
+// balsa recover, and for an original that still runs. So the IDs of clusters that continue the same one
+// have the same end, which names the original, and a node looks for them before it first serves. After
+// that, it never stops for another cluster: clients may depend on it.
 
 // originOffset is where the part of a cluster ID begins that names the cluster which it continues.
 // It is the last group of the ID's text.
@@ -49,18 +49,26 @@ const (
 	// at the same moment. It must not wait forever: usually, they start only after this node.
 	seedWait  = 5 * time.Second
 	seedPause = 250 * time.Millisecond
+	// callWait is how long a node waits to be called as a member of the original, to which no seed may lead.
+	// It is twice the longest pause between a leader's attempts to connect.
+	callWait = 2 * time.Second
 )
 
 // mayBeSecondRestore reports whether this server must call checkOnlyRestore before it serves.
 func (s *Server) mayBeSecondRestore() bool {
 	_, log, err := s.logStore.State()
-	return err == nil && len(s.cfg.Seeds) > 0 && hasNeverServed(log) // StartNode reports an error
+	return err == nil && hasNeverServed(log) // StartNode reports an error
 }
 
 // joinIfOnlyRestore announces that this server has a cluster, or stops it.
 func (s *Server) joinIfOnlyRestore(ctx context.Context) {
-	s.log.Info("asking the seeds whether another node was restored or recovered from the same cluster")
-	if err := s.checkOnlyRestore(ctx); err != nil {
+	s.log.Info("checking that neither the original cluster nor another restore or recovery of it is running")
+	waited := time.After(callWait)
+	err := s.checkOnlyRestore(ctx)
+	if err == nil {
+		err = s.checkOriginalStopped(ctx, waited)
+	}
+	if err != nil {
 		s.fail(err)
 		return
 	}
@@ -94,6 +102,28 @@ func (s *Server) checkOnlyRestore(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// checkOriginalStopped returns an error if gossip or a call has revealed a node of the original by the time that
+// waited fires. It leaves no mark in the data directory, because the next start must work once that node is stopped.
+func (s *Server) checkOriginalStopped(ctx context.Context, waited <-chan time.Time) error {
+	select {
+	case <-waited:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	others := s.Gossip.Conflicts()
+	if caller := s.otherCluster.Load(); caller != nil {
+		others = append(others, gossip.Conflict{ID: uint64(caller.Node), Cluster: gossip.UUID(caller.Cluster)})
+	}
+	for _, other := range others {
+		if own := s.clusterID(); WithOrigin(own, other.Cluster.String()) == own {
+			return fmt.Errorf("this node must not run yet: node %d of the cluster from which it was restored or recovered "+
+				"still runs, and both clusters would grant the same locks. Stop all old nodes, set their data directories "+
+				"aside, and start this node again. To test a backup instead, use other addresses and no seeds", other.ID)
+		}
+	}
+	return nil
 }
 
 // refuseSecondRestore marks the data directory like a copy, and returns the reason. Otherwise, a
