@@ -391,9 +391,8 @@ func TestTwoNewServersBecomeVoters(t *testing.T) {
 	}
 }
 
-// TestLeavingLeaderIsReplacedAndRemoved lets the leader of three nodes leave, like
-// "balsa leave": first it announces that it is leaving, and once another node leads it
-// exits.
+// TestLeavingLeaderIsReplacedAndRemoved lets the leader of three nodes leave:
+// first it announces that it is leaving, and once another node leads it exits.
 func TestLeavingLeaderIsReplacedAndRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, 3, 3, Config{})

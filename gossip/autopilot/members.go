@@ -55,6 +55,8 @@ func (d *planner) mustNotAdd(s *server) bool {
 	case isMember:
 		s.warn("refused", "rejected: ID %d is a member with another data directory, %s; if that directory is lost, remove the member, "+
 			"and this node will be added; otherwise start it with an ID that no node has used", s.id, gossip.UUID(other.Instance))
+	case d.status.Configuration.WasRemoved(s.id, s.instance) && s.outsideFor < warnAfter:
+		s.warn("refused", "was removed, and is about to stop")
 	case d.status.Configuration.WasRemoved(s.id, s.instance):
 		s.warn("refused", "rejected: it was removed with this data directory and stays out; set the directory aside to let it rejoin")
 	case s.duplicateID:

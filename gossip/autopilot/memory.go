@@ -25,7 +25,7 @@ type memory struct {
 
 // history records when each condition began; a zero time means that it does not hold.
 type history struct {
-	healthySince, absentSince, leftSince, addressSince time.Time
+	healthySince, absentSince, leftSince, addressSince, outsideSince time.Time
 
 	address string
 	// wasOutside means that the node was not a member when this leader first saw it.
@@ -88,6 +88,7 @@ func (h *history) observe(now time.Time, s *server) {
 	s.healthyFor = trackSince(&h.healthySince, s.healthy && s.alive(), now)
 	s.absentFor = trackSince(&h.absentSince, !s.alive(), now)
 	s.left = trackSince(&h.leftSince, s.hasLeft(), now)
+	s.outsideFor = trackSince(&h.outsideSince, s.member == nil, now)
 	s.sameAddressFor = trackSince(&h.addressSince, s.alive(), now)
 }
 

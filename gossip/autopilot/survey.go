@@ -59,6 +59,8 @@ type server struct {
 	absentFor, left time.Duration
 	// sameAddressFor is how long gossip has reported the same address.
 	sameAddressFor time.Duration
+	// outsideFor is how long the node has been running without being a member.
+	outsideFor time.Duration
 
 	// note is the text about this node for operators.
 	note note

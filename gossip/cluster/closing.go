@@ -8,9 +8,9 @@ import "balsa/raft"
 
 // BeginClose makes a member stop looking for other nodes: it closes gossip in the background, and opens
 // connections only to the leader. Call it before StepDown and Close. It does nothing on a server that is
-// waiting to join or is leaving its cluster, because Close must tell gossip that such a server has left.
+// waiting to join, is leaving or was removed, because Close must tell gossip that such a server has left.
 func (s *Server) BeginClose() {
-	if !s.joined.Load() || s.leaving.Load() > 0 || s.left.Load() || s.closing.Swap(true) {
+	if !s.joined.Load() || s.leaving.Load() > 0 || s.removed.Err() != nil || s.closing.Swap(true) {
 		return
 	}
 	s.tasks.Go(func() { // it can wait seconds for a node that does not answer, and must not delay StepDown

@@ -129,6 +129,7 @@ func (s *Server) askMembers(ctx context.Context, informant *uint64) bool {
 			}
 			return err == nil
 		case answer.Status == rpc.AdmissionRemoved:
+			s.markRemoved()
 			s.fail(&RemovedError{answer.Message})
 			return false
 		case answer.Message == notAddedYet || answer.Message == changeInProgress:

@@ -76,7 +76,7 @@ func (s *Server) Leave(ctx context.Context, remove func() error) error {
 			return err
 		}
 	}
-	s.left.Store(true)
+	s.markRemoved()
 	return nil
 }
 

@@ -181,7 +181,7 @@ func join(c *busyCluster) {
 func leaderLeaves(c *busyCluster) {
 	n := c.claim(isLeader)
 	defer n.release()
-	c.remove(n, func() error { return c.try("leave", "--endpoints", n.http) })
+	c.remove(n, func() error { return c.try("remove", strconv.Itoa(n.id), "--endpoints", n.http) })
 }
 
 func removeFollower(c *busyCluster) {

@@ -203,7 +203,7 @@ Demoting a learner keeps the autopilot from promoting it.`,
 func newRemove() *cobra.Command {
 	return newMemberChange(&cobra.Command{
 		Use:        "remove ID",
-		SuggestFor: []string{"member remove", "force-leave", "operator raft remove-peer", "cluster forget"},
+		SuggestFor: []string{"member remove", "leave", "force-leave", "operator raft remove-peer", "cluster forget"},
 		Short:      "Remove a member, running or dead",
 		Long: `Remove a member from the cluster, whether it is running or not. A leader transfers
 leadership first.
@@ -284,43 +284,5 @@ voter. Requests wait until the transfer is complete; none are lost.`,
 	}
 	o.addFlags(cmd)
 	o.completeIDs(cmd, func(m wire.Member) bool { return m.Role == wire.RoleFollower })
-	return cmd
-}
-
-func newLeave() *cobra.Command {
-	var o memberCommand
-	cmd := &cobra.Command{
-		Use:   "leave --endpoints ADDRESS",
-		Short: "Remove a running node from the cluster and stop it",
-		Long: `Remove the node at the given API address from its cluster and stop it. A leader transfers
-leadership first. The node can never rejoin with its current data directory. As with balsa
-remove, a new node that is waiting for a vote takes its place.
-
-Prefer balsa remove, which names the node by its ID. If the address belongs to a load balancer
-or a proxy, this command removes whichever node answers.
-
-To stop a node temporarily, send it SIGTERM or press Ctrl-C instead: it stays a member.`,
-		Example: `  balsa leave --endpoints 127.0.0.1:3003`,
-		Args:    noArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			// A default or an environment variable must not choose the node to remove.
-			if !cmd.Flags().Changed(endpointsFlag) || len(o.endpoints) != 1 {
-				return usageErrorf(cmd, "set --endpoints to the API address of the one node that leaves")
-			}
-			result, err := o.remove(cmd, func(c *client.Client) (wire.MemberResult, error) {
-				status, err := c.Status(cmd.Context())
-				if err != nil {
-					return wire.MemberResult{}, err
-				}
-				return c.RemoveMember(cmd.Context(), status.NodeID)
-			})
-			if err != nil {
-				return err
-			}
-			result.Message += "; it stops now"
-			return o.print(cmd, result)
-		},
-	}
-	o.addFlags(cmd)
 	return cmd
 }

@@ -110,13 +110,9 @@ func TestMemberCommandRequests(t *testing.T) {
 		{[]string{"promote", "4"}, "set 4 voter=true existing=true  "},
 		{[]string{"demote", "4"}, "set 4 voter=false existing=true  "},
 		{[]string{"remove", "4"}, "remove 4"},
-		{[]string{"leave"}, "remove 7"}, // the node itself
 	} {
 		n := startFake(t, &fakeNode{status: wire.ClusterStatus{NodeID: 7}, result: wire.MemberResult{ID: 4, Message: "it is done"}})
 		told := n.result
-		if test.args[0] == "leave" {
-			told.Message += "; it stops now"
-		}
 		if out, errs, code := n.run(test.args...); out != told.Message+"\n" || errs != "" || code != exitOK {
 			t.Errorf("%v: exit code %d, %q, %q", test.args, code, out, errs)
 		}
@@ -173,7 +169,7 @@ func TestRejectedChangePrintsAdvice(t *testing.T) {
 		wire.OutcomeUnknown:       {exitOutcomeUnknown, "Outcome unknown (504): because"},
 	} {
 		n := startFake(t, &fakeNode{status: wire.ClusterStatus{NodeID: 7}, problem: wire.NewProblem(uri, "because")})
-		for _, command := range []string{"add 4", "promote 4", "demote 4", "remove 4", "transfer 4", "leave"} {
+		for _, command := range []string{"add 4", "promote 4", "demote 4", "remove 4", "transfer 4"} {
 			args := strings.Fields(command)
 			if want.code == exitUnavailable {
 				args = append(args, "--timeout", "100ms") // the client retries for this long
@@ -235,18 +231,5 @@ func TestWaitReturnsAtOnceIfDone(t *testing.T) {
 	n := startFake(t, &fakeNode{status: learner(""), result: wire.MemberResult{ID: 4, Done: true, Message: "node 4 votes"}})
 	if out, errs, code := n.run("promote", "4", "--wait", testTimeout.String()); code != exitOK || out != "node 4 votes\n" || errs != "" || n.polls != 0 {
 		t.Errorf("exit code %d, %q, %q, %d looks", code, out, errs, n.polls)
-	}
-}
-
-func TestLeaveIgnoresEnvironment(t *testing.T) {
-	n := startFake(t, &fakeNode{status: wire.ClusterStatus{NodeID: 7}})
-	for name, nodes := range map[string][]*fakeNode{"the environment": nil, "two nodes": {n, n}} {
-		t.Setenv("BALSA_ENDPOINTS", n.URL)
-		if _, errs, code := runAt(nodes, "leave"); code != exitUsage || !strings.Contains(errs, "set --endpoints to the API address of the one node") {
-			t.Errorf("%s: exit code %d, %q", name, code, errs)
-		}
-	}
-	if len(n.asked) > 0 {
-		t.Errorf("asked %q", n.asked)
 	}
 }

@@ -125,7 +125,7 @@ Exit codes:
 	root.AddCommand(newList(), newExport(), newImport())
 	root.AddCommand(newLock(), newElect(), newRegister(), newServices())
 	root.AddCommand(newBench(), newCheck(), newTorture(), newSim(), newLab(), newExercise())
-	root.AddCommand(newMembers(), newAdd(), newRemove(), newPromote(), newDemote(), newTransfer(), newLeave())
+	root.AddCommand(newMembers(), newAdd(), newRemove(), newPromote(), newDemote(), newTransfer())
 	for _, cmd := range root.Commands() {
 		duration.UseIn(cmd.Flags())
 	}

@@ -148,13 +148,13 @@ func TestRemovedNodeExitsAndStaysOut(t *testing.T) {
 	wantExit(t, exitRemoved, removed.serve(t), "was removed from this cluster", "--data-dir")
 }
 
-func TestLeavingNodeIsRemovedAndExits(t *testing.T) {
+func TestNodeThatRemovesItselfExitsWithoutError(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	nodes := grow(t, 3)
 	leader, rest := splitByLeader(t, nodes)
-	if out, code := runBalsa(t, "leave", "--endpoints", leader.api); code != exitOK {
-		t.Fatalf("leave: %d, %s", code, out)
+	if out, code := runBalsa(t, "remove", fmt.Sprint(leader.id), "--endpoints", leader.api); code != exitOK {
+		t.Fatalf("remove: %d, %s", code, out)
 	}
 	if code := leader.exitCode(); code != exitOK {
 		t.Errorf("the node that left ended with %d:\n%s", code, leader.out)

@@ -45,13 +45,16 @@ func TestHealthyClusterLogsNoWarnings(t *testing.T) {
 	}
 	leader.restart(t)
 	leader.ready(t)
-	if out, code := runBalsa(t, "leave", "--endpoints", joining.api); code != exitOK {
-		t.Fatalf("leave ended with %d: %s", code, out)
+	if out, code := runBalsa(t, "remove", "4", "--endpoints", leader.api); code != exitOK {
+		t.Fatalf("remove ended with %d: %s", code, out)
 	}
-	if code := joining.exitCode(); code != exitOK {
-		t.Errorf("the node that left ended with %d", code)
+	if code := joining.exitCode(); code != exitRemoved {
+		t.Errorf("the removed node ended with %d", code)
 	}
-	for _, n := range append(nodes, joining, &node{id: leader.id, process: first}) {
+	for _, n := range nodes {
+		waitForLog(t, n, 0, "gossip: node has left")
+	}
+	for _, n := range append(nodes, &node{id: leader.id, process: first}) {
 		if lines := n.warnings(); len(lines) > 0 {
 			t.Errorf("node %d logged\n%s", n.id, strings.Join(lines, ""))
 		}
