@@ -139,6 +139,7 @@
 // batch, only that operation fails. A transaction needs the right to read the keys that it compares,
 // and to write those in both branches. A watch ends with 403 if the client loses its prefix. Sessions
 // belong to the client's name, and another client's session gets 410, or 403 on an attempt to close it.
+// A limited client without prefixes may read /metrics, and gets 403 from every other route that needs a right.
 //
 // # Errors
 //

@@ -223,6 +223,27 @@ func TestLimitedClientStaysWithinItsPrefixes(t *testing.T) {
 	s.must(s.write, "DELETE /api/sessions/"+s.must(s.shop, "POST /api/sessions"))
 }
 
+func TestLimitedClientWithoutPrefixesReadsOnlyMetrics(t *testing.T) {
+	s := newShared(t)
+	token, err := access.AddLimitedToken(s.path, "prometheus", access.Read)
+	s.check(err)
+	reader, err := access.AddLimitedToken(s.path, "reader", access.Read, access.Prefix{Bytes: "shop/"})
+	s.check(err)
+	s.check(s.file.Reload())
+	s.must(s.write, "PUT /api/kv/shop/a v")
+
+	s.must(token, "GET /metrics")
+	s.refused(reader, "GET /metrics", wire.Forbidden)
+	visit := func(method, route string, handler http.Handler, _ ...func(http.Handler) http.Handler) error {
+		if route != "/metrics" && handler.(interface{ Right() access.Right }).Right() != access.None {
+			path := strings.NewReplacer("*", "shop/a", "{id}", "1", "{level}", "info").Replace(route)
+			s.refused(token, method+" "+path, wire.Forbidden)
+		}
+		return nil
+	}
+	s.check(chi.Walk(s.server.Config.Handler.(chi.Routes), visit))
+}
+
 func TestLimitedBatchAnswersEachOperation(t *testing.T) {
 	s := newShared(t)
 	got := s.send(s.shop, `POST /api/batch {"operations":[{"op":"put","key":"blog/a","value":"1"},{"op":"put","key":"shop/a","value":"1"},`+

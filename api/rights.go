@@ -25,8 +25,10 @@ type routes struct {
 }
 
 func (r routes) handle(method, pattern string, right access.Right, serve http.HandlerFunc) {
-	limited := slices.Contains(forLimited, method+" "+pattern)
-	r.router.Method(method, pattern, &restricted{clients: r.clients, right: right, limited: limited, next: serve})
+	r.router.Method(method, pattern, &restricted{
+		clients: r.clients, right: right, next: serve,
+		limited: slices.Contains(forLimited, method+" "+pattern), metrics: pattern == metricsPath,
+	})
 }
 
 // forLimited are the routes that a client may use if its rights are limited to prefixes. A new route
@@ -51,7 +53,8 @@ func (r routes) open(pattern string, serve http.HandlerFunc) {
 type restricted struct {
 	clients *access.File
 	right   access.Right
-	limited bool // whether limited clients may use the route
+	limited bool // whether clients with prefixes may use the route
+	metrics bool // whether limited clients without prefixes may
 	next    http.Handler
 }
 
@@ -80,7 +83,11 @@ func (h *restricted) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if recorded, ok := w.(*recorder); ok {
 		recorded.client, recorded.right = client, h.right
 	}
-	if p == nil && client.Limited() && !h.limited {
+	switch {
+	case client.MetricsOnly() && !h.metrics:
+		p = newProblem(wire.Forbidden, client.Name+" is limited and has no prefixes, so it may read only "+metricsPath+
+			": use another client, or add a prefix to its line in the token file of each node")
+	case p == nil && client.Limited() && !client.MetricsOnly() && !h.limited:
 		p = needsWholeStore(client)
 	}
 	if p != nil {
@@ -156,7 +163,7 @@ func byCertificate(clients *access.File, certificate *x509.Certificate) (access.
 	if client, ok := clients.ByLimitedCertificate(name); ok {
 		return client, nil
 	}
-	return access.Client{Name: name}, newProblem(wire.Forbidden, fmt.Sprintf("%s has a limited certificate, but no prefixes: run "+
+	return access.Client{Name: name}, newProblem(wire.Forbidden, fmt.Sprintf("%s has a limited certificate, but no line: run "+
 		"balsa token %s write --certificate --prefix PREFIX, and copy the token file to each node", name, platform.ShellWord(name)))
 }
 

@@ -6,12 +6,13 @@
 //	alice   write  sha256:5994471abb01112afcc18159f6cc74b4f511b99806da59b3caf5a9c173cacfc5
 //	bob     admin  certificate
 //	shop    write  limited-certificate  "shop/" read:"prices/"
+//	stats   read   limited-certificate
 //
 // alice sends a token, of which the file contains only the hash. bob has a certificate with his
 // name, which the cluster's CA has signed. Their rights apply to the whole store, and that of shop
-// only to the keys with its prefixes.
+// only to the keys with its prefixes. stats is limited too, but has no prefixes: it may read only the metrics.
 //
-// Limited clients have tokens and certificates of their own kind, which fit only a line with prefixes.
+// Limited clients have tokens and certificates of their own kind, which fit only a limited line.
 // So neither a slip in editing nor a node with an outdated file can make such a client unlimited.
 package access
 
@@ -55,12 +56,12 @@ type Client struct {
 type File struct {
 	path    string
 	current atomic.Pointer[clients]
+	// lastLine is the line of the last client in the file, or "": see [File.ReloadWhenComplete].
+	lastLine string
 }
 
-// clients is the content of a file.
-type clients struct {
-	byProof map[proof]Client
-}
+// clients are those that may use the node. If there are none, nobody may.
+type clients map[proof]Client
 
 // proof is how a client proves its name.
 type proof struct {
@@ -89,21 +90,8 @@ func tokenProof(kind, token string) proof {
 	return proof{kind, string(hash[:])}
 }
 
-// Open reads a token file.
-func Open(path string) (*File, error) {
-	f := &File{path: path}
-	return f, f.Reload()
-}
-
-// Reload reads the file again. After an error, the old content stays in use.
-func (f *File) Reload() error {
-	changed, err := readFile(f.path)
-	if err != nil {
-		return err
-	}
-	f.current.Store(changed)
-	return nil
-}
+// Empty reports whether the file grants nothing to anybody.
+func (f *File) Empty() bool { return len(*f.current.Load()) == 0 }
 
 // ByToken returns the client to which a token belongs.
 //
@@ -127,6 +115,6 @@ func (f *File) ByLimitedCertificate(name string) (Client, bool) {
 }
 
 func (f *File) find(p proof) (Client, bool) {
-	c, ok := f.current.Load().byProof[p]
+	c, ok := (*f.current.Load())[p]
 	return c, ok
 }

@@ -1,6 +1,7 @@
 package access_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -117,7 +118,7 @@ func TestErrorNamesLineWithoutProof(t *testing.T) {
 	}
 }
 
-func TestInvalidFileLeavesRightsUnchanged(t *testing.T) {
+func TestUnreadableFileLeavesRightsUnchanged(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "tokens")
 	token, err := access.AddToken(path, "alice", access.Read)
 	if err != nil {
@@ -127,11 +128,9 @@ func TestInvalidFileLeavesRightsUnchanged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, text := range []string{"alice", strings.Repeat("#", 2<<20)} {
-		write(t, path, text)
-		if err := file.Reload(); err == nil {
-			t.Error("an invalid file is accepted")
-		}
+	write(t, path, strings.Repeat("#", 2<<20))
+	if err := file.Reload(); err == nil {
+		t.Error("a file that is too long is accepted")
 	}
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
@@ -151,17 +150,18 @@ func TestInvalidFileLeavesRightsUnchanged(t *testing.T) {
 	}
 }
 
-func TestFileMustBePrivate(t *testing.T) {
+func TestOthersMustNotBeAbleToWriteFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "tokens")
 	if _, err := access.AddToken(path, "alice", access.Read); err != nil {
 		t.Fatal(err)
 	}
-	for mode, valid := range map[os.FileMode]bool{0o600: true, 0o400: true, 0o640: true, 0o644: false, 0o660: false, 0o602: false} {
+	for mode, valid := range map[os.FileMode]bool{0o600: true, 0o400: true, 0o640: true, 0o644: true, 0o660: false, 0o602: false} {
 		if err := os.Chmod(path, mode); err != nil {
 			t.Fatal(err)
 		}
 		_, err := access.Open(path)
-		if valid != (err == nil) || !valid && !strings.Contains(err.Error(), "chmod 600") {
+		isFatal := err != nil && !errors.As(err, new(access.IgnoredError)) && strings.Contains(err.Error(), "chmod 600")
+		if valid && err != nil || !valid && !isFatal {
 			t.Errorf("mode %o: %v", mode, err)
 		}
 	}

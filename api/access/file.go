@@ -2,12 +2,14 @@ package access
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"strings"
 	"time"
@@ -23,23 +25,35 @@ const (
 	maxName = 64
 )
 
-func readFile(path string) (*clients, error) {
+// content is what a token file contained when it was read.
+type content struct {
+	clients clients
+	// lines are those of the clients, in order, and size is the length of the whole file.
+	lines []string
+	size  int
+	// invalid describes the other lines, apart from comments. writable is set if other users can write the file.
+	invalid, writable error
+}
+
+func readFile(path string) (content, error) {
 	file, err := os.Open(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = fmt.Errorf("%w; create the file with balsa token", err)
+	}
 	if err != nil {
-		return nil, fmt.Errorf("%w; create the file with balsa token", err)
+		return content{}, err
 	}
 	defer file.Close()
 	text, err := read(file)
 	if err != nil {
-		return nil, err
+		return content{}, err
 	}
-	return parse(path, text)
+	parsed := parse(path, text)
+	parsed.writable = certs.CheckProtected(file) // others may read it: it has only hashes
+	return parsed, nil
 }
 
 func read(file *os.File) (string, error) {
-	if err := certs.CheckPrivate(file.Name()); err != nil {
-		return "", err
-	}
 	text, err := io.ReadAll(io.LimitReader(file, maxFile+1))
 	if len(text) > maxFile {
 		return "", fmt.Errorf("%s is longer than %d bytes", file.Name(), maxFile)
@@ -51,24 +65,33 @@ func read(file *os.File) (string, error) {
 // hide the next line.
 var fromEditors = strings.NewReplacer("\ufeff", "", "\r", "\n")
 
-func newClients() *clients { return &clients{byProof: map[proof]Client{}} }
+// maxDescribed is how many invalid lines an error describes. A file in the wrong encoding can have thousands.
+const maxDescribed = 3
 
-// parse returns the clients in a token file. An error names the line, and never quotes the proof:
-// it may be a token that was pasted by mistake, and errors are logged.
-func parse(path, text string) (*clients, error) {
-	parsed := newClients()
-	number := 0
-	for line := range strings.Lines(fromEditors.Replace(string(platform.PlainText([]byte(text))))) {
-		number++
-		if err := parsed.add(line); err != nil {
-			return nil, fmt.Errorf("%s, line %d: %w", path, number, err)
+// parse skips invalid lines, so that a typo in one does not hold up the revocation of another. Its errors name the
+// line, and never quote the proof: it may be a token that was pasted by mistake, and errors are logged.
+func parse(path, text string) content {
+	parsed := content{clients: clients{}, size: len(text)}
+	var invalid []string
+	for i, line := range strings.Split(fromEditors.Replace(string(platform.PlainText([]byte(text)))), "\n") {
+		before := len(parsed.clients)
+		if err := parsed.clients.add(line); err != nil {
+			invalid = append(invalid, fmt.Sprintf("line %d: %v", i+1, err))
+		} else if len(parsed.clients) > before {
+			parsed.lines = append(parsed.lines, line)
 		}
 	}
-	return parsed, nil
+	if more := len(invalid) - maxDescribed; more > 0 {
+		invalid = append(invalid[:maxDescribed], fmt.Sprintf("and %d more", more))
+	}
+	if len(invalid) > 0 {
+		parsed.invalid = fmt.Errorf("%s, %s", path, strings.Join(invalid, "; "))
+	}
+	return parsed
 }
 
 // add adds the client in a line, if there is one.
-func (c *clients) add(line string) error {
+func (c clients) add(line string) error {
 	words, _, _ := strings.Cut(line, "#")
 	fields := strings.Fields(words)
 	if len(fields) == 0 {
@@ -101,13 +124,13 @@ func (c *clients) add(line string) error {
 	if err != nil {
 		return err
 	}
-	switch other, exists := c.byProof[p]; {
+	switch other, exists := c[p]; {
 	case exists && (p.kind == kindCertificate || p.kind == kindLimitedCertificate):
 		return fmt.Errorf("%s already has a line with %q", client.Name, p.kind)
 	case exists:
 		return fmt.Errorf("%s already has this token: create one for each client with balsa token", other.Name)
 	}
-	c.byProof[p] = client
+	c[p] = client
 	return nil
 }
 
@@ -141,7 +164,8 @@ func AddToken(path, name string, right Right) (token string, err error) {
 	return addToken(path, name, right, kindToken, nil)
 }
 
-// AddLimitedToken is like [AddToken], for a client that may use only the given prefixes.
+// AddLimitedToken is like [AddToken], for a client that may use only the given prefixes. Without any,
+// it may read only the metrics.
 func AddLimitedToken(path, name string, right Right, prefixes ...Prefix) (token string, err error) {
 	return addToken(path, name, right, kindLimitedToken, prefixes)
 }
@@ -154,13 +178,14 @@ func addToken(path, name string, right Right, kind string, prefixes []Prefix) (t
 	return token, nil
 }
 
-// AddCertificate adds the line of a client with a certificate. If there are prefixes, it must be
-// the certificate of a limited client.
-func AddCertificate(path, name string, right Right, prefixes ...Prefix) error {
-	if len(prefixes) > 0 {
-		return addLine(path, name, right, kindLimitedCertificate, prefixes)
-	}
+// AddCertificate adds the line of a client with a certificate.
+func AddCertificate(path, name string, right Right) error {
 	return addLine(path, name, right, kindCertificate, nil)
+}
+
+// AddLimitedCertificate is like [AddLimitedToken], for the certificate of a limited client.
+func AddLimitedCertificate(path, name string, right Right, prefixes ...Prefix) error {
+	return addLine(path, name, right, kindLimitedCertificate, prefixes)
 }
 
 func addLine(path, name string, right Right, proof string, prefixes []Prefix) error {
@@ -168,7 +193,7 @@ func addLine(path, name string, right Right, proof string, prefixes []Prefix) er
 		return err
 	}
 	line := strings.TrimSpace(fmt.Sprintf("%s %s %s %s", name, right, proof, formatPrefixes(prefixes)))
-	if err := newClients().add(line); err != nil { // before the file is created
+	if err := (clients{}).add(line); err != nil { // before the file is created
 		return err
 	}
 	// The time tells the tokens of one client apart, so that the old one can be deleted.
@@ -191,7 +216,7 @@ func addLine(path, name string, right Right, proof string, prefixes []Prefix) er
 	if !bytes.HasSuffix(platform.PlainText([]byte(text+line)), []byte(line)) {
 		return fmt.Errorf("cannot add a line to %s, because it is UTF-16: save it as UTF-8", path)
 	}
-	if _, err := parse(path, text+line); err != nil {
+	if err := cmp.Or(certs.CheckProtected(file), parse(path, text+line).invalid); err != nil {
 		return err
 	}
 	_, err = file.WriteString(line)

@@ -46,7 +46,7 @@ func (p Prefix) check() error {
 	return nil
 }
 
-// limits contains the prefixes of a client. It never changes.
+// limits contains the prefixes of a client. It never changes once it is in use.
 type limits struct {
 	prefixes []Prefix
 	// waiters has the same prefixes for the keys of those who wait for locks.
@@ -57,18 +57,42 @@ func newLimits(right Right, prefixes []Prefix) (*limits, error) {
 	if right == Admin {
 		return nil, errors.New("an administrator cannot be limited to prefixes: use the right read or write")
 	}
-	if len(prefixes) == 0 {
-		return nil, errors.New(`a limited client needs at least one prefix, such as "app/"`)
+	if right == Write && len(prefixes) == 0 {
+		return nil, errors.New(`a limited client needs at least one prefix to write, such as "app/"; ` +
+			"for the metrics, use the right read")
 	}
-	l := &limits{prefixes: prefixes}
+	l := &limits{}
 	for _, p := range prefixes {
 		if err := p.check(); err != nil {
 			return nil, err
 		}
-		l.waiters = append(l.waiters, Prefix{wire.WaitersPrefix(p.Bytes), p.ReadOnly})
+		l.add(p)
 	}
 	return l, nil
 }
+
+func (l *limits) add(p Prefix) {
+	l.prefixes = append(l.prefixes, p)
+	l.waiters = append(l.waiters, Prefix{wire.WaitersPrefix(p.Bytes), p.ReadOnly})
+}
+
+// intersect returns the limits that allow what both l and other allow. It returns false if that is nothing, because
+// limits without prefixes would allow the metrics.
+func (l *limits) intersect(other *limits) (*limits, bool) {
+	both := &limits{}
+	for _, a := range l.prefixes {
+		for _, b := range other.prefixes {
+			longer := Prefix{max(a.Bytes, b.Bytes), a.ReadOnly || b.ReadOnly}
+			if strings.HasPrefix(longer.Bytes, min(a.Bytes, b.Bytes)) && !slices.Contains(both.prefixes, longer) {
+				both.add(longer)
+			}
+		}
+	}
+	return both, len(both.prefixes) > 0 || len(l.prefixes)+len(other.prefixes) == 0
+}
+
+// MetricsOnly reports whether the client is limited, and has no prefixes. It may read the metrics, and nothing else.
+func (c Client) MetricsOnly() bool { return c.Limited() && len(c.limits.prefixes) == 0 }
 
 // Limited reports whether the right of the client applies only to some prefixes.
 func (c Client) Limited() bool { return c.limits != nil }

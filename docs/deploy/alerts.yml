@@ -127,7 +127,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The node at {{ $labels.instance }} cannot reload its certificates, gossip keys or tokens. Revoked credentials may still work."
+          summary: "The node at {{ $labels.instance }} rejects some of its certificates, gossip keys or tokens."
           action: "Correct the file that balsa status names. Do not restart the node before that, because it may not start again."
           runbook: docs/run/operations.md#certificates
 

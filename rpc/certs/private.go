@@ -28,6 +28,19 @@ func CheckPrivate(path string) error {
 	return fmt.Errorf("other users can read or change %s: %s%s", path, remedy, inPod("; in a pod, mount its volume without subPath"))
 }
 
+// CheckProtected is like [CheckPrivate], for a file without secrets: other users may read it.
+func CheckProtected(file *os.File) error {
+	info, err := file.Stat()
+	if err != nil || !platform.HasFileModes || info.Mode().Perm()&0o022 == 0 || isInPodVolume(file.Name()) {
+		return err
+	}
+	remedy := "run chmod 600 " + platform.ShellWord(file.Name())
+	if isOnReadOnlyMount(file.Name()) {
+		remedy = "it is mounted read-only, so run chmod go-w on the original file"
+	}
+	return fmt.Errorf("other users can change %s: %s", file.Name(), remedy)
+}
+
 // dockerSecrets is where Docker mounts secrets, read-only. Tests change it.
 var dockerSecrets = "/run/secrets"
 

@@ -12,7 +12,7 @@ import (
 // that is swapped further up in the path, as Kubernetes does. It is not safe for concurrent use.
 type Reloader struct {
 	Paths []string
-	// Load reads the files. After an error, it must keep what it had.
+	// Load reads the files. After an error, what it has must remain usable.
 	Load func() error
 	// Settle delays Load until two calls of Poll in a row have seen the same contents. The first half
 	// of a file can be valid, too.
@@ -40,12 +40,12 @@ func (r *Reloader) Poll() (loaded bool, err error) {
 }
 
 func (r *Reloader) load() error {
-	if err := r.Load(); err != nil {
-		r.loaded = [sha256.Size]byte{} // so the return of the old files is reported, too
-		return err
+	r.loaded = [sha256.Size]byte{} // so after an error, the return of the old files is reported, too
+	err := r.Load()
+	if err == nil && digest(r.Paths) == r.seen { // otherwise Load may have read other contents
+		r.loaded = r.seen
 	}
-	r.loaded = r.seen
-	return nil
+	return err
 }
 
 // maxCompared is more than any valid file of certificates, keys or tokens has.

@@ -43,3 +43,15 @@ func TestReloaderLoadsOnlyFilesThatHaveSettled(t *testing.T) {
 		}
 	}
 }
+
+// Otherwise the contents that Load has read would stay in use for ever, although the file no longer has them.
+func TestFileThatChangesDuringLoadIsLoadedAgain(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "file")
+	r := Reloader{Paths: []string{path}, Load: func() error { return os.WriteFile(path, []byte("other"), 0o600) }}
+	if err := errors.Join(r.Reload(), os.Remove(path)); err != nil {
+		t.Fatal(err)
+	}
+	if loaded, err := r.Poll(); !loaded {
+		t.Errorf("the file was not loaded again: %v", err)
+	}
+}

@@ -31,14 +31,17 @@ With --prefix or --read-prefix, the client may use only the keys that begin with
 only its own sessions. It can make no backups and read no metrics. End a prefix with a slash: "shop"
 also includes "shopping".
 
+With --limited and no prefixes, the client may read /metrics and nothing else. Use that for Prometheus.
+
 Copy the file to each node, and start the nodes with --token-file. After a change, copy it again.
 To revoke a token, delete the line with the name of its client. To replace
 one, create another for the same client, and delete the older line once the client uses the new token.
 
 A client can also prove its name with a certificate from balsa cert client. --certificate adds the
-line for it. With prefixes, create the certificate with --limited.`,
+line for it. For a limited client, create the certificate with --limited.`,
 		Example: `  balsa token alice write --token-file tokens
   balsa token shop write --prefix shop/ --read-prefix prices/
+  balsa token prometheus read --limited
   BALSA_TOKEN=$(balsa token backup read)`,
 		Args: exactly("the name of a client", "a right"),
 		RunE: t.run,
@@ -48,6 +51,7 @@ line for it. With prefixes, create the certificate with --limited.`,
 	// These have no variables: they are a part of one client's line, like its name.
 	cmd.Flags().StringArrayVar(&t.prefixes, "prefix", nil, "limit the client to the keys with this `prefix`; can be repeated")
 	cmd.Flags().StringArrayVar(&t.readPrefixes, "read-prefix", nil, "the same, but the client may only read the keys with this `prefix`")
+	cmd.Flags().BoolVar(&t.limited, "limited", false, "limit the client even without prefixes, to reading /metrics")
 	cmd.Flags().BoolVar(&t.certificate, "certificate", false, "add a line for the client's certificate, and create no token")
 	return cmd
 }
@@ -56,7 +60,7 @@ line for it. With prefixes, create the certificate with --limited.`,
 type tokenCommand struct {
 	path                   string
 	prefixes, readPrefixes []string
-	certificate            bool
+	limited, certificate   bool
 }
 
 func (t *tokenCommand) run(cmd *cobra.Command, args []string) error {
@@ -74,10 +78,13 @@ func (t *tokenCommand) run(cmd *cobra.Command, args []string) error {
 	}
 	var token string
 	var err error
+	limited := t.limited || len(prefixes) > 0
 	switch {
+	case t.certificate && limited:
+		err = access.AddLimitedCertificate(t.path, name, right, prefixes...)
 	case t.certificate:
-		err = access.AddCertificate(t.path, name, right, prefixes...)
-	case len(prefixes) > 0:
+		err = access.AddCertificate(t.path, name, right)
+	case limited:
 		token, err = access.AddLimitedToken(t.path, name, right, prefixes...)
 	default:
 		token, err = access.AddToken(t.path, name, right)
@@ -86,8 +93,12 @@ func (t *tokenCommand) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	added, create := name, []string{"balsa", "cert", "client", name}
+	if limited {
+		added = name + ", limited to /metrics,"
+		create = append(create, "--limited")
+	}
 	if len(prefixes) > 0 {
-		added, create = fmt.Sprintf("%s, limited to %v,", name, prefixes), append(create, "--limited")
+		added = fmt.Sprintf("%s, limited to %v,", name, prefixes)
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "Added %s to %s. Copy the file to each node. ", added, t.path)
 	if t.certificate {

@@ -7,9 +7,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
+	"balsa/api/access"
 	"balsa/linearizability_test/level"
 )
 
@@ -34,14 +36,38 @@ func TestStatusReportsFilesThatWereNotReloaded(t *testing.T) {
 	tokens, err := os.ReadFile(c.tokenFile)
 	key := filepath.Join(c.certsOf(2), "node.key")
 
-	noErrors(t, err, os.WriteFile(c.tokenFile, []byte("bob wirte certificate\n"), 0o600))
-	c.waitForStatus(exitUnavailable, "Node 3 cannot reload its tokens, and still uses the old ones: "+c.tokenFile)
+	noErrors(t, err, os.WriteFile(c.tokenFile, append([]byte("bob wirte certificate\n"), tokens...), 0o600))
+	c.waitForStatus(exitUnavailable, "Node 3 ignores a part of its token file: "+c.tokenFile+", line 1")
+
+	noErrors(t, os.Remove(c.tokenFile))
+	c.waitForStatus(exitUnavailable, "Node 3 cannot reload its tokens, and still uses the old ones: open "+c.tokenFile)
 
 	noErrors(t, os.WriteFile(c.tokenFile, tokens, 0o600), os.Chmod(key, 0o644))
 	c.waitForStatus(exitUnavailable, "Correct the files of node 2.")
 
 	noErrors(t, os.Chmod(key, 0o600))
 	c.waitForStatus(exitOK, "Writes work")
+}
+
+// Otherwise anyone who can read the configuration of Prometheus could download a backup.
+func TestGuidesGivePrometheusLimitedToken(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	for _, page := range []string{"production.md", "kubernetes.md"} {
+		text, err := os.ReadFile(filepath.Join("../../../../docs/run", page))
+		noErrors(t, err)
+		command := regexp.MustCompile(`balsa (token prometheus .*) --token-file tokens`).FindSubmatch(text)
+		if command == nil {
+			t.Fatalf("%s creates no token for Prometheus", page)
+		}
+		c := &secureCluster{t: t, tokenFile: filepath.Join(t.TempDir(), "tokens")}
+		words := strings.Fields(c.balsa(append(strings.Fields(string(command[1])), "--token-file", c.tokenFile)...))
+		file, err := access.Open(c.tokenFile)
+		noErrors(t, err)
+		if client, _ := file.ByToken(words[len(words)-1]); !client.MetricsOnly() {
+			t.Errorf("%s: the token belongs to %+v", page, client)
+		}
+	}
 }
 
 func TestCertificateWithoutTheNodesAddressIsLogged(t *testing.T) {

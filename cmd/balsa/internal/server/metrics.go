@@ -203,7 +203,7 @@ var (
 	certificateDue = desc("certificate_renewal_due", "1 if the certificate of this node or of one of its CAs "+
 		"is in its last 30 days, and in the last quarter of its lifetime.")
 	reloadFailed = desc("reload_failed", "1 while this node refuses to reload its certificates, gossip keys "+
-		"or tokens, and still uses the old ones.")
+		"or tokens, or ignores a part of its token file.")
 
 	loggingDropped = desc("logging_dropped_lines_total", "Lines missing in the log of this process, because its reader was absent or too slow.")
 

@@ -2,12 +2,13 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"balsa/api/access"
 	"balsa/cmd/balsa/internal/expiry"
 	"balsa/gossip"
 	"balsa/rpc/certs"
@@ -22,7 +23,7 @@ type reloadable struct {
 	certs.Reloader
 	what string
 	// problem is the error of the last attempt, or nil if that has succeeded. reported is when it was last logged.
-	problem  atomic.Pointer[string]
+	problem  atomic.Pointer[error]
 	reported time.Time
 }
 
@@ -68,20 +69,34 @@ func (s *server) recordReload(r *reloadable, err error) {
 		s.log.Info("read the "+r.what+" again", "path", paths)
 		return
 	}
-	problem := err.Error()
-	if old := r.problem.Swap(&problem); old == nil || *old != problem || time.Since(r.reported) >= reminderInterval {
-		r.reported = time.Now()
+	if errors.Is(err, context.Canceled) { // the node stops
+		return
+	}
+	old := r.problem.Swap(&err)
+	if old != nil && (*old).Error() == err.Error() && time.Since(r.reported) < reminderInterval {
+		return
+	}
+	r.reported = time.Now()
+	if isPartlyIgnored(err) {
+		s.log.Error("ignored a part of the token file; the rest is in use", "path", paths, "error", err)
+	} else {
 		s.log.Error("cannot read the "+r.what+" again; the old ones stay in use", "path", paths, "error", err)
 	}
 }
 
-// reloadErrors describes the files that this node has refused to reload. Every client can read these
-// descriptions, so the errors must not quote a secret.
+func isPartlyIgnored(err error) bool { return errors.As(err, new(access.IgnoredError)) }
+
+// reloadErrors describes the files that this node has refused to reload, as a whole or in part. Every client can
+// read these descriptions, so the errors must not quote a secret.
 func (s *server) reloadErrors() []string {
 	var all []string
 	for _, r := range s.reloadables {
-		if problem := r.problem.Load(); problem != nil {
-			all = append(all, fmt.Sprintf("node %d cannot reload its %s, and still uses the old ones: %s",
+		switch problem := r.problem.Load(); {
+		case problem == nil:
+		case isPartlyIgnored(*problem):
+			all = append(all, fmt.Sprintf("node %d ignores a part of its token file: %v", s.cfg.ID, *problem))
+		default:
+			all = append(all, fmt.Sprintf("node %d cannot reload its %s, and still uses the old ones: %v",
 				s.cfg.ID, r.what, *problem))
 		}
 	}
@@ -94,6 +109,10 @@ func (s *server) follow(what string, paths []string, open, reload func() error) 
 	err := r.Reload()
 	r.Load = reload
 	s.reloadables = append(s.reloadables, r)
+	if isPartlyIgnored(err) {
+		s.recordReload(r, err)
+		return nil
+	}
 	return err
 }
 
@@ -124,10 +143,17 @@ func (s *server) readGossipKeys() ([][]byte, error) {
 }
 
 func (s *server) reloadTokens() error {
-	// A copy that has failed must not lock out all clients.
-	if info, err := os.Stat(s.cfg.TokenFile); err == nil && info.Mode().IsRegular() && info.Size() == 0 {
-		return fmt.Errorf("%s: the file is empty: to remove all clients, leave a line with a comment, such as #",
-			s.cfg.TokenFile)
+	if err := s.access.ReloadWhenComplete(s.background.ctx); err != nil {
+		return err
 	}
-	return s.access.Reload()
+	s.warnIfNoClients()
+	return nil
+}
+
+// warnIfNoClients explains the effect of a copy that has failed. No client could read that in the status.
+func (s *server) warnIfNoClients() {
+	if s.access.Empty() {
+		s.log.Warn("the token file lists no client, so this node rejects all of them; add one with balsa token",
+			"path", s.cfg.TokenFile)
+	}
 }

@@ -65,7 +65,9 @@ func (s *server) openGossipKeys() (err error) {
 }
 
 func (s *server) openTokens() (err error) {
-	s.access, err = access.Open(s.cfg.TokenFile)
+	if s.access, err = access.Open(s.cfg.TokenFile); err == nil {
+		s.warnIfNoClients()
+	}
 	return err
 }
 

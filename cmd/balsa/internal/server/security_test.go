@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -62,35 +63,72 @@ func TestExpiryIsLoggedWhenItHappens(t *testing.T) {
 	})
 }
 
-func TestIncompleteTokenFileIsReportedAndNotUsed(t *testing.T) {
+func TestNodeFollowsTokenFileAndReportsProblems(t *testing.T) {
+	const alice, typo, deleted = "alice read certificate\n", "bob read cert\n", "no file"
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
-		s := &server{cfg: Config{TokenFile: filepath.Join(t.TempDir(), "tokens")}, log: slog.New(slog.NewTextHandler(&log, nil))}
-		write := func(text string) {
-			if err := os.WriteFile(s.cfg.TokenFile, []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
-		}
-		write("alice read certificate\n")
-		if err := s.openSecurityFiles(); err != nil {
+		path := filepath.Join(t.TempDir(), "tokens")
+		s := &server{cfg: Config{TokenFile: path}, log: slog.New(slog.NewTextHandler(&log, nil))}
+		if err := errors.Join(os.WriteFile(path, []byte(typo+alice), 0o600), s.openSecurityFiles()); err != nil {
 			t.Fatal(err)
 		}
+		if _, known := s.access.ByCertificate("alice"); !known || len(s.reloadErrors()) != 1 || log.Len() == 0 {
+			t.Errorf("after a start with a typo, alice is known: %v; the log:\n%s", known, &log)
+		}
 		for _, step := range []struct {
-			text, logged string
-			known        bool
-		}{{"", "the file is empty", true}, {"bob read cert", "line 1", true}, {"# nobody\n", `"read the tokens again`, false}} {
+			text             string
+			mode             os.FileMode
+			known            bool
+			logged, reported string
+		}{
+			{"", 0o600, false, "lists no client", ""},
+			{alice, 0o644, true, "read the tokens again", ""},
+			{deleted, 0, true, "the old ones stay in use", "still uses the old ones"},
+			{typo, 0o600, false, "line 1", "ignores a part of its token file"},
+			{alice, 0o666, false, "can only revoke", "can only revoke"},
+			{alice, 0o600, true, "read the tokens again", ""},
+		} {
 			log.Reset()
-			write(step.text)
+			err := errors.Join(os.WriteFile(path, []byte(step.text), 0o600), os.Chmod(path, step.mode))
+			if step.text == deleted {
+				err = os.Remove(path)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
 			s.background = newBackground(t.Context())
 			s.background.run(s.followSecurityFiles)
 			time.Sleep(30 * time.Second)
 			s.background.end()
-			if _, known := s.access.ByCertificate("alice"); known != step.known || strings.Count(log.String(), step.logged) != 1 {
-				t.Errorf("%q: alice is known: %v; the log:\n%s", step.text, known, &log)
+			_, known := s.access.ByCertificate("alice")
+			if known != step.known || strings.Count(log.String(), step.logged) != 1 {
+				t.Errorf("%+v: alice is known: %v; the log:\n%s", step, known, &log)
 			}
-			if reported := s.reloadErrors(); step.known != (len(reported) == 1) {
-				t.Errorf("%q: the node reports %q", step.text, reported)
+			reported := strings.Join(s.reloadErrors(), "")
+			if !strings.Contains(reported, step.reported) || step.reported == "" && reported != "" {
+				t.Errorf("%+v: the node reports %q", step, reported)
 			}
+		}
+	})
+}
+
+func TestSignalDuringCopyOfTokenFileDisturbsNoClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		signal := make(chan struct{})
+		path := filepath.Join(t.TempDir(), "tokens")
+		s := &server{cfg: Config{TokenFile: path, Reload: signal}, log: slog.New(slog.DiscardHandler)}
+		err := errors.Join(os.WriteFile(path, []byte("alice read certificate\n"), 0o600), s.openSecurityFiles(),
+			os.Truncate(path, 0))
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.background = newBackground(t.Context())
+		s.background.run(s.followSecurityFiles)
+		signal <- struct{}{}
+		time.Sleep(time.Second)
+		s.background.end()
+		if _, known := s.access.ByCertificate("alice"); !known || len(s.reloadErrors()) > 0 {
+			t.Errorf("alice is known: %v; the node reports %q", known, s.reloadErrors())
 		}
 	})
 }
