@@ -116,6 +116,8 @@ func situations() []situation {
 	wiped.nodes = append(wiped.nodes, &fakeNode{id: 2, instance: 99, note: "rejected: ID 2 is a member with another data directory, " + instance(2) + "; if that directory is lost, remove the member, and this node will be added; otherwise start it with an ID that no node has used"})
 	newNode := threeVoters()
 	newNode.nodes = append(newNode.nodes, &fakeNode{id: 4, note: "is being added as a learner"})
+	removing := threeVoters()
+	removing.nodes = append(removing.nodes, &fakeNode{id: 4, note: "was removed, and is about to stop"})
 	growing := voters(1)
 	growing.nodes = append(growing.nodes, &fakeNode{id: 2, note: "is being added as a learner"}, &fakeNode{id: 3, note: "waiting to be added"})
 	refusing := voters(1)
@@ -191,6 +193,7 @@ func situations() []situation {
 		{"a learner receives a snapshot", snapshot, 4},
 
 		{"a new node", newNode, 1},
+		{"a removed node is stopping", removing, 1},
 		{"the voters change", changing, 1},
 		{"leadership is transferred", transferring, 1},
 		{"a rolling upgrade", upgrade(), 1},

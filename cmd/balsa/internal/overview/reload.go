@@ -17,8 +17,8 @@ func (c *cluster) withReloadAdvice(r conclusion) conclusion {
 	}
 	r.advice = append([]wire.Advice{{
 		Title: "Correct the files of " + and(affected),
-		Text: "A node reloads them within seconds. Until then, no change in those files takes effect, " +
-			"not even a revocation, and a restart may fail.",
+		Text: "A node reloads them within seconds. Until then, changes in those files may not take effect, " +
+			"and a restart may fail.",
 	}}, r.advice...)
 	return r
 }

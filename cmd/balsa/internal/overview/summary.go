@@ -404,6 +404,8 @@ func (c *cluster) describeNonMember(n *node) (text string, rejected bool) {
 	switch {
 	case rejected:
 		return fmt.Sprintf("%s cannot join: %s", who, reason), true
+	case strings.HasPrefix(reason, "was removed"):
+		return who + " " + reason, false
 	case reason == "":
 		return who + " is not a member yet", false
 	case strings.HasPrefix(reason, "is "):
