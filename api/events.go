@@ -281,6 +281,7 @@ func writeChanges(out *jsonStream, revision uint64, found []changes.Change, with
 			out.WriteString(`,"expired":true`)
 		}
 		out.optional(`,"session":`, c.Session)
+		out.ttl(time.Duration(c.TTLMillis) * time.Millisecond)
 		out.WriteByte('}')
 	}
 	out.WriteString("]}\n")

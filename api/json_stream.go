@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"io"
 	"strconv"
+	"time"
 	"unicode/utf8"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -40,6 +41,13 @@ func (s *jsonStream) number(before string, n uint64) {
 func (s *jsonStream) optional(before string, n uint64) {
 	if n != 0 {
 		s.number(before, n)
+	}
+}
+
+// ttl writes the field ttl, unless the time is 0.
+func (s *jsonStream) ttl(ttl time.Duration) {
+	if ttl != 0 {
+		s.WriteString(`,"ttl":"` + formatTTL(ttl) + `"`)
 	}
 }
 

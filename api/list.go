@@ -23,7 +23,7 @@ type listInput struct {
 	After    string `query:"after" doc:"List only the keys after this one, in the order of their bytes. It need not exist."`
 	Limit    int    `query:"limit" minimum:"1" maximum:"10000" default:"1000" doc:"The maximum number of keys."`
 	Values   bool   `query:"values" default:"true" doc:"false: omit the values."`
-	Sessions bool   `query:"sessions" doc:"true: add the session to each key that expires."`
+	Sessions bool   `query:"sessions" doc:"true: add session and ttl to the keys that expire."`
 	Recency
 }
 
@@ -64,7 +64,7 @@ func (h *handler) list(ctx context.Context, store Store, in *listInput) (*listOu
 	}
 	page, err := store.List(ctx, kv.Query{
 		Prefix: []byte(in.Prefix), After: []byte(in.After), Limit: in.Limit, KeysOnly: !in.Values,
-		Linearizable: in.Consistency != stale, MinRevision: in.MinRevision,
+		Linearizable: in.Consistency != stale, MinRevision: in.MinRevision, TTLs: in.Sessions,
 	})
 	if err != nil {
 		return nil, h.readFailed(err)
@@ -135,6 +135,7 @@ func writePage(w io.Writer, page *kv.Page, next string) {
 		out.keyValue(item.Key, item.Value)
 		out.number(`,"revision":`, item.Revision)
 		out.optional(`,"session":`, item.Session)
+		out.ttl(item.TTL)
 		out.WriteByte('}')
 	}
 	out.WriteByte(']')

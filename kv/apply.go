@@ -170,7 +170,9 @@ func (s *State) write(batch *pebble.Batch, i raft.Index, c command, o *outcome) 
 	switch c.kind {
 	case commandPut, commandCompareAndSet:
 		s.batch.record(c.key, next)
-		s.batch.changes = append(s.batch.changes, changes.Change{Revision: uint64(i), Key: c.key, Value: c.value, Session: uint64(next.owner)})
+		s.batch.changes = append(s.batch.changes, changes.Change{
+			Revision: uint64(i), Key: c.key, Value: c.value, Session: uint64(next.owner), TTLMillis: uint32(c.lifetime),
+		})
 		if next.owner != 0 {
 			if err := setOwned(batch, next.owner, c.key); err != nil {
 				return err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -29,6 +30,8 @@ type Query struct {
 	Limit int
 	// KeysOnly omits the values.
 	KeysOnly bool
+	// TTLs sets KeyValue.TTL, which takes another read for each key that has one.
+	TTLs bool
 
 	// Linearizable makes the page reflect every write that was acknowledged before the
 	// call, and MinRevision the writes up to this revision. With neither, the page comes
@@ -56,6 +59,8 @@ type KeyValue struct {
 	Revision uint64
 	// Session is the session that the key belongs to, or zero.
 	Session uint64
+	// TTL is the remaining time of a key with a lifetime of its own, and zero for other keys.
+	TTL time.Duration
 }
 
 // List returns a page of keys. It returns the errors of [Store.LinearizableGet] and
@@ -115,7 +120,43 @@ func (s *State) list(q Query) (*Page, error) {
 	if err := errors.Join(page.fill(iter, q), readError(iter.Close())); err != nil {
 		return nil, err
 	}
+	if q.TTLs {
+		if err := page.addTTLs(snapshot); err != nil {
+			return nil, err
+		}
+	}
 	return page, nil
+}
+
+// addTTLs sets the remaining time of the keys with a lifetime of their own. It is at least 1 ms until the
+// key is deleted, because zero would mean that the key has no such lifetime.
+func (p *Page) addTTLs(from pebble.Reader) error {
+	clock, err := readClock(from)
+	if err != nil {
+		return err
+	}
+	for i, item := range p.Items {
+		if item.Session != item.Revision { // see keyVersion.expiresAlone
+			continue
+		}
+		owner, err := readSession(from, raft.Index(item.Session))
+		if errors.Is(err, ErrSessionNotFound) { // see old_versions.go
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		p.Items[i].TTL = max(owner.remaining(clock), 1).duration()
+	}
+	return nil
+}
+
+// remaining returns how much of a session's lifetime is left, at a time on the replicated clock.
+func (s *session) remaining(clock milliseconds) milliseconds {
+	if s.hasEnded(clock) {
+		return 0
+	}
+	return s.lifetime - min(clock-s.usedAt, s.lifetime)
 }
 
 // fill copies items into the page until one of its limits is reached.

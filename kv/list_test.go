@@ -263,3 +263,20 @@ func TestListRejectsLongParameters(t *testing.T) {
 		}
 	}
 }
+
+func TestPageHasRemainingTimes(t *testing.T) {
+	s := openMem(t)
+	mustApply(t, s, logOf(
+		opensFor(9000), ownedBy(1, put("lock", "")), put("plain", ""),
+		expiringAfter(9000, put("long", "")), expiringAfter(9000, put("renewed", "")),
+		expiringAfter(2000, put("due", "")), advancingClock(2000), renewing(5), advancingClock(500),
+	))
+	got := map[string]int64{}
+	for _, item := range mustList(t, s, Query{Limit: 10, TTLs: true}).Items {
+		got[string(item.Key)] = item.TTL.Milliseconds()
+	}
+	want := map[string]int64{"lock": 0, "plain": 0, "long": 6500, "renewed": 8500, "due": 1}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, want %v, in milliseconds", got, want)
+	}
+}

@@ -14,6 +14,7 @@ type Item struct {
 	KeyValue
 	Revision uint64 `json:"revision" doc:"The log index of the last write of this key." example:"12"`
 	Session  uint64 `json:"session,omitempty" doc:"With sessions=true: the session that the key belongs to, if it expires." example:"12"`
+	TTL      string `json:"ttl,omitempty" doc:"With sessions=true: the time left, if the key was written with a ttl."`
 }
 
 // KeyValue is a key with its value. JSON has no type for bytes, so a key or a value that is

@@ -28,4 +28,5 @@ type Change struct {
 	Deleted bool   `json:"deleted,omitempty" doc:"true if the key was deleted."`
 	Expired bool   `json:"expired,omitempty" doc:"true if it was deleted because the session that it belonged to has ended."`
 	Session uint64 `json:"session,omitempty" doc:"The session that the key belongs to from now on, if it expires." example:"12"`
+	TTL     string `json:"ttl,omitempty" doc:"The ttl that the key was written with, if any." example:"30s"`
 }

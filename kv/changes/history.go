@@ -22,6 +22,9 @@ type Change struct {
 	// Deleted means that the key no longer exists. Expired means that it was deleted because
 	// the session that it belonged to has ended.
 	Deleted, Expired bool
+	// TTLMillis is the lifetime that the write has given to this key alone, or zero. Unlike a
+	// time.Duration, it fits into the padding of the struct.
+	TTLMillis uint32
 	// Session is the session that the key belongs to, or zero.
 	Session uint64
 }
