@@ -275,6 +275,9 @@ type Item struct {
 	// Session is the session that the key belongs to, or 0. Lists contain it only with
 	// ListOptions.Sessions.
 	Session uint64
+	// TTL is the remaining time of a key that was written with a ttl, and 0 for other keys. Only
+	// watches and lists with ListOptions.Sessions contain it.
+	TTL time.Duration
 }
 
 // Get reads a key. The read is linearizable: it reflects every write that any node

@@ -122,7 +122,7 @@ func TestCallsAfterCloseFailAtOnce(t *testing.T) {
 			"open session":  errorOf(c.OpenSession(ctx, time.Minute)),
 			"unlock":        held.Unlock(ctx),
 			"close session": s.Close(ctx),
-			"list":          lastError(c.All(ctx, nil, client.ListOptions{Exact: true})),
+			"list":          lastError(c.All(ctx, nil, client.ListOptions{})),
 			"watch":         lastError(c.Watch(ctx, nil, 0)),
 			"backup":        c.Backup(ctx, nil),
 		} {

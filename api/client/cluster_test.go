@@ -170,7 +170,7 @@ func TestPagesComeFromOneCluster(t *testing.T) {
 		a := new(address).set(old)
 		c := pipedClient(t, client.Config{}, a.serve)
 		var last error
-		for _, last = range c.All(t.Context(), nil, client.ListOptions{Limit: 1}) {
+		for _, last = range c.All(t.Context(), nil, client.ListOptions{Limit: 1, Inexact: true}) {
 			a.set(replacement)
 		}
 		if !errors.Is(last, client.ErrOtherCluster) {

@@ -19,16 +19,19 @@ type ListOptions struct {
 	Limit int
 	// KeysOnly omits the values.
 	KeysOnly bool
-	// Sessions sets Item.Session, which tells the keys that expire from the others.
+	// Sessions sets Item.Session and Item.TTL, which tell the keys that expire from the others.
 	Sessions bool
 	// Stale reads the local state of one node. It works without a leader, but may miss
 	// recent writes. The node first waits until its state contains the write with the
 	// revision MinRevision, which is ignored without Stale.
 	Stale       bool
 	MinRevision uint64
-	// Exact makes All return the keys as of one revision, even if they change meanwhile.
-	// The whole list is then in memory.
-	Exact bool
+	// Inexact makes All return each page as soon as it arrives. The list contains every key that
+	// exists all the time, but may reflect only a part of a transaction that happens meanwhile.
+	Inexact bool
+	// MaxKeys makes All end after this many keys, unless it is 0. Leaving the loop early is slower,
+	// because an exact list is read to its end before the loop begins.
+	MaxKeys int
 }
 
 // Page is a part of a list of keys. It is exact at one revision.
@@ -73,31 +76,45 @@ func (options ListOptions) request(prefix []byte) request {
 	return r
 }
 
-// All returns all keys that begin with prefix, page by page. It reports a key once. The list
-// contains every key that exists all the time, but may or may not reflect writes that happen
-// in the meantime, unless ListOptions.Exact is set. An error ends the list. From the third page
-// on, each is requested while the caller is still busy with the one before.
+// All returns all keys that begin with prefix, in the order of their bytes and as of one revision,
+// which is their Item.Applied. An error ends the list.
+//
+// If there is more than one page, All watches the prefix while it reads them, and returns the first key
+// after the last page has arrived. It keeps more than 8 MiB of keys and values in a private file in
+// [os.TempDir], and fails with an [io/fs.PathError] if it cannot. It fails with [ErrCompacted] if
+// writers outrun the watch three times. ListOptions.Inexact needs neither the watch nor the file.
 //
 // The timeouts in Config apply to each page. A deadline of ctx limits the whole list.
 func (c *Client) All(ctx context.Context, prefix []byte, options ListOptions) iter.Seq2[Item, error] {
+	list := c.exactItems
+	if options.Inexact {
+		list = c.inexactItems
+	}
 	return func(yield func(Item, error) bool) {
-		pages := c.pages(ctx, prefix, options)
-		if options.Exact {
-			items, _, err := c.contents(ctx, prefix, options)
-			pages = func(yield func(Page, error) bool) { yield(Page{Items: items}, err) }
+		count := 0
+		err := list(ctx, prefix, options, func(item Item) bool {
+			count++
+			return yield(item, nil) && count != options.MaxKeys
+		})
+		if err != nil {
+			yield(Item{}, err)
 		}
-		for page, err := range pages {
-			if err != nil {
-				yield(Item{}, err)
-				return
-			}
-			for _, item := range page.Items {
-				if !yield(item, nil) {
-					return
-				}
+	}
+}
+
+// inexactItems passes the keys of each page to yield, until that returns false.
+func (c *Client) inexactItems(ctx context.Context, prefix []byte, options ListOptions, yield func(Item) bool) error {
+	for page, err := range c.pages(ctx, prefix, options) {
+		if err != nil {
+			return err
+		}
+		for _, item := range page.Items {
+			if !yield(item) {
+				return nil
 			}
 		}
 	}
+	return nil
 }
 
 // pages returns the pages of a list. In a long one, the node reads the next page while the client

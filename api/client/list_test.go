@@ -65,7 +65,7 @@ func TestAllContinuesOnAnotherNode(t *testing.T) {
 	}
 	for _, stale := range []bool{false, true} {
 		var got []string
-		for item, err := range c.All(ctx, nil, client.ListOptions{Limit: 10, Stale: stale}) {
+		for item, err := range c.All(ctx, nil, client.ListOptions{Limit: 10, Stale: stale, Inexact: true}) {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -92,7 +92,7 @@ func TestAllEndsWithError(t *testing.T) {
 	}
 	var keys []string
 	var last error
-	for item, err := range c.All(ctx, nil, client.ListOptions{Limit: 2}) {
+	for item, err := range c.All(ctx, nil, client.ListOptions{Limit: 2, Inexact: true}) {
 		store.FailWith(func(context.Context) error { return raft.ErrTooLarge })
 		if last = err; err == nil {
 			keys = append(keys, string(item.Key))
@@ -114,7 +114,7 @@ func TestAllReadsLongListsAhead(t *testing.T) {
 	for _, stale := range []bool{false, true} {
 		before := requests.count("/api/kv")
 		want := []int{1, 3, 4, 5, 5} // requests so far, at each key
-		for item, err := range c.All(ctx, nil, client.ListOptions{Limit: 1, Stale: stale}) {
+		for item, err := range c.All(ctx, nil, client.ListOptions{Limit: 1, Stale: stale, Inexact: true}) {
 			requests.await("/api/kv", before+want[0])
 			if got := requests.count("/api/kv") - before; err != nil || got != want[0] {
 				t.Fatalf("stale %v: %d requests at key %q, want %d; error %v", stale, got, item.Key, want[0], err)
@@ -130,7 +130,7 @@ func TestAllReadsLongListsAhead(t *testing.T) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	keys, last := 0, error(nil)
-	for _, last = range c.All(ctx, nil, client.ListOptions{Limit: 1}) {
+	for _, last = range c.All(ctx, nil, client.ListOptions{Limit: 1, Inexact: true}) {
 		if keys++; keys == 2 {
 			cancel()
 		}
@@ -140,7 +140,7 @@ func TestAllReadsLongListsAhead(t *testing.T) {
 	}
 }
 
-// Keys are written before each request, on both sides of After and of the prefix.
+// Keys are written before each page, on both sides of After and of the prefix.
 func TestExactListHasWhatOnePageWouldHave(t *testing.T) {
 	store := apitest.NewStore(t)
 	store.RaiseVersion(t)
@@ -149,6 +149,10 @@ func TestExactListHasWhatOnePageWouldHave(t *testing.T) {
 	var options client.ListOptions
 	var pages sync.Map // by revision
 	c := newClient(t, startBefore(t, func(w http.ResponseWriter, r *http.Request) {
+		if !isPage(r) {
+			serve(w, r)
+			return
+		}
 		txn := client.Txn{Then: []client.Op{{Key: []byte("k3"), Value: []byte("owned"), Session: s.ID()}, client.PutOp([]byte("k4"), nil)}}
 		for _, key := range []string{"j", "k", "k1", "k2", "k5", "k6", "l"} {
 			txn.Then = append(txn.Then, client.PutOp([]byte(key), []byte("v")))
@@ -165,7 +169,7 @@ func TestExactListHasWhatOnePageWouldHave(t *testing.T) {
 	}).URL)
 	for _, after := range []string{"", "a", "k", "k2", "k25"} {
 		for flags := range 8 {
-			options = client.ListOptions{Exact: true, Limit: 2, After: []byte(after), KeysOnly: flags&1 != 0, Sessions: flags&2 != 0, Stale: flags&4 != 0}
+			options = client.ListOptions{Limit: 2, After: []byte(after), KeysOnly: flags&1 != 0, Sessions: flags&2 != 0, Stale: flags&4 != 0}
 			var got []client.Item
 			for item, err := range c.All(t.Context(), []byte("k"), options) {
 				if err != nil {

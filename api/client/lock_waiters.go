@@ -65,7 +65,8 @@ func (c *Client) recentWaiter(ctx context.Context, lock []byte, since, before ui
 // lastWaiter returns the key of the last waiter that arrived before a revision, if there is one.
 func (c *Client) lastWaiter(ctx context.Context, lock []byte, before uint64) (last Item, found bool, err error) {
 	var waiters []Item
-	for item, err := range c.All(ctx, queuePrefix(lock), ListOptions{KeysOnly: true}) {
+	// An exact list would need a watch, which a busy node may refuse. Each key is checked again below.
+	for item, err := range c.All(ctx, queuePrefix(lock), ListOptions{KeysOnly: true, Inexact: true}) {
 		if err != nil {
 			return Item{}, false, err
 		}

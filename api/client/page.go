@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/url"
 	"strconv"
+	"time"
 
 	"balsa/api/wire"
 
@@ -104,6 +105,8 @@ func (item *Item) readField(d *jsontext.Decoder) error {
 		item.Revision, err = readNumber(d)
 	case `"session"`:
 		item.Session, err = readNumber(d)
+	case `"ttl"`:
+		item.TTL, err = readDuration(d)
 	case `"key_base64"`:
 		err = json.UnmarshalDecode(d, &item.Key)
 	case `"value_base64"`:
@@ -124,6 +127,14 @@ func readText(d *jsontext.Decoder) ([]byte, error) {
 		return bytes.Clone(quoted[1 : len(quoted)-1]), nil
 	}
 	return jsontext.AppendUnquote(make([]byte, 0, len(quoted)), quoted)
+}
+
+func readDuration(d *jsontext.Decoder) (time.Duration, error) {
+	text, err := readText(d)
+	if err != nil {
+		return 0, err
+	}
+	return time.ParseDuration(string(text))
 }
 
 func readNumber(d *jsontext.Decoder) (uint64, error) {

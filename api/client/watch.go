@@ -74,10 +74,10 @@ func (c *Client) Follow(ctx context.Context, prefix []byte) iter.Seq2[Update, er
 	return func(yield func(Update, error) bool) {
 		for {
 			w := &watch{client: c, prefix: prefix, yield: yield}
-			items, revision, err := c.contents(ctx, prefix, ListOptions{})
+			full, err := c.fullUpdate(ctx, prefix)
 			if err == nil {
-				w.after = revision
-				if !yield(fullUpdate(items, revision), nil) {
+				w.after = full.Revision
+				if !yield(full, nil) {
 					return
 				}
 				if err = w.run(ctx); errors.Is(err, ErrCompacted) {
@@ -90,14 +90,6 @@ func (c *Client) Follow(ctx context.Context, prefix []byte) iter.Seq2[Update, er
 			return
 		}
 	}
-}
-
-func fullUpdate(items []Item, revision uint64) Update {
-	full := Update{Revision: revision, Full: true, Changes: make([]Change, len(items))}
-	for i, item := range items {
-		full.Changes[i].Item = item
-	}
-	return full
 }
 
 // watch is a watch in progress.
@@ -291,9 +283,11 @@ func updateOf(changes wire.Changes) Update {
 		if revision == 0 {
 			revision = changes.Revision
 		}
-		update.Changes = append(update.Changes, Change{
-			Item: Item{Key: key, Value: value, Revision: revision, Applied: changes.Revision, Session: c.Session}, Deleted: c.Deleted, Expired: c.Expired,
-		})
+		item := Item{Key: key, Value: value, Revision: revision, Applied: changes.Revision, Session: c.Session}
+		if c.TTL != "" {
+			item.TTL, _ = time.ParseDuration(c.TTL) // 0 if it is malformed, like a ttl that the node does not report
+		}
+		update.Changes = append(update.Changes, Change{Item: item, Deleted: c.Deleted, Expired: c.Expired})
 	}
 	return update
 }

@@ -118,7 +118,7 @@ func (c balsaClient) watch(ctx context.Context, key string, began func(), change
 }
 
 func (c balsaClient) list(ctx context.Context, prefix string, visit func(key, value []byte) error) error {
-	for item, err := range c.All(ctx, []byte(prefix), client.ListOptions{Limit: pageKeys}) {
+	for item, err := range c.All(ctx, []byte(prefix), client.ListOptions{Limit: pageKeys, Inexact: true}) {
 		if err == nil {
 			err = visit(item.Key, item.Value)
 		}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -41,6 +42,7 @@ func (k *writeCommand) writeMany(cmd *cobra.Command, c *client.Client, what stri
 		client: c,
 		fence:  k.fence,
 		batch:  map[string]client.Op{},
+		ttls:   map[string]time.Duration{},
 	}
 	stop := startProgress(cmd, func() string { return fmt.Sprintf("keys %s: %d", what, w.written.Load()) })
 	err := fill(w)
@@ -77,6 +79,8 @@ type bulkWriter struct {
 	fence *client.Fence
 	// batch contains the operations that have not been sent yet, by their keys.
 	batch map[string]client.Op
+	// ttls has the ttl of each put in batch that has one.
+	ttls map[string]time.Duration
 	// size is the number of bytes that have been added to batch.
 	size    int
 	written atomic.Int64
@@ -102,6 +106,9 @@ func (w *bulkWriter) putAll(ctx context.Context, items iter.Seq2[client.Item, er
 		}
 		if err := w.add(ctx, client.PutOp(item.Key, item.Value)); err != nil {
 			return err
+		}
+		if item.TTL != 0 {
+			w.ttls[string(item.Key)] = item.TTL
 		}
 	}
 	return w.flush(ctx)
@@ -156,14 +163,24 @@ func (w *bulkWriter) add(ctx context.Context, op client.Op) error {
 		}
 	}
 	w.batch[string(op.Key)] = op
+	delete(w.ttls, string(op.Key))
 	w.size += length
 	return nil
 }
 
-// flush writes the batch, and begins a new one.
+// flush writes the batch, and begins a new one. A transaction cannot contain a put with a ttl.
 func (w *bulkWriter) flush(ctx context.Context) error {
+	expiring := map[string]client.Op{}
+	for key := range w.ttls {
+		expiring[key] = w.batch[key]
+		delete(w.batch, key)
+	}
 	err := w.write(ctx, w.batch)
+	if err == nil {
+		err = w.writeSingly(ctx, expiring)
+	}
 	clear(w.batch)
+	clear(w.ttls)
 	w.size = 0
 	return err
 }
@@ -240,6 +257,8 @@ func (w *bulkWriter) writeOne(ctx context.Context, op client.Op) (err error) {
 		_, err = w.fence.Txn(ctx, client.Txn{Then: []client.Op{op}})
 	} else if op.Delete {
 		_, err = w.client.Delete(ctx, op.Key)
+	} else if ttl := w.ttls[string(op.Key)]; ttl != 0 {
+		_, err = w.client.PutExpiring(ctx, op.Key, op.Value, ttl)
 	} else {
 		_, err = w.client.Put(ctx, op.Key, op.Value)
 	}

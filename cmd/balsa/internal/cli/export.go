@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -10,13 +11,14 @@ import (
 
 	"balsa/api/client"
 	"balsa/cmd/balsa/internal/dump"
+	"balsa/cmd/internal/english"
 )
 
 func newExport() *cobra.Command {
 	var (
-		k               keyCommand
-		options         = client.ListOptions{Limit: pageKeys}
-		includeExpiring bool
+		k                      keyCommand
+		options                = client.ListOptions{Limit: pageKeys, Sessions: true}
+		exact, includeExpiring bool
 	)
 	cmd := &cobra.Command{
 		Use:        "export [PREFIX]",
@@ -24,18 +26,19 @@ func newExport() *cobra.Command {
 		Short:      "Write keys and values to stdout, for balsa import",
 		Long: `Write the keys that begin with PREFIX, or all keys, to stdout. Each line is a JSON object with
 the fields key and value. What is not valid UTF-8 is encoded in Base64, in the fields
-key_base64 and value_base64. Locks and other keys that expire are omitted, because an import
-would make them permanent.
+key_base64 and value_base64. A key with a ttl has its remaining time in the field ttl.
+The keys of sessions, such as locks and registrations, are omitted. If the export fails, its
+last line is incomplete, and balsa import refuses it.
 
-A large export takes a while. Without --exact, it may or may not contain what is written in the
-meantime. If it fails, its last line is incomplete, and balsa import refuses it.`,
+` + exactHelp,
 		Example: `  balsa export > all.jsonl
   balsa export app/ | balsa import - --endpoints 127.0.0.1:4001`,
 		Args: optional("a prefix"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			out := cmd.OutOrStdout()
 			e := exporter{out: dump.NewWriter(out), prefix: []byte(strings.Join(args, "")), options: options}
-			e.options.Sessions = !includeExpiring
+			e.options.Inexact = !exact
+			e.includeExpiring = includeExpiring
 			var err error
 			if e.client, err = k.open(cmd); err == nil {
 				defer e.client.Close()
@@ -45,27 +48,28 @@ meantime. If it fails, its last line is incomplete, and balsa import refuses it.
 					}
 					return ""
 				})
-				err = e.run(cmd.Context())
+				err = e.run(cmd.Context(), isTerminal(out))
 				stop()
 			}
 			if err != nil {
 				if !isTerminal(out) {
 					e.out.Abort()
 				}
-				return k.connection.withAdvice(err)
+				return k.connection.withListAdvice(err)
 			}
 			err = e.out.Finish()
 			e.warn(cmd)
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&options.Exact, "exact", false, "export the keys as of one revision, even if they change meanwhile; needs memory for all of them")
+	addExactFlag(cmd, &exact)
 	addStaleFlag(cmd.Flags(), &options.Stale)
 	cmd.GroupID = groupClient
 	k.connection.addFlags(cmd.Flags())
 	fromEnvironment(cmd, "")
 	// No variable sets this flag: a forgotten one would copy locks.
-	cmd.Flags().BoolVar(&includeExpiring, includeExpiringFlag, false, "also export locks and other keys that expire; an import makes them permanent")
+	cmd.Flags().BoolVar(&includeExpiring, includeExpiringFlag, false,
+		"also export the keys of sessions; an import makes them permanent")
 	return cmd
 }
 
@@ -76,11 +80,18 @@ type exporter struct {
 	options client.ListOptions
 	out     *dump.Writer
 	written atomic.Int64
-	// expiring counts the omitted keys.
-	expiring int
+	// includeExpiring also writes the keys that an import would make permanent.
+	includeExpiring bool
+	// ofSessions and withoutTTL count the omitted keys.
+	ofSessions, withoutTTL int
 }
 
-func (e *exporter) run(ctx context.Context) error {
+func (e *exporter) run(ctx context.Context, toTerminal bool) error {
+	if !toTerminal && !e.options.Inexact {
+		if err := e.beginIfLong(ctx); err != nil {
+			return err
+		}
+	}
 	for item, err := range e.client.All(ctx, e.prefix, e.options) {
 		if err == nil {
 			err = e.write(item)
@@ -92,18 +103,41 @@ func (e *exporter) run(ctx context.Context) error {
 	return nil
 }
 
-func (e *exporter) write(item client.Item) error {
-	if item.Session != 0 && e.options.Sessions {
-		e.expiring++
-		return nil
+// beginIfLong makes the output look incomplete while a long list is read: see [dump.Writer.Begin]. A short list
+// may well be empty a moment later, and the line could then not be completed.
+func (e *exporter) beginIfLong(ctx context.Context) error {
+	first := client.ListOptions{KeysOnly: true, Sessions: true, Stale: e.options.Stale}
+	page, err := e.client.List(ctx, e.prefix, first)
+	if err != nil || !page.More || !slices.ContainsFunc(page.Items, e.includes) {
+		return err
 	}
-	e.written.Add(1)
-	return e.out.Write(item.Key, item.Value)
+	return e.out.Begin()
+}
+
+func (e *exporter) includes(item client.Item) bool {
+	return item.Session == 0 || item.TTL != 0 || e.includeExpiring
+}
+
+func (e *exporter) write(item client.Item) error {
+	switch {
+	case e.includes(item):
+		e.written.Add(1)
+		return e.out.Write(item)
+	case item.Session == item.Revision: // the session was opened by the write, so that had a ttl
+		e.withoutTTL++
+	default:
+		e.ofSessions++
+	}
+	return nil
 }
 
 func (e *exporter) warn(cmd *cobra.Command) {
-	warnOfExpiring(cmd, e.expiring)
-	if e.written.Load() == 0 && e.expiring == 0 && len(e.prefix) > 0 {
+	warnOfExpiring(cmd, e.ofSessions)
+	if e.withoutTTL > 0 {
+		notice(cmd.ErrOrStderr(), "omitted %s with a ttl, because a node did not report the remaining time: "+
+			"upgrade all nodes, and export again", english.Count(e.withoutTTL, "key"))
+	}
+	if e.written.Load() == 0 && e.ofSessions+e.withoutTTL == 0 && len(e.prefix) > 0 {
 		notice(cmd.ErrOrStderr(), "no key begins with %q; to write a file, use: balsa export > FILE", e.prefix)
 	}
 }

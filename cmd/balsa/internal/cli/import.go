@@ -44,9 +44,12 @@ A pipe with more than 32 MiB needs space in $TMPDIR for that.
 Existing keys are overwritten with the file's values, and other keys stay as they are. If a key
 occurs twice, the last value wins.
 
-Imported keys do not expire, so etcd's leased keys are skipped, and so are the keys of consul lock
-and of Lock and Semaphore in Consul's Go client. Consul's export does not mark other locks, such as
-those of consul kv put -acquire. Remove them from the file, or they become permanent.
+A key with a ttl gets the time that it had left at the export, but at least 2s.
+
+The exports of etcd and Consul have no such times, so etcd's leased keys are skipped, and so are the
+keys of consul lock and of Lock and Semaphore in Consul's Go client. Consul's export does not mark
+other locks, such as those of consul kv put -acquire. Remove them from the file, or they become
+permanent.
 
 If the cluster fails meanwhile, some keys have been written. Run the command again.`,
 		Example: `  balsa import all.jsonl --dry-run
@@ -68,7 +71,7 @@ If the cluster fails meanwhile, some keys have been written. Run the command aga
 				return err
 			}
 			defer in.close()
-			keys, err := checkImport(cmd, in, options)
+			keys, err := k.checkImport(cmd, in, options)
 			switch {
 			case err != nil:
 				return fmt.Errorf("nothing was written: %s: %w", in.name, err)
@@ -92,15 +95,20 @@ If the cluster fails meanwhile, some keys have been written. Run the command aga
 	flags.BoolVar(&dryRun, "dry-run", false, "check the file and count its keys, but write nothing; needs no cluster")
 	flagvalue.AddChoice(flags, &options.Format, "format", "the program that has written the keys, if jq has removed the fields that show it", dump.Auto, dump.Balsa, dump.Consul, dump.Etcd)
 	flags.BoolVar(&options.AllowIncomplete, "allow-incomplete", false, "import a file even if it is cut off, or lacks keys or all values")
-	flags.BoolVar(&options.IncludeExpiring, includeExpiringFlag, false, "also write locks and other keys that expire; they become permanent")
+	flags.BoolVar(&options.IncludeExpiring, includeExpiringFlag, false,
+		"also write the keys of sessions and leases; they become permanent")
 	return cmd
 }
 
 // checkImport reads a whole file, prints its warnings, and returns the number of keys to write.
-func checkImport(cmd *cobra.Command, in *input, options dump.Options) (int, error) {
+func (k *writeCommand) checkImport(cmd *cobra.Command, in *input, options dump.Options) (int, error) {
 	large := 0
 	stop := startProgress(cmd, func() string { return in.progress("") })
-	summary, err := dump.Read(platform.DecodeText(in), options, func(key, value []byte) error {
+	summary, err := dump.Read(platform.DecodeText(in), options, func(item client.Item) error {
+		key, value := item.Key, item.Value
+		if k.fence != nil && item.TTL != 0 {
+			return cannotFence(cmd, "the write of a key with a ttl")
+		}
 		if len(value) > kv.DefaultMaxValue {
 			large++
 		}
@@ -124,12 +132,12 @@ func checkImport(cmd *cobra.Command, in *input, options dump.Options) (int, erro
 	return summary.Keys, nil
 }
 
-// itemsIn returns the keys and values in a file.
+// itemsIn returns the keys in a file.
 func itemsIn(file io.Reader, options dump.Options) iter.Seq2[client.Item, error] {
 	return func(yield func(client.Item, error) bool) {
 		stopped := errors.New("stopped")
-		_, err := dump.Read(platform.DecodeText(file), options, func(key, value []byte) error {
-			if !yield(client.Item{Key: key, Value: value}, nil) {
+		_, err := dump.Read(platform.DecodeText(file), options, func(item client.Item) error {
+			if !yield(item, nil) {
 				return stopped
 			}
 			return nil
@@ -142,7 +150,8 @@ func itemsIn(file io.Reader, options dump.Options) iter.Seq2[client.Item, error]
 
 func warnOfExpiring(cmd *cobra.Command, omitted int) {
 	if omitted > 0 {
-		notice(cmd.ErrOrStderr(), "omitted %s with a ttl, a session or a lease, such as locks: an import would make them permanent; "+
-			"--%s includes them", english.Count(omitted, "key"), includeExpiringFlag)
+		notice(cmd.ErrOrStderr(), "omitted %s of a session or a lease, such as locks: "+
+			"an import would make them permanent; --%s includes them",
+			english.Count(omitted, "key"), includeExpiringFlag)
 	}
 }

@@ -3,7 +3,10 @@ package cli
 import (
 	"bufio"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"io"
+	"math"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -17,6 +20,7 @@ func newList() *cobra.Command {
 		k       keyCommand
 		options client.ListOptions
 		limit   uint
+		exact   bool
 	)
 	cmd := &cobra.Command{
 		Use:        "list [PREFIX]",
@@ -24,7 +28,9 @@ func newList() *cobra.Command {
 		Short:      "List keys and their values",
 		Long: `List the keys that begin with PREFIX, or all keys, in the order of their bytes. Each line
 contains a key and its value. Text with spaces or special characters is quoted. With --output
-json, each line is a JSON object.`,
+json, each line is a JSON object.
+
+` + exactHelp,
 		Example: `  balsa list
   balsa list app/ --keys-only`,
 		Args: optional("a prefix"),
@@ -35,11 +41,13 @@ json, each line is a JSON object.`,
 					return printLine(out, wire.Item{KeyValue: wire.NewKeyValue(item.Key, item.Value), Revision: item.Revision})
 				}
 			}
+			options.Inexact = !exact
 			return k.printAll(cmd, args, options, limit, print)
 		},
 	}
 	cmd.Flags().BoolVar(&options.KeysOnly, "keys-only", false, "omit the values")
 	cmd.Flags().UintVar(&limit, "limit", 0, "stop after this `number` of keys; 0 means all")
+	addExactFlag(cmd, &exact)
 	addStaleFlag(cmd.Flags(), &options.Stale)
 	k.addFlags(cmd)
 	return cmd
@@ -55,22 +63,37 @@ func (k *keyCommand) printAll(cmd *cobra.Command, args []string, options client.
 	options.Limit = pageKeys
 	if limit > 0 {
 		options.Limit = int(min(limit, pageKeys))
+		options.MaxKeys = int(min(limit, math.MaxInt))
 	}
 	out := bufio.NewWriter(cmd.OutOrStdout())
-	printed := uint(0)
 	for item, err := range c.All(cmd.Context(), []byte(strings.Join(args, "")), options) {
-		if err == nil {
-			err = print(out, item)
-		}
 		if err != nil {
 			_ = out.Flush()
-			return k.connection.withAdvice(err)
+			return k.connection.withListAdvice(err)
 		}
-		if printed++; printed == limit {
-			break
+		if err := print(out, item); err != nil {
+			return err
 		}
 	}
 	return out.Flush()
+}
+
+// exactHelp ends the help of list and export.
+const exactHelp = `The output shows the keys as of one revision, so it begins when all of them have been read.
+More than 8 MiB need space in $TMPDIR.`
+
+func addExactFlag(cmd *cobra.Command, exact *bool) {
+	cmd.Flags().BoolVar(exact, "exact", true,
+		"show one revision; false prints keys as they arrive, and may show only a part of a transaction")
+}
+
+// withListAdvice is withAdvice for an error of [client.Client.All].
+func (c *connection) withListAdvice(err error) error {
+	if errors.Is(err, client.ErrCompacted) {
+		return fmt.Errorf("the keys change too fast to be read at one revision: "+
+			"try again, raise --watch-history on the nodes, or add --exact=false (%w)", err)
+	}
+	return c.withAdvice(err)
 }
 
 // pageKeys is the number of keys that a command requests at a time: as many as possible.

@@ -9,6 +9,9 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+	"time"
+
+	"balsa/api/client"
 )
 
 // readAll returns the keys and values in a file, as key=value.
@@ -16,8 +19,12 @@ func readAll(text string, options Options) (pairs []string, summary Summary, err
 	if options.Format == "" {
 		options.Format = Auto
 	}
-	summary, err = Read(iotest.HalfReader(strings.NewReader(text)), options, func(key, value []byte) error {
-		pairs = append(pairs, string(key)+"="+string(value))
+	summary, err = Read(iotest.HalfReader(strings.NewReader(text)), options, func(item client.Item) error {
+		pair := string(item.Key) + "=" + string(item.Value)
+		if item.TTL != 0 {
+			pair += " for " + item.TTL.String()
+		}
+		pairs = append(pairs, pair)
 		return nil
 	})
 	return pairs, summary, err
@@ -88,7 +95,7 @@ func TestOrdinaryFilesGiveTheSameKeys(t *testing.T) {
 		"etcd, lines":        {text: etcdA + "\n" + etcdB},
 		"etcd, selected":     {text: response(etcdA+","+etcdB, `,"count":3`), warning: "2 of 3 keys"},
 		"mixed":              {text: ownA + response(etcdB, "")},
-		"unknown field":      {text: ownA + `{"key":"b","value":"prod","ttl":[30]}`, warning: `"ttl" is ignored`},
+		"unknown field":      {text: ownA + `{"key":"b","value":"prod","tags":[30]}`, warning: `"tags" is ignored`},
 		"flags":              {text: consulA + strings.Replace(consulB, ":0", ":42", 1), warning: "flags"},
 		"the magic of a tar": {text: ownA + strings.Repeat(" ", 255-len(ownA)) + `{"ustar":0,"key":"b","value":"prod"}`, warning: "ustar\" is ignored"},
 	} {
@@ -192,13 +199,43 @@ func TestUnfinishedExportIsIncomplete(t *testing.T) {
 			out := &checkedOutput{t: t}
 			w := NewWriter(out)
 			for range keys {
-				if err := w.Write([]byte("a"), bytes.Repeat([]byte("v"), length)); err != nil {
+				if err := w.Write(client.Item{Key: []byte("a"), Value: bytes.Repeat([]byte("v"), length)}); err != nil {
 					t.Fatal(err)
 				}
 			}
 			w.Abort()
 			if got, _, err := readAll(out.String(), Options{}); !errors.Is(err, ErrIncomplete) || len(got) != keys {
 				t.Errorf("%d keys of %d bytes: read %d, %v", keys, length, len(got), err)
+			}
+		}
+	}
+}
+
+func TestBegunExportIsIncompleteUntilItHasAKey(t *testing.T) {
+	var out strings.Builder
+	w := NewWriter(&out)
+	if err := w.Begin(); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := readAll(out.String(), Options{}); !errors.Is(err, ErrIncomplete) || w.Finish() == nil {
+		t.Errorf("%q counts as complete: %v", out.String(), err)
+	}
+	item := client.Item{Key: []byte("a"), Value: []byte("b"), Session: 7, TTL: time.Minute}
+	err := errors.Join(w.Write(item), w.Finish())
+	if want := `{"key":"a","value":"b","ttl":"1m0s","session":7}` + "\n"; out.String() != want || err != nil {
+		t.Errorf("got %q, %v; want %q", out.String(), err, want)
+	}
+}
+
+func TestTTLIsRead(t *testing.T) {
+	for ttl, want := range map[string]string{
+		`"1m0.5s","session":7`: "a=b for 1m0.5s", `"720h"`: "a=b for 720h0m0s", `"1ms"`: "a=b for 2s", `null`: "a=b",
+		`"720h1ms"`: "", `"0s"`: "", `"-1s"`: "", `""`: "", `30`: "", `0`: "", `[30]`: "",
+	} {
+		for _, include := range []bool{false, true} {
+			got, _, err := readAll(`{"key":"a","value":"b","ttl":`+ttl+"}", Options{IncludeExpiring: include})
+			if strings.Join(got, "") != want || (err != nil) != (want == "") {
+				t.Errorf("%s: got %q, %v; want %q", ttl, got, err, want)
 			}
 		}
 	}
@@ -214,7 +251,8 @@ func FuzzRoundTrip(f *testing.F) {
 		}
 		var out strings.Builder
 		w := NewWriter(&out)
-		if err := errors.Join(w.Write(key, append([]byte{}, value...)), w.Finish()); err != nil {
+		item := client.Item{Key: key, Value: append([]byte{}, value...)}
+		if err := errors.Join(w.Write(item), w.Finish()); err != nil {
 			t.Fatal(err)
 		}
 		if got, _, err := readAll(out.String(), Options{}); err != nil || !slices.Equal(got, []string{string(key) + "=" + string(value)}) {

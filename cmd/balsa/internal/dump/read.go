@@ -18,6 +18,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"balsa/api/client"
 	"balsa/cmd/internal/english"
 )
 
@@ -33,7 +34,7 @@ const (
 type Options struct {
 	// Format is that of the keys outside of a response of etcd.
 	Format string
-	// IncludeExpiring reads locks and other keys that expire, too.
+	// IncludeExpiring also reads the keys of sessions and leases, such as locks.
 	IncludeExpiring bool
 	// AllowIncomplete turns the errors about missing keys and values into warnings.
 	AllowIncomplete bool
@@ -55,7 +56,7 @@ const maxWarnings = 10
 
 // Read calls each for every key in a file, and stops at its first error. It has one key in memory at
 // a time. A file can turn out to be invalid at its end, so read it once before you use its keys.
-func Read(file io.Reader, options Options, each func(key, value []byte) error) (Summary, error) {
+func Read(file io.Reader, options Options, each func(client.Item) error) (Summary, error) {
 	lines := &lineReader{in: bufio.NewReaderSize(file, 64<<10)}
 	r := reader{options: options, each: each, lines: lines, json: jsontext.NewDecoder(lines)}
 	err := checkStart(lines.in)
@@ -81,7 +82,7 @@ func (r *reader) lineAt(offset int64) int {
 type reader struct {
 	Summary
 	options Options
-	each    func(key, value []byte) error
+	each    func(client.Item) error
 	lines   *lineReader
 	json    *jsontext.Decoder
 	// etcdKeys and etcdValues count since the last call of checkValues.
@@ -178,21 +179,25 @@ func (r *reader) readKey(fields record, at place) error {
 	if err != nil {
 		return err
 	}
+	ttl, err := fields.ttl(format)
+	if err != nil {
+		return err
+	}
 	for _, name := range fields.unknown(format) {
-		r.warn(fmt.Sprintf("the field %.40q is ignored: an import writes only keys and values, and they are permanent", name))
+		r.warn(fmt.Sprintf("the field %.40q is ignored: an import writes only keys, values and balsa's ttl", name))
 	}
 	if format == Etcd {
 		r.etcdKeys++
 		r.etcdValues += min(len(value), 1)
 	}
-	if fields.expires(format) && !r.options.IncludeExpiring {
+	if ttl == 0 && fields.expires(format) && !r.options.IncludeExpiring {
 		r.Expiring++
 		return nil
 	}
 	if format == Consul && fields.isSet("flags") {
 		r.warn("some keys have flags of Consul, which are ignored")
 	}
-	if err := r.each(key, value); err != nil {
+	if err := r.each(client.Item{Key: key, Value: value, TTL: ttl}); err != nil {
 		return err
 	}
 	r.Keys++

@@ -7,8 +7,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
+
+	"balsa/cmd/internal/duration"
+	"balsa/kv"
 )
 
 // record contains the fields of an object, with their names in lower case.
@@ -17,7 +21,7 @@ type record map[string]jsontext.Value
 // knownFields are those that the programs write. For balsa, they include those of list and get,
 // and for Consul, those of its HTTP API.
 var knownFields = map[string][]string{
-	Balsa:  {"key", "value", "key_base64", "value_base64", "revision", "applied_index", "session"},
+	Balsa:  {"key", "value", "key_base64", "value_base64", "revision", "applied_index", "session", "ttl"},
 	Consul: {"key", "value", "flags", "session", "lockindex", "createindex", "modifyindex"},
 	Etcd:   {"key", "value", "create_revision", "mod_revision", "version", "lease"},
 }
@@ -88,6 +92,19 @@ func (r record) content(name, format string, encoded bool) ([]byte, error) {
 		return nil, fmt.Errorf("the field %q must be Base64 in the format of %s: %w", name, format, err)
 	}
 	return text, nil
+}
+
+// ttl returns the ttl to write the key with, or 0 if it has none. The remaining time can be less than a
+// cluster accepts. It is then rounded up, because a key may expire late, but never early.
+func (r record) ttl(format string) (time.Duration, error) {
+	if format != Balsa || r.isNull("ttl") {
+		return 0, nil
+	}
+	ttl, err := duration.Parse(r.scalar("ttl"))
+	if err != nil || ttl <= 0 || ttl > kv.MaxLifetime {
+		return 0, fmt.Errorf(`invalid ttl %.40s: want a positive time of up to 720h, such as "30s"`, string(r["ttl"]))
+	}
+	return max(ttl, kv.MinLifetime), nil
 }
 
 // expires reports whether the key belongs to a session or a lease.

@@ -3,8 +3,10 @@ package dump
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"io"
 
+	"balsa/api/client"
 	"balsa/api/wire"
 )
 
@@ -17,6 +19,17 @@ type Writer struct {
 	out     io.Writer
 	pending bytes.Buffer
 	encoder *json.Encoder
+	// ahead is set if Begin has written the brace of the next line.
+	ahead bool
+}
+
+// line is a key in an export.
+type line struct {
+	wire.KeyValue
+	TTL string `json:"ttl,omitempty"`
+	// Session accompanies TTL. Releases that cannot import a ttl skip a key with a session, instead of
+	// making it permanent.
+	Session uint64 `json:"session,omitempty"`
 }
 
 // atomicWrite is the length up to which Linux writes to a pipe completely or not at all.
@@ -30,9 +43,26 @@ func NewWriter(out io.Writer) *Writer {
 	return w
 }
 
-// Write adds a key.
-func (w *Writer) Write(key, value []byte) error {
-	err := w.encoder.Encode(wire.NewKeyValue(key, value))
+// Begin writes the beginning of the first line. Call it if the first key will take a while: otherwise,
+// a program that is killed meanwhile leaves an empty file, which is a complete export of no keys.
+func (w *Writer) Begin() error {
+	w.ahead = true
+	_, err := io.WriteString(w.out, "{")
+	return err
+}
+
+// Write adds a key, with its value and its ttl.
+func (w *Writer) Write(item client.Item) error {
+	next := line{KeyValue: wire.NewKeyValue(item.Key, item.Value)}
+	if item.TTL != 0 {
+		next.TTL = item.TTL.String()
+		next.Session = item.Session
+	}
+	err := w.encoder.Encode(next)
+	if w.ahead {
+		w.pending.Next(1)
+		w.ahead = false
+	}
 	for err == nil && w.pending.Len() > atomicWrite {
 		n, text := atomicWrite, w.pending.Bytes()
 		for text[n-1] == '\n' || text[n] == '\n' {
@@ -43,8 +73,11 @@ func (w *Writer) Write(key, value []byte) error {
 	return err
 }
 
-// Finish ends a complete export.
+// Finish ends a complete export. It fails if no key has followed Begin.
 func (w *Writer) Finish() error {
+	if w.ahead {
+		return errors.New("all keys were deleted during the export, so its output is incomplete: run it again")
+	}
 	_, err := w.pending.WriteTo(w.out)
 	return err
 }

@@ -46,6 +46,8 @@ func TestFencedCommandsKeepTheirResults(t *testing.T) {
 		{manyKeys + " | balsa import -", exitOK, "keys written: 2500"},
 		{"balsa del --prefix many/", exitOK, "keys deleted: 2500"},
 		{"balsa put a 1 --ttl 1m", exitUsage, remedy},
+		{`echo '{"key":"c","value":""} {"key":"d","value":"","ttl":"1m"}' | balsa import -`, exitUsage, remedy},
+		{"balsa get c", exitNotFound, ""},
 		{"balsa put a 1 --ttl 1m " + remedy, exitOK, "ok, revision"},
 		{`echo '{"else":[{"op":"delete","key":"a"}]}' | balsa txn -`, exitUsage, remedy},
 		{"balsa put a 1 --endpoints " + other.api, exitConflict, remedy},

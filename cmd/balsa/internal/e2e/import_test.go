@@ -82,6 +82,34 @@ func TestEveryKeySurvivesExportAndImport(t *testing.T) {
 	}
 }
 
+func TestTTLSurvivesExportAndImport(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	n := aloneNode(t)
+	c := clientOf(t, n)
+	eventually(t, "keys can expire", func(ctx context.Context) error {
+		_, err := c.PutExpiring(ctx, []byte("a"), []byte("v"), 720*time.Hour)
+		return err
+	})
+	exported, errs, _ := n.balsa(t, "", "export")
+	// The last line of a key decides whether it expires.
+	file := strings.Replace(exported, `"a"`, `"copy"`, 1) + `
+		{"key":"expires","value":""} {"key":"expires","value":"","ttl":"720h"}
+		{"key":"stays","value":"","ttl":"720h"} {"key":"stays","value":""} {"key":"stays too","value":""}`
+	if out, importErrs, _ := n.balsa(t, file, "import", "-"); out != "keys written: 4\n" || errs+importErrs != "" {
+		t.Fatalf("%q: %s%s%s", exported, out, errs, importErrs)
+	}
+	page, err := c.List(t.Context(), nil, client.ListOptions{Sessions: true})
+	if err != nil || len(page.Items) != 5 {
+		t.Fatalf("got %+v, %v", page, err)
+	}
+	for _, item := range page.Items {
+		if expires := item.TTL > 719*time.Hour; expires == strings.HasPrefix(string(item.Key), "stays") {
+			t.Errorf("%s has the ttl %v", item.Key, item.TTL)
+		}
+	}
+}
+
 func TestListPrintsOneLinePerKey(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
@@ -139,11 +167,16 @@ func TestCopiesAreCompleteAndHaveNoLocks(t *testing.T) {
 	t.Parallel()
 	n := aloneNode(t)
 	c := clientOf(t, n)
+	var session *client.Session
+	eventually(t, "keys can expire", func(ctx context.Context) (err error) {
+		session, err = c.OpenSession(ctx, time.Hour)
+		return err
+	})
 	expire := func(ctx context.Context, key string) error {
-		_, err := c.PutExpiring(ctx, []byte(key), nil, time.Hour)
+		_, err := session.Put(ctx, []byte(key), nil)
 		return err
 	}
-	eventually(t, "keys can expire", func(ctx context.Context) error { return expire(ctx, "lock") })
+	noErrors(t, expire(t.Context(), "lock"))
 	// The list has two pages.
 	value, want := strings.Repeat("v", 1<<20), ""
 	for i := range 4 {
@@ -166,8 +199,8 @@ func TestCopiesAreCompleteAndHaveNoLocks(t *testing.T) {
 			}
 			return false
 		})
-		if out, errs, code := busy.balsa(t, "", "export", "--exact"); out != want || code != exitOK || !strings.Contains(errs, "omitted 2 keys") {
-			t.Errorf("with --exact: exit code %d, %.80q, %s", code, out, errs)
+		if out, errs, code := busy.balsa(t, "", "export"); out != want || code != exitOK || !strings.Contains(errs, "omitted 2 keys") {
+			t.Errorf("with a new lock: exit code %d, %.80q, %s", code, out, errs)
 		}
 	})
 
@@ -178,12 +211,44 @@ func TestCopiesAreCompleteAndHaveNoLocks(t *testing.T) {
 			}
 			return isSecondPage(r)
 		})
-		partial, _, code := failing.balsa(t, "", "export")
-		if code == exitOK || !strings.Contains(partial, "long/0") {
-			t.Fatalf("exit code %d, %.80q", code, partial)
+		for flag, streams := range map[string]bool{"--exact": false, "--exact=false": true} {
+			partial, _, code := failing.balsa(t, "", "export", flag)
+			if code == exitOK || strings.Contains(partial, "long/0") != streams {
+				t.Fatalf("%s: exit code %d, %.80q", flag, code, partial)
+			}
+			out, errs, code := n.balsa(t, partial, "import", "-")
+			if code != exitError || !strings.Contains(errs, "nothing was written: stdin: the file is incomplete") {
+				t.Errorf("%s: exit code %d, %q, %s", flag, code, out, errs)
+			}
 		}
-		if out, errs, code := n.balsa(t, partial, "import", "-"); code != exitError || !strings.Contains(errs, "nothing was written: stdin: the file is incomplete") {
-			t.Errorf("exit code %d, %q, %s", code, out, errs)
+	})
+
+	t.Run("killed export", func(t *testing.T) {
+		ctx, kill := context.WithCancel(t.Context())
+		defer kill()
+		stuck := inFrontOf(t, n, func(_ http.ResponseWriter, r *http.Request) bool {
+			if isSecondPage(r) {
+				kill()
+				<-r.Context().Done()
+			}
+			return isSecondPage(r)
+		})
+		out, err := exec.CommandContext(ctx, "balsa", "export", "--endpoints", stuck.api).Output()
+		if string(out) != "{" {
+			t.Errorf("got %.80q, %v; want the beginning of a line", out, err)
+		}
+	})
+
+	t.Run("list", func(t *testing.T) {
+		busy := inFrontOf(t, n, func(_ http.ResponseWriter, r *http.Request) bool {
+			if isSecondPage(r) {
+				put(t, c, "long/", "")
+			}
+			return false
+		})
+		out, errs, _ := busy.balsa(t, "", "list", "long/", "--keys-only", "--limit", "4")
+		if out != "long/\nlong/0\nlong/1\nlong/2\n" {
+			t.Errorf("got %q, %s", out, errs)
 		}
 	})
 
