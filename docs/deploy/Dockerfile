@@ -7,7 +7,7 @@ COPY cmd/internal/swiss/go.mod cmd/internal/swiss/
 RUN go mod download
 COPY . .
 RUN bash .ci/licenses /image/licenses
-# balsa restore and import keep a long input from a pipe in /tmp.
+# balsa export and list keep a long list in /tmp, and restore and import a long input from a pipe.
 RUN CGO_ENABLED=0 go build -trimpath -ldflags=-s -o /image/balsa ./cmd/balsa && mkdir /image/data /image/tmp
 
 FROM scratch

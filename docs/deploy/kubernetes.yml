@@ -177,7 +177,7 @@ spec:
             - {name: secret, mountPath: /etc/balsa/secret, readOnly: true}
             - {name: tmp, mountPath: /tmp}
       volumes:
-        - name: tmp # for a long input of balsa import in kubectl exec
+        - name: tmp # for balsa export, list and import in kubectl exec
           emptyDir: {}
         - name: secret
           secret: {secretName: balsa}

@@ -43,11 +43,11 @@ func (vs *versions) addPage(n Node, page wire.Page) {
 // [Clients.CheckLists] does not notice a key that is missing.
 func (cs *Clients) ListExactly(ctx context.Context, c *client.Client, key history.Text) {
 	var items []client.Item
-	in := listing{source: "the Go client (All with Exact)"}
+	in := listing{source: "the Go client (All)"}
 	read := cs.Begin(Route{}, history.Input{Kind: history.Get, Key: key}, "")
 	defer read.End()
 	read.pending.AnsweredBy(in.source)
-	for item, err := range c.All(ctx, []byte(key[:len(key)-1]), client.ListOptions{Exact: true, Limit: 1}) {
+	for item, err := range c.All(ctx, []byte(key[:len(key)-1]), client.ListOptions{Limit: 1}) {
 		if err != nil {
 			read.out = noInformation
 			return

@@ -253,13 +253,14 @@ func (w *bulkWriter) writeSingly(ctx context.Context, batch map[string]client.Op
 }
 
 func (w *bulkWriter) writeOne(ctx context.Context, op client.Op) (err error) {
-	if w.fence != nil {
+	switch ttl := w.ttls[string(op.Key)]; {
+	case w.fence != nil:
 		_, err = w.fence.Txn(ctx, client.Txn{Then: []client.Op{op}})
-	} else if op.Delete {
+	case op.Delete:
 		_, err = w.client.Delete(ctx, op.Key)
-	} else if ttl := w.ttls[string(op.Key)]; ttl != 0 {
+	case ttl != 0:
 		_, err = w.client.PutExpiring(ctx, op.Key, op.Value, ttl)
-	} else {
+	default:
 		_, err = w.client.Put(ctx, op.Key, op.Value)
 	}
 	if errors.Is(err, client.ErrNotFound) {
