@@ -53,3 +53,9 @@ func (s *driverSet) killDuring(usesDisk func(group int) bool, do func()) {
 	}
 	do()
 }
+
+func (s *driverSet) haveUsedDisks() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.useDisks
+}

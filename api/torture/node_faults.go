@@ -159,7 +159,7 @@ func (r *Run) kill(members []*member) error {
 	}
 	defer r.annotate(members, "killed")()
 	r.cluster.kill(members)
-	r.holdUntilWrite() // the node falls behind the others
+	r.lookForSurvivors(members, "killed", func(*period) { r.holdUntilWrite() }) // the node falls behind the others
 	r.cluster.start(members)
 	return nil
 }
@@ -171,9 +171,11 @@ const killsInRow = 4
 // early loses it only within milliseconds. So the client that receives an acknowledgement kills the
 // nodes, and no later write hides the loss.
 func (r *Run) killAfterWrites() {
+	var first sync.Once
 	r.restartAfterWrites(false, func(time.Time) {
 		defer r.annotate(r.cluster.members, "killed")()
 		r.cluster.kill(r.cluster.members)
+		first.Do(func() { r.stayDown("killed") })
 		r.cluster.start(r.cluster.members)
 	})
 }
@@ -219,18 +221,13 @@ func (r *Run) pause(members []*member) error {
 	groups := r.cluster.track(members)
 	signalGroups(groups, sigStop)
 	defer signalGroups(groups, sigContinue)
-	if len(members) < len(r.cluster.members) {
-		r.holdUntilWrite()
-		return nil
-	}
-	p := r.writes.begin()
-	defer p.end()
-	r.awaitEndOfFault()
-	// A process stops only a moment after the signal.
-	if p.writes().lastSent > max(r.faultTime()/2, noticeableGap) {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.ignoresSignals = true
-	}
+	r.awaitPause(groups)
+	r.lookForSurvivors(members, "paused", func(*period) {
+		if len(members) < len(r.cluster.members) {
+			r.holdUntilWrite()
+		} else {
+			r.awaitEndOfFault()
+		}
+	})
 	return nil
 }

@@ -217,7 +217,7 @@ func (r *Run) isolate(m *member, hold func(*period) bool) (kept bool, err error)
 	if kept = hold(p); kept {
 		r.fault.name = fmt.Sprintf("%s of node %d", isolation, m.id)
 		r.fault.isFailover = r.fault.isFailover || r.fault.resumed > 0 && leader != 0 && r.leaderID() != leader
-		r.lookForLeak(m)
+		r.lookForLeak(members)
 	}
 	sent, cut := d.end()
 	end()
@@ -283,8 +283,8 @@ func (r *Run) holdDisturbance(members []*member, event string, delay time.Durati
 	}
 	defer r.annotate(members, event)()
 	r.holdUntilWrite()
+	r.lookForLeak(members)
 	if _, affected := d.end(); len(affected) == 0 {
-		r.lookForLeak(members[0])
 		return nothingCut("the fault " + r.fault.name)
 	}
 	return nil

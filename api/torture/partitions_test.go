@@ -66,11 +66,12 @@ func TestPassWithoutFailoverSaysSo(t *testing.T) {
 				Driver: driverFor(t, namedStore(func(*http.Request) string { return "n1" })), Nodes: chatting("1", peer),
 				Setup: awaitChat, Faults: []string{isolation}, FailoverTimeout: 3 * time.Second,
 			})
-			wantLines(t, report, `  partition of node \d`, `linearizable, no lost writes; .*; no failover was seen`)
-			leak := regexp.MustCompile(`\nwarning: the partition leaks: .* at \{gossip\d\};`)
-			if leak.MatchString(report.String()) != leaks || strings.Contains(report.String(), "warning") != leaks {
-				t.Errorf("want a warning: %v\n%v", leaks, report)
+			if leaks {
+				wantLines(t, report, `the partition leaks: .* at \{gossip\d\};`)
+				wantNoResult(t, report, "the partition leaks")
+				return
 			}
+			wantLines(t, report, `  partition of node \d`, `linearizable, no lost writes; .*; no failover was seen`)
 			if text, err := json.Marshal(report); err != nil || !regexp.MustCompile(`"effects":\[\{"fault":"partition of.*"warnings":.*no failover`).Match(text) {
 				t.Errorf("%v: %s", err, text)
 			}
@@ -95,16 +96,6 @@ func TestPartitionOfAsynchronousPrimaryLastsUntilFailover(t *testing.T) {
 	isRunning.Store(true)
 	until(t, r, func() bool { return r.FaultsLeft() == 0 || strings.Contains(r.Progress().String(), tookOver) })
 	wantLines(t, r.Stop(t.Context()), "  partition of node 1.*: another node took over")
-}
-
-func TestPauseThatDoesNotReachStoreIsNamed(t *testing.T) {
-	level.CI(t)
-	t.Parallel()
-	r := startSlowly(t, Config{
-		Workload: "registers", Driver: driverFor(t, &valueStore{}), Nodes: []string{"sleep 600"}, Faults: []string{pauseOne}, FaultInterval: time.Second,
-	})
-	until(t, r, func() bool { return len(r.Progress().Reservations) > 0 })
-	wantLines(t, r.Stop(t.Context()), "linearizable, no lost writes; .*; writes succeeded while all nodes were paused")
 }
 
 func TestNewFaultsRunOnlyWhenNamed(t *testing.T) {
@@ -152,4 +143,14 @@ func TestPartialPartitionThatCutsNothingLeavesNoResult(t *testing.T) {
 	if err := report.Err(); !errors.Is(err, ErrInconclusive) || !strings.Contains(err.Error(), "cut-link between nodes 1 and 2 cut no connection") {
 		t.Error(err)
 	}
+}
+
+func TestPartialPartitionThatLeaksLeavesNoResult(t *testing.T) {
+	level.Alone(t)
+	r := startSlowly(t, Config{
+		Workload: "registers", Driver: driverFor(t, &valueStore{}), Nodes: chatting("1", "gossip"), Setup: awaitChat,
+		Faults: []string{cutLink}, FaultInterval: 400 * time.Millisecond,
+	})
+	untilFaults(t, r, 1)
+	wantNoResult(t, r.Stop(t.Context()), "the partition leaks")
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"balsa/api/torture/internal/volatile"
@@ -70,6 +71,7 @@ var errDisksUnused = errors.New("the loss of power had no effect, because no nod
 // concurrent requests, a sync that the store omits looks like one that is still to come.
 func (r *Run) cutPower(members []*member) error {
 	c, written, hadWrites := r.cluster, false, r.Load().Writes > 0
+	var first sync.Once
 	r.restartAfterWrites(true, func(since time.Time) {
 		if c.failure() != nil {
 			return
@@ -85,7 +87,11 @@ func (r *Run) cutPower(members []*member) error {
 				written = r.powerOn(m, since).Written || written
 			}
 		})
-		if c.kill(members); c.failure() == nil {
+		c.kill(members)
+		if !c.drivers.haveUsedDisks() { // the drivers of a library need no node
+			first.Do(func() { r.stayDown("without power") })
+		}
+		if c.failure() == nil {
 			c.start(members)
 		}
 	})

@@ -26,8 +26,9 @@ func TestOnlyDriversThatOpenFilesLosePower(t *testing.T) {
 	needFUSE(t)
 	for opens, restarts := range map[string]bool{"": false, "echo >>{dir1}/log; ": true} {
 		starts := filepath.Join(t.TempDir(), "starts")
+		s, logs := storeOfNode(t)
 		r := startSlowly(t, Config{
-			Workload: "registers", Driver: opens + "echo >>" + starts + "; " + driverFor(t, &valueStore{}), Faults: []string{powerLoss},
+			Workload: "registers", Driver: opens + "echo >>" + starts + "; " + driverFor(t, s), LogPrefix: logs, Faults: []string{powerLoss},
 			Nodes: []string{"while :; do echo >>{dir}/log; sleep 0.01; done"}, FaultInterval: 400 * time.Millisecond,
 		})
 		until(t, r, func() bool { return r.FaultsLeft() == 0 })
@@ -48,8 +49,9 @@ func TestOnlyOmittedSyncIsReservation(t *testing.T) {
 		"sync new; mv new vote; sleep 0.05":         `[no directory sync followed the rename to "vote"]`,
 		"mv new vote; sleep 0.05; sync .":           `[renamed but never synced: "vote"]`,
 	} {
+		s, logs := storeOfNode(t)
 		r := startSlowly(t, Config{
-			Workload: "registers", Driver: driverFor(t, &valueStore{}), Faults: []string{powerLoss}, FaultInterval: 2 * time.Second,
+			Workload: "registers", Driver: driverFor(t, s), LogPrefix: logs, Faults: []string{powerLoss}, FaultInterval: 2 * time.Second,
 			Nodes: []string{"cd {dir}; while :; do echo 1 >new; " + steps + "; done"},
 		})
 		until(t, r, func() bool { return r.FaultsLeft() == 0 })

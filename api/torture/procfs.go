@@ -12,7 +12,10 @@ type family struct{ pids, groups []int }
 // processTable contains the living processes.
 type processTable []processEntry
 
-type processEntry struct{ pid, parent, group int }
+type processEntry struct {
+	pid, parent, group int
+	stopped            bool
+}
 
 // readProcesses needs the /proc of Linux. Without it, the table is empty.
 func readProcesses() (table processTable) {
@@ -22,10 +25,15 @@ func readProcesses() (table processTable) {
 		// A process shows as a zombie once its first thread has ended, but its ports and files stay open until the
 		// last one has. A node that was restarted then would find them in use.
 		if err == nil && (stat.State != "Z" || stat.NumThreads > 1) {
-			table = append(table, processEntry{p.PID, stat.PPID, stat.PGRP})
+			table = append(table, processEntry{p.PID, stat.PPID, stat.PGRP, stat.State == "T" || stat.State == "t"})
 		}
 	}
 	return table
+}
+
+// runsAny reports whether a process of these groups is not stopped.
+func (t processTable) runsAny(groups []int) bool {
+	return slices.ContainsFunc(t, func(e processEntry) bool { return !e.stopped && slices.Contains(groups, e.group) })
 }
 
 func (t processTable) familyOf(groups []int) (f family) {

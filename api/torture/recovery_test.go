@@ -101,11 +101,12 @@ func TestClientThatGetsNoAnswerAgainIsReservation(t *testing.T) {
 func TestKillsInRowWaitForSlowStart(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
-	logs := filepath.Join(t.TempDir(), "run")
-	s := &valueStore{refuses: func(history.Input) bool {
+	s, logs := storeOfNode(t)
+	isDown := s.refuses
+	s.refuses = func(in history.Input) bool {
 		log, err := os.Stat(logs + ".node1.log")
-		return err != nil || time.Since(log.ModTime()) < 500*time.Millisecond
-	}}
+		return isDown(in) || err != nil || time.Since(log.ModTime()) < 500*time.Millisecond
+	}
 	report := runRound(t, Config{Driver: driverFor(t, s), Nodes: []string{"sleep 600"}, Faults: []string{killOne}, LogPrefix: logs})
 	if log, _ := os.ReadFile(logs + ".node1.log"); strings.Count(string(log), ": killed") < killsInRow || report.Err() != nil {
 		t.Errorf("want %d kills:\n%s\n%v", killsInRow, log, report)

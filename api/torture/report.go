@@ -43,7 +43,7 @@ type Report struct {
 	// Violations describes the violations, such as a key that is not linearizable, a
 	// lost increment or a duplicate element. Those of the Verdict's key come first.
 	Violations []string
-	// Inconclusive describes what could not be checked, and why.
+	// Inconclusive describes what could not be checked, and why. That includes a fault that has missed the store.
 	Inconclusive []string
 	// Reservations says what a pass does not cover, such as a fault that was not possible, or a
 	// directory that the store has not synced. [Report.Err] ignores them.

@@ -133,21 +133,20 @@ type Run struct {
 	watchers, nemesis       sync.WaitGroup
 	aborted                 atomic.Bool
 
-	mu             sync.Mutex
-	keys           []*key         // the keys in use
-	keyCount       int            // the number of keys created so far
-	leftovers      []history.Text // keys that may still exist, or be written again later
-	leader         leadership
-	faults         Faults
-	effects        []effect
-	leftOut        []reservation // faults that are not possible
-	leak           reservation
-	noFailovers    []networkProblem
-	lateNodes      reservation
-	unsynced       unsynced
-	sawFailover    bool     // or at least writes that have resumed without the probable leader
-	ignoresSignals bool     // a write has succeeded while all nodes were paused
-	problems       []string // why the result is inconclusive, apart from the checks
+	mu          sync.Mutex
+	keys        []*key         // the keys in use
+	keyCount    int            // the number of keys created so far
+	leftovers   []history.Text // keys that may still exist, or be written again later
+	leader      leadership
+	faults      Faults
+	effects     []effect
+	leftOut     []reservation // faults that are not possible
+	leak        leak
+	noFailovers []networkProblem
+	lateNodes   reservation
+	unsynced    unsynced
+	sawFailover bool     // or at least writes that have resumed without the probable leader
+	problems    []string // why the result is inconclusive, apart from the checks
 }
 
 // Start starts the clients, which work until ctx ends or Stop is called. Always call
@@ -336,6 +335,9 @@ func (r *Run) complete(report *Report) {
 	var problems []string
 	for _, problem := range r.noFailovers {
 		problems = append(problems, r.explain(problem))
+	}
+	if r.leakSpoilsResult() {
+		problems = append(problems, r.leak.String())
 	}
 	report.Inconclusive = slices.Concat(problems, r.problems, report.Inconclusive)
 }

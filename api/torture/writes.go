@@ -1,6 +1,7 @@
 package torture
 
 import (
+	"slices"
 	"sync"
 	"time"
 )
@@ -29,11 +30,14 @@ type period struct {
 type writesSeen struct {
 	count       int
 	first, last time.Duration // when they were acknowledged
-	lastSent    time.Duration
 	longestGap  time.Duration // before one of them
 	firstNode   string
 	otherNode   time.Duration // when another node than firstNode first acknowledged one, or 0
+	nodes       []string      // that have acknowledged one, as far as they are known
 }
+
+// maxNamedNodes limits writesSeen.nodes, because a wrong driver may use a new name in each answer.
+const maxNamedNodes = 100
 
 // succeeded is called directly after the response to a write. node may be empty.
 func (m *writeMonitor) succeeded(sent time.Time, node string) {
@@ -45,7 +49,7 @@ func (m *writeMonitor) succeeded(sent time.Time, node string) {
 	m.inRow++
 	for p := range m.periods {
 		if sent.After(p.began) {
-			p.seen.add(sent.Sub(p.began), time.Since(p.began), node)
+			p.seen.add(time.Since(p.began), node)
 		}
 		if !p.until.IsZero() && sent.After(p.until) {
 			delete(m.periods, p)
@@ -53,12 +57,15 @@ func (m *writeMonitor) succeeded(sent time.Time, node string) {
 	}
 }
 
-func (s *writesSeen) add(sent, acknowledged time.Duration, node string) {
+func (s *writesSeen) add(acknowledged time.Duration, node string) {
 	if s.count++; s.count == 1 {
 		s.first = acknowledged
 	}
 	s.longestGap = max(s.longestGap, acknowledged-s.last)
-	s.last, s.lastSent = acknowledged, max(s.lastSent, sent)
+	s.last = acknowledged
+	if node != "" && len(s.nodes) < maxNamedNodes && !slices.Contains(s.nodes, node) {
+		s.nodes = append(s.nodes, node)
+	}
 	if s.firstNode == "" {
 		s.firstNode = node
 	} else if s.otherNode == 0 && node != "" && node != s.firstNode {
