@@ -1,6 +1,7 @@
 package api_test
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"os"
@@ -159,6 +160,84 @@ func TestRefusalsInBrowser(t *testing.T) {
 	put.want(t, `^200 `)
 	wantBody(t, send(t, "GET", url+"/api/kv/hello", ""), 200, "\xff\x00")
 	openForm(page, "get").want(t, `^200 .*Download file`)
+}
+
+// chooseType selects a media type in one of the form's lists.
+func (f form) chooseType(list, mediaType string) {
+	browser.Evaluate[bool](f.page, fmt.Sprintf(`%[1]s.value = %[2]q, %[1]s.dispatchEvent(new Event("change", {bubbles: true}))`,
+		f.find(list+" select"), mediaType))
+}
+
+// Swagger UI replaces the field for the value in several ways, and remembers the content of the old one.
+func TestBrowserSendsWhatFormShows(t *testing.T) {
+	level.CI(t)
+	url := serve(t, apitest.NewStore(t), &apitest.Cluster{}).URL
+	file := filepath.Join(t.TempDir(), "value")
+	if err := os.WriteFile(file, []byte("a file"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	page, _ := openSwaggerUI(t, url)
+	put := openForm(page, "put")
+	const list, text, upload = ".body-param-content-type", "textarea", "input[type=file]"
+	toggle := func(button, shown string) {
+		put.click(button)
+		page.WaitFor("!" + put.find("button.execute"))
+		put.click(button)
+		page.WaitFor(put.find("button.execute") + " && " + put.find(shown))
+	}
+	toText := func() {
+		put.chooseType(list, "text/plain")
+		page.WaitFor(put.find(text))
+	}
+	toFile := func() {
+		put.chooseType(list, "application/octet-stream")
+		page.WaitFor(put.find(upload))
+	}
+	chooseFile := func() {
+		toFile()
+		page.Do(chromedp.SetUploadFiles(chromedp.CSS(put.selector+" "+upload), []string{file}))
+	}
+	typeText := func() {
+		toText()
+		page.Do(chromedp.SendKeys(chromedp.CSS(put.selector+" "+text), "typed"))
+	}
+	for _, c := range []struct {
+		name  string
+		steps []func()
+	}{
+		{"text", []func(){typeText}},
+		{"text, then no file", []func(){typeText, toFile}},
+		{"file", []func(){chooseFile}},
+		{"file, then text", []func(){chooseFile, toText}},
+		{"file, then text, then no file", []func(){chooseFile, toText, toFile}},
+		{"file, then Cancel", []func(){chooseFile, func() { toggle(".try-out__btn", upload) }}},
+		{"file, then closed", []func(){chooseFile, func() { toggle(".opblock-summary-control", list) }}},
+		{"text, then closed", []func(){typeText, func() { toggle(".opblock-summary-control", text) }}},
+	} {
+		send(t, "PUT", url+"/api/kv/hello", "unchanged")
+		for _, step := range c.steps {
+			step()
+		}
+		shown := browser.Evaluate[string](page, fmt.Sprintf(`%s?.value ?? %s.files[0]?.text() ?? ""`, put.find(text), put.find(upload)))
+		result := put.execute()
+		stored := browser.Evaluate[string](page, `fetch("/api/kv/hello").then(r => r.text())`)
+		if stored != cmp.Or(shown, "unchanged") || shown == "{}" { // a file, converted to text
+			t.Errorf("%s: the form shows %q, but the key has %q: %s", c.name, shown, stored, result)
+		}
+	}
+
+	get := openForm(page, "get")
+	const accept = ".response-control-media-type--accept-controller"
+	for _, reopen := range []bool{false, true} {
+		get.chooseType(accept, "application/octet-stream")
+		if reopen {
+			get.click(".opblock-summary-control")
+			page.WaitFor("!" + get.find("button.execute"))
+			get = openForm(page, "get")
+		}
+		shown := browser.Evaluate[string](page, get.find(accept+" select")+".value")
+		get.want(t, "^200 .*content-type: "+shown)
+	}
 }
 
 // TestTokenInBrowser uses the dashboard and Swagger UI of a node that restricts access.

@@ -54,6 +54,28 @@ const textFirst = `() => ({statePlugins: {spec: {wrapActions: {updateJsonSpec: u
 	return update(spec)
 }}}}})`
 
+// sendWhatIsShown is a Swagger UI plugin for forms with several media types. Swagger UI keeps one body for all types,
+// and still sends it after its field was replaced by an empty one: after a change of the type, or after Cancel. So
+// the plugin discards the body when the type changes, and reads it from the form before each request.
+const sendWhatIsShown = `() => ({statePlugins: {
+	oas3: {wrapActions: {setRequestContentType: (set, system) => ({value, pathMethod}) => {
+		const before = system.oas3Selectors.requestContentType(...pathMethod);
+		if (before && before !== value)
+			system.oas3Actions.setRequestBodyValue({value: undefined, pathMethod});
+		return set({value, pathMethod})
+	}}},
+	spec: {wrapActions: {execute: (execute, system) => request => {
+		const {path, method} = request;
+		const form = document.querySelector(".opblock-" + method + ":has([data-path='" + path + "'])");
+		const body = form.querySelector(".opblock-section-request-body");
+		if (body?.querySelector("select").length > 1) {
+			const value = body.querySelector("input[type=file]")?.files[0] ?? body.querySelector("textarea")?.value;
+			system.oas3Actions.setRequestBodyValue({value, pathMethod: [path, method]})
+		}
+		return execute(request)
+	}}}
+}})`
+
 // byLifeCycle is a JavaScript function that sorts each group of operations, so that a key or a
 // session is created before it is read, and deleted last.
 const byLifeCycle = `(a, b) => {
@@ -72,7 +94,7 @@ func mountUI(routes fileRoutes) {
 			"displayRequestDuration":   "true",
 			"defaultModelsExpandDepth": "0",
 			"operationsSorter":         byLifeCycle,
-			"plugins":                  "[SwaggerUIBundle.plugins.DownloadUrl, " + textFirst + "]",
+			"plugins":                  "[SwaggerUIBundle.plugins.DownloadUrl, " + textFirst + ", " + sendWhatIsShown + "]",
 			"requestInterceptor":       beforeRequest,
 			"responseInterceptor":      afterResponse,
 			"showMutatedRequest":       "false", // there is none after an error of beforeRequest
