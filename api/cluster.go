@@ -52,8 +52,9 @@ func (h *handler) registerCluster(api huma.API) {
 		Path:        "/api/view",
 		Tags:        []string{tagCluster},
 		Summary:     "Do writes work, and what should an operator do?",
-		Description: "An overview of the whole cluster: a heading, the reason, and advice, followed by the data of all nodes. Every node can answer, even without a leader or a majority: it asks the others, at most once a second and for at most one second.",
-		Responses:   problemResponses(api, wire.InvalidRequest, wire.Stopping),
+		Description: "An overview of the whole cluster: a heading, the reason, and advice, followed by the data of all nodes. Every node can answer, even without a leader or a majority: it asks the others, at most once a second and for at most one second. " +
+			"It reports that writes work only if the leader passes /readyz, and checks that for a few seconds at most.",
+		Responses: problemResponses(api, wire.InvalidRequest, wire.Stopping),
 	}, h.view)
 	huma.Register(api, huma.Operation{
 		OperationID: "healthz",

@@ -21,9 +21,8 @@ var (
 	ErrInvalid = errors.New("the request is invalid")
 	// ErrUnknownCommand means that the state version is too low for this kind of command, because not
 	// every member has confirmed that it knows the command. Nothing was written. See [StateVersion].
-	ErrUnknownCommand = errors.New("this kind of write is not enabled yet, " +
-		"because a member is down or runs an older version of balsa: " +
-		"start or upgrade it; balsa status shows which one. Nothing was written")
+	ErrUnknownCommand = errors.New("nothing was written: " +
+		"this kind of write is enabled only once every member has confirmed that it supports it")
 
 	// ErrSessionNotFound means that the session has expired, was closed, or never
 	// existed. This copy of the request was not executed, but an earlier one may have

@@ -3,6 +3,7 @@ package linearizability_test
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"os"
 	"os/exec"
@@ -99,6 +100,39 @@ func TestOverviewWithBadLinks(t *testing.T) {
 	if out := follow(t, o, "Ask node 2, node 3 or node 4"); !strings.HasPrefix(out, "Writes work.") {
 		t.Errorf("the others report:\n%s", out)
 	}
+}
+
+// A new leader needs a follower that is far behind on a slow link. The two are in contact, but commit nothing.
+func TestOverviewNeedsReadyLeader(t *testing.T) {
+	level.Alone(t)
+	c := prepareCluster(t, 3, "--election-timeout", "2s")
+	behindProxies(c)
+	c.bootstrap(3)
+	leader := c.waitForLeader()
+	slow, dead := c.others(leader)[0], c.others(leader)[1]
+	slow.kill()
+	value := make([]byte, 20_000)
+	for i := range 900 { // too few entries to count as catching up, but minutes of data
+		_, _ = rand.Read(value)
+		if _, err := leader.client.Put(t.Context(), fmt.Append(nil, i), value); err != nil {
+			t.Fatal(err)
+		}
+	}
+	dead.kill()
+	leader.kill()
+	c.links.(*proxies).limitBandwidth(1, slow)
+	leader.start()
+	slow.start()
+	heading := fmt.Sprintf("Writes fail: node %d, the leader, is not ready.", leader.ID)
+	waitForOverview(t, heading, func(o wire.Overview) bool {
+		if *o.WritesWork {
+			t.Errorf("node %d reports: %s", o.NodeID, o.Heading)
+		}
+		return o.Heading == heading
+	}, leader, slow)
+	c.links.heal()
+	goal, want := reports("Writes work. If another voter fails, they stop.", "")
+	waitForOverview(t, goal, want, leader, slow)
 }
 
 // The disk of the leader stalls, so another voter takes over. The advice is to replace the node

@@ -211,7 +211,7 @@ var ProblemTypes = []ProblemType{
 	{URI: UnsupportedCommand, Title: "Unsupported command", Status: http.StatusNotImplemented,
 		Explanation: "This kind of write is not enabled yet, because a member is down or runs an older version. " +
 			"Nothing was written.",
-		Remedy: "Start, upgrade or remove that member: balsa status shows which one it is."},
+		Remedy: "Start, upgrade or remove the member that the field detail names."},
 	{URI: NoLeader, Title: "No leader", Status: http.StatusServiceUnavailable, Temporary: true,
 		Explanation: "The node knows no leader, or the leader changed before it accepted the request. Nothing was written, and nothing will be.",
 		Remedy:      "Try again after the time in Retry-After: an election takes less than a second. If there is still no leader, see /api/cluster for the voters that are missing."},

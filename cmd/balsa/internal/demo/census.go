@@ -97,7 +97,7 @@ func (c census) String() string {
 	}
 	count := fmt.Sprintf("%d of %s %s running", c.running(), english.Count(len(c.voters), "voter"), verb)
 	if c.running() >= c.majority() {
-		return count + ", which is a majority: the cluster keeps working"
+		return count + ", which is a majority: enough for the cluster to work"
 	}
 	return fmt.Sprintf("%s, but a majority is %d: writes and consistent reads fail until enough voters are back", count, c.majority())
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"balsa/api/client"
 	"balsa/api/wire"
@@ -124,6 +125,35 @@ func TestVersionRisesToHighestThatAllKnow(t *testing.T) {
 	nodes[0].waitForStateVersion(t, 2, "State version 2: node 2 knows only 2.")
 }
 
+// wantRefusals checks that each node gives the reason when it refuses the writes that need a newer state version.
+func wantRefusals(t *testing.T, reason string, nodes []*node) {
+	t.Helper()
+	for _, n := range nodes {
+		c := clientOf(t, n)
+		for what, write := range map[string]func(context.Context) error{
+			"put": func(context.Context) error {
+				out, _ := runBalsa(t, "put", "key", "value", "--ttl", "1m", "--endpoints", n.api)
+				return errors.New(out)
+			},
+			"session": func(ctx context.Context) error {
+				_, err := c.OpenSession(ctx, time.Minute)
+				return err
+			},
+			"transaction": func(ctx context.Context) error {
+				_, err := c.Txn(ctx, client.Txn{Then: []client.Op{client.PutOp([]byte("key"), nil)}})
+				return err
+			},
+		} {
+			eventually(t, fmt.Sprintf("node %d explains why it refuses a %s", n.id, what), func(ctx context.Context) error {
+				if text := fmt.Sprint(write(ctx)); !strings.HasSuffix(strings.TrimSpace(text), "supports it. "+reason) {
+					return errors.New(text)
+				}
+				return nil
+			})
+		}
+	}
+}
+
 // A member that does not answer may have an older program. If it never returns, its removal lets
 // the state version rise.
 //
@@ -134,8 +164,10 @@ func TestRemovingLastOldNodeRaisesVersion(t *testing.T) {
 	nodes := startPrograms(t, "balsa", "balsa", "balsa-old")
 	first := nodes[0]
 	first.waitForStateVersion(t, 1, "State version 1: node 3 knows only 1.")
+	wantRefusals(t, "Node 3 runs an older version of balsa: upgrade it", nodes[:2])
 	nodes[2].kill()
 	first.waitForStateVersion(t, 1, "State version 1: node 3 does not answer.")
+	wantRefusals(t, "Node 3 is down or unreachable: start or remove it", nodes[:2])
 	if out, code := runBalsa(t, "remove", "3", "--endpoints", first.api); code != 0 {
 		t.Fatalf("balsa remove: exit code %d: %s", code, out)
 	}

@@ -21,6 +21,7 @@
 //	survey.go    combines the reports: the leader, and the condition of each node
 //	links.go     the connections between voters, and how many failures are tolerated
 //	summary.go   the heading and its reason
+//	unready.go   the heading if the leader is not ready
 //	advice.go    what to do
 //	facts.go     the facts below the heading; state_version.go finds nodes that need an upgrade
 //	diverged.go  advice for a diverged log, missing_files.go for deleted files

@@ -24,7 +24,7 @@ func (c *cluster) facts(r conclusion) []wire.Fact {
 
 func (c *cluster) writesFact(r conclusion) wire.Fact {
 	f := wire.Fact{Name: "Writes", Text: r.writes, Severity: r.severity, Since: r.since}
-	if writes := c.writes(); r.writes == "working" {
+	if writes := c.writes(); r.writes == writesWork {
 		f.Severity = wire.SeverityOK
 		if rate := writes[len(writes)-1]; rate >= 1 {
 			f.Text += fmt.Sprintf(", %s per second", digits(uint64(rate)))
@@ -38,7 +38,7 @@ const maxListed = 6
 
 func (c *cluster) readsFact(r conclusion) wire.Fact {
 	f := wire.Fact{Name: "Reads", Text: "stale data only", Severity: r.severity}
-	if c.leader == nil || c.leader.condition == diskStalled || c.spare(canStore) < 0 {
+	if c.leader == nil || c.leader.condition == diskStalled || c.spare(canStore) < 0 || c.Unready != (Unready{}) {
 		return f
 	}
 	f.Text, f.Severity = "working", wire.SeverityOK

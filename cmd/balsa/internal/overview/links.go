@@ -70,6 +70,9 @@ func (c *cluster) withLink(state link, n *node, nodes []*node) []*node {
 // healthy voters that all reach each other, because any majority within that group can elect a leader.
 // If several links are broken, the cluster may survive more failures than that.
 func (c *cluster) tolerated() int {
+	if c.Unready != (Unready{}) {
+		return 0
+	}
 	group := c.filter(isHealthyVoter)
 	broken := func(n *node) int { return len(c.withLink(linkBroken, n, group)) }
 	for len(group) > 0 {

@@ -35,7 +35,7 @@ func missesFiles(n *node) bool { return n.responds && n.report.MissingFile != ""
 func (c *cluster) filesMissing() conclusion {
 	affected := c.filter(missesFiles)
 	r := conclusion{
-		severity: wire.SeverityAttention, writes: "working",
+		severity: wire.SeverityAttention, writes: writesWork,
 		heading: fmt.Sprintf("Writes work, but files of %s are missing.", and(affected)),
 		advice: []wire.Advice{{
 			Title: "If the files were moved, move them back",

@@ -133,6 +133,8 @@ type Input struct {
 	Election time.Duration
 	// LoopbackProblem describes why other machines cannot reach this node, or is "".
 	LoopbackProblem string
+	// Unready is set if the leader that the reports show has not passed the check of /readyz.
+	Unready Unready
 }
 
 // Answer is the result of asking another node for its report.

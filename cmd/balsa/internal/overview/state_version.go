@@ -2,6 +2,7 @@ package overview
 
 import (
 	"fmt"
+	"strings"
 
 	"balsa/api/wire"
 )
@@ -48,4 +49,27 @@ func (c *cluster) heldBack() (reason string, advice []wire.Advice) {
 		}}
 	}
 	return fmt.Sprintf("state version %d: %s", current, join(reasons, "and")), advice
+}
+
+// VersionObstacles names the members because of which the state version cannot rise at all, and says what to do
+// about them. It returns "" if the reports show none.
+func VersionObstacles(in Input) string {
+	c := newCluster(in)
+	current := c.stateVersion()
+	if current >= in.Self.KnownVersion {
+		return "" // it has just risen, or only other nodes can tell which programs are older
+	}
+	var phrases []string
+	add := func(is func(*node) bool, singular, plural string) {
+		if nodes := c.filter(func(n *node) bool { return n.isMember() && is(n) }); len(nodes) > 0 {
+			phrases = append(phrases, and(nodes)+" "+verb(nodes, singular, plural))
+		}
+	}
+	add(func(n *node) bool { return !n.isRunning() && n.condition == unreachable },
+		"is down or unreachable: start or remove it", "are down or unreachable: start or remove them")
+	add(func(n *node) bool { return n.condition == separated },
+		"does not answer the leader: check its network", "do not answer the leader: check their network")
+	add(func(n *node) bool { return n.responds && n.report.KnownVersion <= current },
+		"runs an older version of balsa: upgrade it", "run an older version of balsa: upgrade them")
+	return strings.TrimSuffix(sentences(phrases), ".")
 }

@@ -13,7 +13,7 @@ import (
 // Build returns the overview of the cluster that results from the input.
 func Build(in Input) wire.Overview {
 	c := newCluster(in)
-	conclusion := c.withReloadAdvice(c.withTTLAdvice(c.withTimeoutAdvice(c.conclude())))
+	conclusion := c.withReloadAdvice(c.withTTLAdvice(c.withTimeoutAdvice(c.withReadiness(c.conclude()))))
 	o := wire.Overview{
 		NodeID: in.Self.NodeID, ClusterID: in.Self.ClusterID, ClusterName: in.Self.ClusterName,
 		Severity: conclusion.severity, Heading: conclusion.heading, Text: sentences(conclusion.reasons),
@@ -22,6 +22,7 @@ func Build(in Input) wire.Overview {
 		ConfigurationIndex: c.source.ConfigurationIndex, StateVersion: c.stateVersion(), Change: c.source.Change, TransferTo: c.source.TransferTo,
 		Members: c.members(), View: c.view(),
 	}
+	o.WritesWork = new(conclusion.writes == writesWork)
 	if c.leader != nil {
 		o.LeaderID, o.FailuresTolerated = c.leader.ID, c.tolerated()
 	}
@@ -47,6 +48,9 @@ type conclusion struct {
 	// needed names the voters that must be back before writes work.
 	needed string
 }
+
+// writesWork is the value of conclusion.writes if writes work.
+const writesWork = "working"
 
 func (c *cluster) conclude() conclusion {
 	switch {
@@ -279,7 +283,7 @@ func (c *cluster) works() conclusion {
 	weak := c.filter(func(n *node) bool { return n.votes() && n.condition != healthy })
 	tolerated := c.tolerated()
 	blocked, unblock := c.blockedVoters()
-	r := conclusion{severity: wire.SeverityOK, writes: "working"}
+	r := conclusion{severity: wire.SeverityOK, writes: writesWork}
 	switch {
 	case len(voters) == 1:
 		r.heading = "Writes work. No failure is tolerated."

@@ -38,6 +38,7 @@
 //	cluster.go     the status of the cluster; notes.go adds the autopilot's notes
 //	readiness.go   logs why this node is not ready; systemd.go reports its start
 //	overview.go    the overview for operators, from the reports of all members
+//	leader_ready.go checking for the overview that the leader is ready
 //	history.go     the recent past of this node, for its report; refusals.go adds refused connections
 //	metrics.go     Prometheus metrics
 //	health.go      the port for health checks and profiles
@@ -48,6 +49,7 @@
 //	room.go        the quota, and freeing space while the node has no room
 //	ttl_limit.go   warnings about the limit on keys with a ttl
 //	state_version.go raising the state version, and keeping old programs from joining
+//	held_back.go   naming the members that keep it from rising, in the error of a write
 //	security.go    certificates and tokens; reload.go reads them again
 //	recover.go     balsa recover; restore.go is balsa restore, and revisions.go checks the clock for both
 //	advice.go      the flags and commands for the errors of the libraries

@@ -26,6 +26,8 @@ type memberRequest struct {
 	Set      *wire.MemberRequest `json:"set,omitempty"`
 	Remove   *uint64             `json:"remove,omitempty"`
 	Transfer *uint64             `json:"transfer,omitempty"`
+	// Ready changes nothing: see leader_ready.go.
+	Ready bool `json:"ready,omitempty"`
 }
 
 // memberReply is the leader's response to a memberRequest.
@@ -35,6 +37,8 @@ type memberReply struct {
 	Problem *wire.Problem     `json:"problem,omitempty"`
 	// HandedOver accompanies the problem for [cluster.ErrHandedOver].
 	HandedOver bool `json:"handed_over,omitempty"`
+	// Readiness is the response to Ready.
+	Readiness *readiness `json:"readiness,omitempty"`
 }
 
 // SetMember implements [api.Cluster].
@@ -166,6 +170,8 @@ func (s *server) change(ctx context.Context, m *member, request memberRequest) (
 		reply, err = s.removeMember(ctx, status, raft.NodeID(*request.Remove))
 	case request.Transfer != nil:
 		reply.Leader, err = s.transfer(ctx, m, status, raft.NodeID(*request.Transfer))
+	case request.Ready:
+		reply.Readiness = s.readiness(ctx)
 	}
 	return reply, err
 }

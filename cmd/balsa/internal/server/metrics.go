@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"balsa/cmd/balsa/internal/overview"
 	"balsa/raft"
 	"balsa/raft/node"
 )
@@ -300,8 +301,8 @@ func (c collector) collectCluster(e emitter) {
 	if status.Role != raft.Leader {
 		return
 	}
-	if view, err := clusterView(c).View(ctx); err == nil {
-		e.gauge(failuresTolerated, float64(view.FailuresTolerated))
+	if in, err := c.survey(ctx); err == nil { // View would check the readiness again, and exceed the timeout
+		e.gauge(failuresTolerated, float64(overview.Build(in).FailuresTolerated))
 	}
 }
 

@@ -24,17 +24,33 @@ import (
 
 // View implements [api.Cluster].
 func (s clusterView) View(ctx context.Context) (wire.Overview, error) {
-	others, err := s.reports.get(ctx)
+	in, err := s.survey(ctx)
 	if err != nil {
 		return wire.Overview{}, err
+	}
+	o := overview.Build(in)
+	if !*o.WritesWork {
+		return o, nil
+	}
+	if in.Unready = s.checkLeader(ctx, raft.NodeID(o.LeaderID), in); in.Unready != (overview.Unready{}) {
+		o = overview.Build(in)
+	}
+	return o, nil
+}
+
+// survey collects the reports of this node and the other members.
+func (s *server) survey(ctx context.Context) (overview.Input, error) {
+	others, err := s.reports.get(ctx)
+	if err != nil {
+		return overview.Input{}, err
 	}
 	own, err := s.report(ctx)
 	if err != nil {
-		return wire.Overview{}, err
+		return overview.Input{}, err
 	}
-	return overview.Build(overview.Input{
+	return overview.Input{
 		Self: own, Others: others.answers, Removed: others.removed, Election: s.cfg.Election, LoopbackProblem: s.loopbackProblem,
-	}), nil
+	}, nil
 }
 
 // Report returns the report of this node to another member.

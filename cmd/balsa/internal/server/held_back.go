@@ -1,0 +1,69 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"balsa/cmd/balsa/internal/overview"
+	"balsa/kv"
+)
+
+// explainVersion adds to [kv.ErrUnknownCommand] which members keep the state version from rising. The leader sends
+// only a code for this error, so the node that the client has reached asks the members itself.
+func (s explainingStore) explainVersion(ctx context.Context, err error) error {
+	if !errors.Is(err, kv.ErrUnknownCommand) {
+		return err
+	}
+	var obstacles string
+	if in, err := s.server.survey(ctx); err == nil {
+		obstacles = overview.VersionObstacles(in)
+	}
+	return fmt.Errorf("%w. %s", err, cmp.Or(obstacles, "Try again, or run balsa status to see which member has not"))
+}
+
+func (s explainingStore) WriteAll(ctx context.Context, writes []kv.Write) []kv.WriteOutcome {
+	outcomes := s.Store.WriteAll(ctx, writes)
+	isHeldBack := func(o kv.WriteOutcome) bool { return errors.Is(o.Err, kv.ErrUnknownCommand) }
+	if !slices.ContainsFunc(outcomes, isHeldBack) {
+		return outcomes
+	}
+	explained := s.explainVersion(ctx, kv.ErrUnknownCommand) // only once, because it can take a second
+	for i, o := range outcomes {
+		if isHeldBack(o) {
+			outcomes[i].Err = explained
+		}
+	}
+	return outcomes
+}
+
+func (s explainingStore) OpenExpiringSession(ctx context.Context, lifetime time.Duration) (uint64, error) {
+	session, err := s.Store.OpenExpiringSession(ctx, lifetime)
+	return session, s.explainVersion(ctx, err)
+}
+
+func (s explainingStore) OpenSessionFor(ctx context.Context, client string, lifetime time.Duration) (uint64, error) {
+	session, err := s.Store.OpenSessionFor(ctx, client, lifetime)
+	return session, s.explainVersion(ctx, err)
+}
+
+func (s explainingStore) RenewSession(ctx context.Context, session uint64) error {
+	return s.explainVersion(ctx, s.Store.RenewSession(ctx, session))
+}
+
+func (s explainingStore) InSession(request kv.RequestID) kv.Writer {
+	return explainingWriter{s.Store.InSession(request), s}
+}
+
+type explainingWriter struct {
+	kv.Writer
+	store explainingStore
+}
+
+func (w explainingWriter) Txn(ctx context.Context, txn kv.Txn) (kv.TxnResult, error) {
+	result, err := w.Writer.Txn(ctx, txn)
+	return result, w.store.explainVersion(ctx, err)
+}
