@@ -135,6 +135,22 @@ func TestOverviewNeedsReadyLeader(t *testing.T) {
 	waitForOverview(t, goal, want, leader, slow)
 }
 
+// The reports from before a transfer show the new leader as a follower, as if there were an election.
+func TestOverviewIsCurrentAfterTransfer(t *testing.T) {
+	level.Alone(t)
+	c := prepareCluster(t, 3, "--election-timeout", "2s")
+	c.bootstrap(3)
+	old := c.waitForLeader()
+	goal, want := reports("Writes work. The cluster tolerates one failure.", "")
+	waitForOverview(t, goal, want, old)
+	if _, err := old.client.TransferLeadership(t.Context(), 0); err != nil {
+		t.Fatal(err)
+	}
+	if o, err := old.client.View(t.Context()); err != nil || !*o.WritesWork {
+		t.Errorf("%s (%v)", o.Heading, err)
+	}
+}
+
 // The disk of the leader stalls, so another voter takes over. The advice is to replace the node
 // with the broken disk.
 func TestOverviewNamesStalledDisk(t *testing.T) {

@@ -175,6 +175,7 @@ type reports struct {
 type round struct {
 	began         time.Time
 	configuration raft.Configuration
+	leader        uint64
 	done          chan struct{}
 	answers       []overview.Answer
 	// removed is the reason why this node was removed, if another member has reported that.
@@ -182,7 +183,7 @@ type round struct {
 }
 
 const (
-	// reportInterval is the minimum time between the beginnings of two rounds with the same members.
+	// reportInterval is the minimum time between the beginnings of two rounds with the same members and leader.
 	reportInterval = time.Second
 	// reportTimeout is how long a node may take to answer, in addition to the round trips.
 	reportTimeout = time.Second
@@ -206,18 +207,19 @@ func (r *reports) get(ctx context.Context) (*round, error) {
 func (r *reports) currentRound() *round {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	previous, configuration := r.latest, r.configuration()
+	previous, configuration, leader := r.latest, r.configuration(), r.leader()
 	if previous != nil {
 		select {
 		case <-previous.done:
 		default:
 			return previous
 		}
-		if time.Since(previous.began) < reportInterval && slices.Equal(previous.configuration.Members, configuration.Members) {
+		if time.Since(previous.began) < reportInterval && previous.leader == leader &&
+			slices.Equal(previous.configuration.Members, configuration.Members) {
 			return previous
 		}
 	}
-	next := &round{began: time.Now(), configuration: configuration, done: make(chan struct{})}
+	next := &round{began: time.Now(), configuration: configuration, leader: leader, done: make(chan struct{})}
 	r.latest = next
 	// The round belongs to all waiting clients, so it does not end with the first one.
 	r.background.run(func(ctx context.Context) {
