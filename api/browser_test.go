@@ -164,7 +164,8 @@ func TestRefusalsInBrowser(t *testing.T) {
 
 // chooseType selects a media type in one of the form's lists.
 func (f form) chooseType(list, mediaType string) {
-	browser.Evaluate[bool](f.page, fmt.Sprintf(`%[1]s.value = %[2]q, %[1]s.dispatchEvent(new Event("change", {bubbles: true}))`,
+	browser.Evaluate[bool](f.page, fmt.Sprintf(
+		`%[1]s.value = %[2]q, %[1]s.dispatchEvent(new Event("change", {bubbles: true}))`,
 		f.find(list+" select"), mediaType))
 }
 
@@ -218,7 +219,8 @@ func TestBrowserSendsWhatFormShows(t *testing.T) {
 		for _, step := range c.steps {
 			step()
 		}
-		shown := browser.Evaluate[string](page, fmt.Sprintf(`%s?.value ?? %s.files[0]?.text() ?? ""`, put.find(text), put.find(upload)))
+		shown := browser.Evaluate[string](page,
+			fmt.Sprintf(`%s?.value ?? %s.files[0]?.text() ?? ""`, put.find(text), put.find(upload)))
 		result := put.execute()
 		stored := browser.Evaluate[string](page, `fetch("/api/kv/hello").then(r => r.text())`)
 		if stored != cmp.Or(shown, "unchanged") || shown == "{}" { // a file, converted to text

@@ -85,6 +85,7 @@ const byLifeCycle = `(a, b) => {
 
 // mountUI serves Swagger UI at /, from files embedded in the program.
 func mountUI(routes fileRoutes) {
+	const plugins = "[SwaggerUIBundle.plugins.DownloadUrl, " + textFirst + ", " + sendWhatIsShown + "]"
 	ui := v5emb.NewHandlerWithConfig(swgui.Config{
 		Title:       "balsa",
 		SwaggerJSON: "/spec",
@@ -94,7 +95,7 @@ func mountUI(routes fileRoutes) {
 			"displayRequestDuration":   "true",
 			"defaultModelsExpandDepth": "0",
 			"operationsSorter":         byLifeCycle,
-			"plugins":                  "[SwaggerUIBundle.plugins.DownloadUrl, " + textFirst + ", " + sendWhatIsShown + "]",
+			"plugins":                  plugins,
 			"requestInterceptor":       beforeRequest,
 			"responseInterceptor":      afterResponse,
 			"showMutatedRequest":       "false", // there is none after an error of beforeRequest

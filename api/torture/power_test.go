@@ -28,8 +28,9 @@ func TestOnlyDriversThatOpenFilesLosePower(t *testing.T) {
 		starts := filepath.Join(t.TempDir(), "starts")
 		s, logs := storeOfNode(t)
 		r := startSlowly(t, Config{
-			Workload: "registers", Driver: opens + "echo >>" + starts + "; " + driverFor(t, s), LogPrefix: logs, Faults: []string{powerLoss},
-			Nodes: []string{"while :; do echo >>{dir}/log; sleep 0.01; done"}, FaultInterval: 400 * time.Millisecond,
+			Workload: "registers", Driver: opens + "echo >>" + starts + "; " + driverFor(t, s), LogPrefix: logs,
+			Faults: []string{powerLoss},
+			Nodes:  []string{"while :; do echo >>{dir}/log; sleep 0.01; done"}, FaultInterval: 400 * time.Millisecond,
 		})
 		until(t, r, func() bool { return r.FaultsLeft() == 0 })
 		report := r.Stop(t.Context())
@@ -51,7 +52,8 @@ func TestOnlyOmittedSyncIsReservation(t *testing.T) {
 	} {
 		s, logs := storeOfNode(t)
 		r := startSlowly(t, Config{
-			Workload: "registers", Driver: driverFor(t, s), LogPrefix: logs, Faults: []string{powerLoss}, FaultInterval: 2 * time.Second,
+			Workload: "registers", Driver: driverFor(t, s), LogPrefix: logs,
+			Faults: []string{powerLoss}, FaultInterval: 2 * time.Second,
 			Nodes: []string{"cd {dir}; while :; do echo 1 >new; " + steps + "; done"},
 		})
 		until(t, r, func() bool { return r.FaultsLeft() == 0 })

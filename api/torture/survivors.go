@@ -1,7 +1,6 @@
 package torture
 
 import (
-	"fmt"
 	"time"
 
 	"balsa/api/load"
@@ -16,13 +15,14 @@ func (r *Run) lookForSurvivors(members []*member, state string, hold func(*perio
 	p := r.writes.begin()
 	defer p.end()
 	hold(p)
-	const advice = "; let --node run the store itself in the foreground, not in a container or as a daemon"
+	const missed = ", so the fault missed the store; " +
+		"let --node run the store itself in the foreground, not in a container or as a daemon"
 	switch seen, running := p.writes(), len(r.cluster.members)-len(members); {
 	case running == 0 && seen.count > 0:
-		r.addProblem(fmt.Sprintf("writes succeeded while all nodes were %s, so the fault missed the store", state) + advice)
+		r.addProblem("writes succeeded while all nodes were " + state + missed)
 	case len(seen.nodes) > running:
-		r.addProblem(fmt.Sprintf("every node acknowledged writes while one was %s, so the fault missed the store", state) +
-			advice + ", and let a driver name only the node that has really answered")
+		r.addProblem("every node acknowledged writes while one was " + state + missed +
+			", and let a driver name only the node that has really answered")
 	}
 }
 
@@ -36,7 +36,7 @@ func (r *Run) stayDown(state string) {
 // awaitPause waits until SIGSTOP has taken effect. That can take long on a busy machine, and the other threads of a
 // process continue while its first one waits for the disk.
 func (r *Run) awaitPause(groups []int) {
-	for began := time.Now(); r.working.Err() == nil && time.Since(began) < exitTimeout; load.Pause(r.working, taskPause) {
+	for began := time.Now(); r.working.Err() == nil && time.Since(began) < exitTimeout; time.Sleep(taskPause) {
 		processes := readProcesses()
 		if len(processes) == 0 {
 			load.Pause(r.working, max(r.faultTime()/2, noticeableGap)) // this system does not show the states

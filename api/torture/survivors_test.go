@@ -37,6 +37,11 @@ func storeOfNode(t *testing.T) (_ *valueStore, logs string) {
 	}}, logs
 }
 
+// driverOfTwoNodes returns a driver whose answers name one of two nodes.
+func driverOfTwoNodes(t *testing.T) string {
+	return driverFor(t, namedStore(func(r *http.Request) string { return r.URL.Path })) + "/$((BALSA_CLIENT % 2))"
+}
+
 // The store runs in this process, as far from the nodes' signals as one in a container.
 func TestSignalThatMissesStoreLeavesNoResult(t *testing.T) {
 	level.CI(t)
@@ -60,7 +65,7 @@ func TestSignalThatMissesStoreLeavesNoResult(t *testing.T) {
 			}
 			r := startSlowly(t, Config{
 				Workload: "registers", Clients: 4, Faults: []string{c.fault}, FaultInterval: 400 * time.Millisecond,
-				Driver: driverFor(t, namedStore(func(r *http.Request) string { return r.URL.Path })) + "/$((BALSA_CLIENT % 2))",
+				Driver: driverOfTwoNodes(t),
 				Nodes:  slices.Repeat([]string{"while :; do echo >>{dir}/log; sleep 0.05; done"}, c.nodes),
 			})
 			until(t, r, func() bool { return len(r.Progress().Inconclusive) > 0 })
@@ -74,7 +79,7 @@ func TestWritesOfOtherNodesAreNoEvidence(t *testing.T) {
 	t.Parallel()
 	report := runRound(t, Config{
 		Clients: 4, Faults: []string{killOne, pauseOne}, Nodes: slices.Repeat([]string{"sleep 600"}, 3),
-		Driver: driverFor(t, namedStore(func(r *http.Request) string { return r.URL.Path })) + "/$((BALSA_CLIENT % 2))",
+		Driver: driverOfTwoNodes(t),
 	})
 	if report.Err() != nil {
 		t.Error(report)

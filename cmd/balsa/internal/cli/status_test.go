@@ -31,7 +31,8 @@ func TestStatusChecksVerdictOfOldNode(t *testing.T) {
 		status.SetOut(&out)
 		status.SetErr(&out)
 		err := status.ExecuteContext(t.Context())
-		if (err == nil) != ready || !strings.Contains(out.String(), want) || strings.Contains(out.String(), "Writes work") != ready {
+		text := out.String()
+		if (err == nil) != ready || !strings.Contains(text, want) || strings.Contains(text, "Writes work") != ready {
 			t.Errorf("ready: %v: %v\n%s", ready, err, &out)
 		}
 	}

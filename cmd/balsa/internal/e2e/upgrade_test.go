@@ -144,7 +144,7 @@ func wantRefusals(t *testing.T, reason string, nodes []*node) {
 				return err
 			},
 		} {
-			eventually(t, fmt.Sprintf("node %d explains why it refuses a %s", n.id, what), func(ctx context.Context) error {
+			eventually(t, fmt.Sprintf("node %d explains a refused %s", n.id, what), func(ctx context.Context) error {
 				if text := fmt.Sprint(write(ctx)); !strings.HasSuffix(strings.TrimSpace(text), "supports it. "+reason) {
 					return errors.New(text)
 				}

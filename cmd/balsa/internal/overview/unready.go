@@ -33,7 +33,8 @@ func (c *cluster) withReadiness(r conclusion) conclusion {
 			"Look for a link that is overloaded or drops large packets, and read the log of " + leader + ".",
 	})
 	if c.Unready.Unconfirmed {
-		r.heading = fmt.Sprintf("Writes may fail: %s cannot confirm that %s, the leader, is ready.", name(c.self.ID), leader)
+		r.heading = fmt.Sprintf("Writes may fail: %s cannot confirm that %s, the leader, is ready.",
+			name(c.self.ID), leader)
 		r.writes = "unconfirmed"
 		r.reasons = slices.Insert(r.reasons, 0, "the leader has not confirmed a linearizable read")
 		r.advice = slices.Insert(r.advice, 0, c.askOthers())

@@ -73,7 +73,8 @@ func (s *server) inferReadiness(ctx context.Context, leader raft.NodeID, earlier
 	reading, cancel := context.WithTimeout(ctx, readyTimeout+3*s.transport.RoundTrip())
 	defer cancel()
 	_, err := m.node.ReadIndex(reading)
-	if onlyBehind := errors.Is(err, node.ErrNotApplied) || errors.Is(err, node.ErrLeftBehind); err != nil && !onlyBehind {
+	onlyBehind := errors.Is(err, node.ErrNotApplied) || errors.Is(err, node.ErrLeftBehind)
+	if err != nil && !onlyBehind {
 		return overview.Unready{Unconfirmed: true}
 	}
 	i := slices.IndexFunc(earlier, func(a overview.Answer) bool { return a.ID == uint64(leader) && a.Failure == "" })
@@ -89,7 +90,8 @@ func (s *server) inferReadiness(ctx context.Context, leader raft.NodeID, earlier
 	case err != nil:
 		return overview.Unready{Unconfirmed: true}
 	case later.Report.AppliedIndex < committed:
-		return overview.Unready{Reason: fmt.Sprintf("it has applied only entry %d of %d", later.Report.AppliedIndex, committed)}
+		reason := fmt.Sprintf("it has applied only entry %d of %d", later.Report.AppliedIndex, committed)
+		return overview.Unready{Reason: reason}
 	}
 	return overview.Unready{}
 }
