@@ -125,7 +125,7 @@ func TestOverviewNeedsReadyLeader(t *testing.T) {
 	slow.start()
 	heading := fmt.Sprintf("Writes fail: node %d, the leader, is not ready.", leader.ID)
 	waitForOverview(t, heading, func(o wire.Overview) bool {
-		if *o.WritesWork {
+		if strings.HasPrefix(o.Heading, "Writes work") {
 			t.Errorf("node %d reports: %s", o.NodeID, o.Heading)
 		}
 		return o.Heading == heading
@@ -146,7 +146,7 @@ func TestOverviewIsCurrentAfterTransfer(t *testing.T) {
 	if _, err := old.client.TransferLeadership(t.Context(), 0); err != nil {
 		t.Fatal(err)
 	}
-	if o, err := old.client.View(t.Context()); err != nil || !*o.WritesWork {
+	if o, err := old.client.View(t.Context()); err != nil || !strings.HasPrefix(o.Heading, "Writes work") {
 		t.Errorf("%s (%v)", o.Heading, err)
 	}
 }

@@ -33,8 +33,6 @@ type Overview struct {
 	Changes  []string `json:"changes" doc:"The membership change and the leadership transfer in progress, one sentence each."`
 	Events   []Event  `json:"events" doc:"Important events on all nodes, newest first."`
 
-	WritesWork *bool `json:"writes_work,omitempty" doc:"True only if the leader passes /readyz, and a majority has room for writes. Missing if the node is too old to check that." example:"true"`
-
 	LeaderID           uint64         `json:"leader_id" doc:"The ID of the leader; 0 if no node that responded knows one." example:"3"`
 	FailuresTolerated  int            `json:"failures_tolerated" doc:"How many more voters can fail before writes stop; 0 if there is no leader." example:"1"`
 	Term               uint64         `json:"term" doc:"The highest term that a node has reported." example:"7"`

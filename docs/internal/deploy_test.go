@@ -93,24 +93,26 @@ func TestDashboardShowsWhetherWritesWork(t *testing.T) {
 	const failing, working, noRoom = 0, 1, 2
 	tests := "tests:"
 	for _, tt := range []struct {
-		name, leader, full, tolerated string
-		want                          int
+		name, leader, ready, full, tolerated string
+		want                                 int
 	}{
-		{"healthy", "1", "0", "1", working},
-		{"a voter is down", "1", "0", "0", working},
-		{"a learner is full", "1", "1", "1", working},
-		{"voters are full", "1", "1", "0", noRoom},
-		{"no leader", "0", "1", "_", failing},
+		{"healthy", "1", "1", "0", "1", working},
+		{"a voter is down", "1", "1", "0", "0", working},
+		{"a learner is full", "1", "1", "1", "1", working},
+		{"voters are full", "1", "1", "1", "0", noRoom},
+		{"the leader is not ready", "1", "0", "0", "1", failing},
+		{"no leader", "0", "0", "1", "_", failing},
 	} {
 		tests += fmt.Sprintf(`
   - name: %s
     interval: 1m
     input_series:
-      - {series: 'balsa_raft_has_leader{job="balsa"}', values: '%s'}
+      - {series: 'balsa_raft_role{job="balsa",role="leader"}', values: '%s'}
+      - {series: 'balsa_ready{job="balsa"}', values: '%s'}
       - {series: 'balsa_storage_full{job="balsa"}', values: '%s'}
       - {series: 'balsa_failures_tolerated{job="balsa"}', values: '%s'}
     promql_expr_test:
-      - {expr: '%s', exp_samples: [{labels: '{}', value: %d}]}`, tt.name, tt.leader, tt.full, tt.tolerated,
+      - {expr: '%s', exp_samples: [{labels: '{}', value: %d}]}`, tt.name, tt.leader, tt.ready, tt.full, tt.tolerated,
 			strings.ReplaceAll(dashboard.Panels[0].Targets[0].Expr, "$job", "balsa"), tt.want)
 	}
 	file := filepath.Join(t.TempDir(), "tests.yml")

@@ -69,12 +69,12 @@ seconds, so that it judges no report from before its start.`,
 // that time.
 func (c *connection) waitUntilUpToDate(cmd *cobra.Command, wait time.Duration) (wire.Overview, error) {
 	if wait <= 0 {
-		return c.checkedOverview(cmd)
+		return c.overview(cmd.Context(), cmd)
 	}
 	deadline := time.Now().Add(wait)
 	// A voter that failed just before this command began still counts as responding during the first pause.
 	for next := overview.GraceTime; pause(cmd.Context(), next); next = waitPause {
-		overview, err := c.checkedOverview(cmd)
+		overview, err := c.overview(cmd.Context(), cmd)
 		problem := err
 		if err == nil {
 			problem = checkVoters(overview, true)
@@ -89,7 +89,7 @@ func (c *connection) waitUntilUpToDate(cmd *cobra.Command, wait time.Duration) (
 // checkVoters returns an error if writes fail or, if all voters must be up to date, one of them is not.
 // In that case, it also returns one if any node has refused to reload a file.
 func checkVoters(o wire.Overview, all bool) error {
-	if o.Severity == wire.SeverityOutage || o.WritesWork != nil && !*o.WritesWork {
+	if o.Severity == wire.SeverityOutage || o.LeaderID == 0 {
 		return outageError(o.Heading)
 	}
 	for _, m := range o.Members {
@@ -122,34 +122,6 @@ func (c *connection) overview(ctx context.Context, cmd *cobra.Command) (wire.Ove
 	defer endpoints.Close()
 	overview, err := endpoints.View(ctx)
 	return overview, c.withAdvice(err)
-}
-
-// checkedOverview returns an overview in which WritesWork is set. A node of release a4aba3ee concludes that writes work
-// without checking the leader. One of the endpoints must then be ready, which it is only if the leader confirms reads.
-func (c *connection) checkedOverview(cmd *cobra.Command) (wire.Overview, error) {
-	o, err := c.overview(cmd.Context(), cmd)
-	if err != nil || o.WritesWork != nil {
-		return o, err
-	}
-	if o.WritesWork = new(strings.HasPrefix(o.Heading, "Writes work")); !*o.WritesWork {
-		return o, nil
-	}
-	endpoints, err := c.open(cmd)
-	if err != nil {
-		return o, err
-	}
-	defer endpoints.Close()
-	ctx, cancel := context.WithTimeout(cmd.Context(), overview.GraceTime)
-	defer cancel()
-	if err := endpoints.Ready(ctx); err != nil {
-		o.WritesWork = new(false)
-		o.Severity = wire.SeverityOutage
-		o.Heading = "Writes may fail: no endpoint is ready."
-		o.Text = overview.Sentence("the check of /readyz has failed: " + err.Error())
-		o.Facts = []wire.Fact{}
-		o.FailuresTolerated = 0
-	}
-	return o, context.Cause(cmd.Context())
 }
 
 // printStatus prints the conclusions, and then a table of the nodes.

@@ -22,7 +22,6 @@ func Build(in Input) wire.Overview {
 		ConfigurationIndex: c.source.ConfigurationIndex, StateVersion: c.stateVersion(), Change: c.source.Change, TransferTo: c.source.TransferTo,
 		Members: c.members(), View: c.view(),
 	}
-	o.WritesWork = new(conclusion.writes == writesWork)
 	if c.leader != nil {
 		o.LeaderID, o.FailuresTolerated = c.leader.ID, c.tolerated()
 	}

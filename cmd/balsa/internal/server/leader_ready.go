@@ -4,8 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"slices"
 
 	"balsa/cmd/balsa/internal/overview"
 	"balsa/raft"
@@ -21,13 +19,13 @@ import (
 const leaderPatience = readyTimeout * 3 / 2
 
 // checkLeader returns the zero value if the leader is ready, as /readyz defines it.
-func (s *server) checkLeader(ctx context.Context, leader raft.NodeID, in overview.Input) (problem overview.Unready) {
+func (s *server) checkLeader(ctx context.Context, leader raft.NodeID) (problem overview.Unready) {
 	retrying, cancel := context.WithTimeout(ctx, leaderPatience)
 	defer cancel()
 	node.Retry(retrying, func() bool {
 		var answered bool
 		if problem, answered = s.askLeader(ctx, leader); !answered {
-			problem = s.inferReadiness(ctx, leader, in.Others)
+			problem.Unconfirmed = !s.isReadConfirmed(ctx)
 		}
 		return problem != overview.Unready{}
 	})
@@ -63,35 +61,15 @@ func (s *server) askLeader(ctx context.Context, leader raft.NodeID) (_ overview.
 	return overview.Unready{Reason: reply.Readiness.Problem}, true
 }
 
-// inferReadiness is for a leader that does not answer the question, as one of release a4aba3ee. It checks both steps
-// of the leader's own read: the leader must confirm a read index, and apply the entries that it had committed.
-func (s *server) inferReadiness(ctx context.Context, leader raft.NodeID, earlier []overview.Answer) overview.Unready {
+// isReadConfirmed reports whether the leader confirms a read index. That is the main part of its own check, and
+// stands in for it if the leader does not answer the question, as during an upgrade.
+func (s *server) isReadConfirmed(ctx context.Context) bool {
 	m := s.member.Load()
 	if m == nil || s.diverged.Load() != nil {
-		return overview.Unready{Unconfirmed: true}
+		return false
 	}
-	reading, cancel := context.WithTimeout(ctx, readyTimeout+3*s.transport.RoundTrip())
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout+3*s.transport.RoundTrip())
 	defer cancel()
-	_, err := m.node.ReadIndex(reading)
-	onlyBehind := errors.Is(err, node.ErrNotApplied) || errors.Is(err, node.ErrLeftBehind)
-	if err != nil && !onlyBehind {
-		return overview.Unready{Unconfirmed: true}
-	}
-	i := slices.IndexFunc(earlier, func(a overview.Answer) bool { return a.ID == uint64(leader) && a.Failure == "" })
-	if i < 0 {
-		return overview.Unready{Unconfirmed: err != nil}
-	}
-	committed := earlier[i].Report.CommitIndex
-	if earlier[i].Report.AppliedIndex >= committed {
-		return overview.Unready{}
-	}
-	later, err := s.reports.askOne(ctx, reportTimeout, leader)
-	switch {
-	case err != nil:
-		return overview.Unready{Unconfirmed: true}
-	case later.Report.AppliedIndex < committed:
-		reason := fmt.Sprintf("it has applied only entry %d of %d", later.Report.AppliedIndex, committed)
-		return overview.Unready{Reason: reason}
-	}
-	return overview.Unready{}
+	_, err := m.node.ReadIndex(ctx)
+	return err == nil || errors.Is(err, node.ErrNotApplied) || errors.Is(err, node.ErrLeftBehind) // this node's fault
 }

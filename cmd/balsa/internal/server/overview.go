@@ -29,10 +29,10 @@ func (s clusterView) View(ctx context.Context) (wire.Overview, error) {
 		return wire.Overview{}, err
 	}
 	o := overview.Build(in)
-	if !*o.WritesWork {
+	if o.Severity == wire.SeverityOutage || o.LeaderID == 0 {
 		return o, nil
 	}
-	if in.Unready = s.checkLeader(ctx, raft.NodeID(o.LeaderID), in); in.Unready != (overview.Unready{}) {
+	if in.Unready = s.checkLeader(ctx, raft.NodeID(o.LeaderID)); in.Unready != (overview.Unready{}) {
 		o = overview.Build(in)
 	}
 	return o, nil
