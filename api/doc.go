@@ -14,8 +14,8 @@
 //	GET    /ui                          the dashboard: the cluster as this node sees it, and its data
 //	GET    /spec                        the OpenAPI 3.1 document (also /spec.json, /spec.yaml)
 //	POST   /api/write                   {"key","value"}, optionally "ttl": write text
-//	GET    /api/read/{key}              read text from the local state, possibly stale
-//	GET    /api/consistent_read/{key}   read text, linearizable
+//	GET    /api/read/{key}              read text; ?consistency=linearizable|stale, &min_revision=
+//	GET    /api/consistent_read/{key}   the same, without parameters
 //	GET    /api/kv/{key}                read bytes; ?consistency=linearizable|stale, &min_revision=
 //	PUT    /api/kv/{key}                write bytes; If-Match, If-None-Match: *, ?ttl=, ?session=
 //	DELETE /api/kv/{key}                delete; If-Match
@@ -49,7 +49,7 @@
 // that revision. A client that passes the highest revision it has seen gets
 // read-your-writes and monotonic reads on any node, even without a leader.
 //
-// A new node rejects local reads until it has received the whole state. A restarted node
+// A new node rejects stale reads until it has received the whole state. A restarted node
 // answers them at once. Until it hears from a leader, its state may be older than before the
 // restart, and the header Balsa-Leader-Contact is "never".
 //

@@ -102,7 +102,7 @@ var usesOfRoutes = map[string]struct{ read, write []string }{
 		"GET /api/kv?prefix=PREFIX&after=shop/&consistency=stale"}},
 	"GET /api/watch": {read: []string{"GET /api/watch?after=0&wait=0s&key=KEY", "GET /api/watch?after=0&wait=0s&prefix=PREFIX",
 		"GET /api/watch?after=0&wait=0s&prefix=shop/&key=KEY", "GET /api/watch?after=0&wait=0s&key=shop/a&prefix=shop/&prefix=PREFIX"}},
-	"GET /api/read/*":            {read: []string{"GET /api/read/KEY"}},
+	"GET /api/read/*":            {read: []string{"GET /api/read/KEY", "GET /api/read/KEY?consistency=stale"}},
 	"GET /api/consistent_read/*": {read: []string{"GET /api/consistent_read/KEY"}},
 	"PUT /api/kv/*": {write: []string{"PUT /api/kv/KEY v", "PUT /api/kv/KEY?ttl=1h v", "PUT /api/kv/shop/a?session=SESSION v",
 		"PUT /api/kv/shop/a v|SESSION-1", "PUT /api/kv/shop/a?ttl=1h v|SESSION-9"}},

@@ -210,7 +210,7 @@ func TestNonMemberReturnsNotAMember(t *testing.T) {
 	for _, r := range append(slices.Clone(requests), struct {
 		method, path, body string
 		writes             bool
-	}{"GET", "/api/read/k", "", false}) {
+	}{"GET", "/api/read/k?consistency=stale", "", false}) {
 		wantProblem(t, send(t, r.method, server.URL+r.path, r.body), wire.NotAMember)
 	}
 }

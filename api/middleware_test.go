@@ -357,7 +357,7 @@ func TestHeaderReportsMissingLeaderContact(t *testing.T) {
 	var contact atomic.Bool
 	server := serveConfig(t, api.Config{Store: apitest.Always(apitest.NewStore(t)), Cluster: &apitest.Cluster{}, LeaderContact: contact.Load})
 	for _, want := range []string{"never", ""} {
-		got := send(t, "GET", server.URL+"/api/read/missing", "")
+		got := send(t, "GET", server.URL+"/api/read/missing?consistency=stale", "")
 		wantProblem(t, got, wire.KeyNotFound)
 		if header := got.header.Get(wire.HeaderLeaderContact); header != want {
 			t.Errorf("%s is %q, want %q", wire.HeaderLeaderContact, header, want)

@@ -30,6 +30,7 @@ var requests = []struct {
 	{"POST", "/api/sessions", "", true},
 	{"DELETE", "/api/sessions/1", "", true},
 	{"GET", "/api/kv/k", "", false},
+	{"GET", "/api/read/k", "", false},
 	{"GET", "/api/consistent_read/k", "", false},
 	{"GET", "/api/backup", "", false},
 }

@@ -47,6 +47,10 @@ func TestLinearizableReadsNeedQuorum(t *testing.T) {
 		method, path, body string
 		headers            []string
 	}{
+		{method: "GET", path: "/api/read/k"},
+		{method: "GET", path: "/api/read/missing"},
+		{method: "GET", path: "/api/read/k?consistency=linearizable"},
+		{method: "HEAD", path: "/api/read/k"},
 		{method: "GET", path: "/api/consistent_read/k"},
 		{method: "GET", path: "/api/consistent_read/missing"},
 		{method: "GET", path: "/api/kv/k"},
@@ -77,8 +81,10 @@ func TestLinearizableReadsNeedQuorum(t *testing.T) {
 					t.Errorf("%s, cut off %v: %v returns %d %s", role, isCutOff, r, got.status, got.body)
 				}
 			}
-			if got := send(t, "GET", server.URL+"/api/read/k", ""); got.status != 200 {
-				t.Errorf("%s, cut off %v: a local read returns %d", role, isCutOff, got.status)
+			for _, path := range []string{"/api/read/k?consistency=stale", "/api/kv/k?consistency=stale"} {
+				if got := send(t, "GET", server.URL+path, ""); got.status != 200 {
+					t.Errorf("%s, cut off %v: %s returns %d", role, isCutOff, path, got.status)
+				}
 			}
 		}
 	}

@@ -179,6 +179,7 @@ func TestResponsesMatchSpec(t *testing.T) {
 		{"write", "POST", "/api/write", `{}`, []string{"Content-Type", "text/plain"}, 415},
 		{"read", "GET", "/api/read/k", "", nil, 200},
 		{"read", "GET", "/api/read/none", "", nil, 404},
+		{"read", "GET", "/api/read/k?consistency=stale&min_revision=999", "", briefly, 503},
 		{"consistent-read", "GET", "/api/consistent_read/k", "", nil, 200},
 		{"put", "PUT", "/api/kv/b", "\xff", nil, 200},
 		{"put", "PUT", "/api/kv/b", "x", []string{"If-None-Match", "*"}, 412},

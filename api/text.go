@@ -53,31 +53,22 @@ func execute(ctx context.Context, store Store, w kv.Write) (kv.Result, error) {
 	}
 }
 
-func (h *handler) read(_ context.Context, w http.ResponseWriter, r *request) error {
-	item, found, err := r.store.Get([]byte(r.key))
-	return h.sendText(w, r.key, item, found, err)
-}
-
-func (h *handler) consistentRead(ctx context.Context, w http.ResponseWriter, r *request) error {
-	item, found, err := r.store.LinearizableGet(ctx, []byte(r.key))
-	return h.sendText(w, r.key, item, found, err)
-}
-
-// sendText sends the result of a read as JSON, if it is valid UTF-8.
-func (h *handler) sendText(w http.ResponseWriter, key string, item kv.Item, found bool, err error) error {
+// read sends a key and its value as JSON, if they are valid UTF-8.
+func (h *handler) read(ctx context.Context, w http.ResponseWriter, r *request) error {
+	item, found, err := lookUp(ctx, r)
 	if err != nil {
 		return h.readFailed(err)
 	}
 	if !found {
-		return keyNotFound(key, item)
+		return keyNotFound(r.key, item)
 	}
-	if !utf8.ValidString(key) || !utf8.Valid(item.Value) {
+	if !utf8.ValidString(r.key) || !utf8.Valid(item.Value) {
 		return newProblem(wire.NotUTF8, "the key or its value is not valid UTF-8: use GET /api/kv/{key} to read the bytes")
 	}
 	h.setLeader(w)
 	w.Header()[wire.HeaderAppliedIndex] = []string{strconv.FormatUint(item.Applied, 10)}
 	w.Header()["Content-Type"] = jsonType
-	h.respond(w, len(item.Value), func(w io.Writer) { writeReadResult(w, key, item) })
+	h.respond(w, len(item.Value), func(w io.Writer) { writeReadResult(w, r.key, item) })
 	return nil
 }
 
@@ -120,6 +111,11 @@ type writeOutput struct {
 
 type readInput struct {
 	Key string `path:"key" doc:"The key; it may contain slashes." example:"hello"`
+	Recency
+}
+
+type consistentReadInput struct {
+	Key string `path:"key" doc:"The key; it may contain slashes." example:"hello"`
 }
 
 type readOutput struct {
@@ -151,7 +147,8 @@ func (h *handler) registerText(api huma.API) {
 	write.RequestBody.Content["application/json"].Schema = schemaOf[wire.WriteRequest](api)
 
 	readResponses := func(problems ...string) map[string]*huma.Response {
-		responses := problemResponses(api, append(problems, wire.KeyNotFound, wire.NotUTF8, wire.TooLarge, wire.InvalidRequest, wire.Busy, wire.NotAMember, wire.NotReady, wire.Stopping)...)
+		responses := problemResponses(api, append(problems, wire.KeyNotFound, wire.NotUTF8, wire.TooLarge,
+			wire.InvalidRequest, wire.Busy, wire.NoQuorum, wire.NotAMember, wire.NotReady, wire.Stopping)...)
 		responses["200"] = &huma.Response{Description: "The value.", Content: map[string]*huma.MediaType{
 			"application/json": {Schema: schemaOf[wire.ReadResult](api)},
 		}}
@@ -163,21 +160,21 @@ func (h *handler) registerText(api huma.API) {
 		Method:      http.MethodGet,
 		Path:        "/api/read/{key}",
 		Tags:        []string{tagText},
-		Summary:     "Read a key from this node",
-		Description: "Answers immediately from the local state, even without a leader. " +
-			"The value may be stale: `applied_index` is the last log entry that it reflects.",
-		SkipValidateParams: true, // the store checks the key
-		Responses:          readResponses(),
+		Summary:     "Read a key",
+		Description: "Returns a value that reflects every write that any node acknowledged before this request. " +
+			"With `consistency=stale`, the node answers from its local state instead, even without a leader.",
+		SkipValidateParams: true, // the store checks the key, and lookUp the rest
+		Responses:          readResponses(wire.RevisionNotReached, wire.RevisionLost),
 	}, h.read)
-	direct[readInput, readOutput](api, huma.Operation{
+	direct[consistentReadInput, readOutput](api, huma.Operation{
 		OperationID:        "consistent-read",
 		Metadata:           needs(access.Read),
 		Method:             http.MethodGet,
 		Path:               "/api/consistent_read/{key}",
 		Tags:               []string{tagText},
-		Summary:            "Read a key (linearizable)",
-		Description:        "Returns a value that reflects every write that any node acknowledged before this request.",
+		Summary:            "Read a key (always linearizable)",
+		Description:        "The same as `/api/read/{key}` without parameters.",
 		SkipValidateParams: true,
-		Responses:          readResponses(wire.NoQuorum),
-	}, h.consistentRead)
+		Responses:          readResponses(),
+	}, h.read)
 }

@@ -15,7 +15,10 @@ func TestReadsReturnWrittenValueAndRevision(t *testing.T) {
 	wantBody(t, got, 200, `{"key":"hello","revision":1}`)
 	send(t, "POST", server.URL+"/api/write", `{"key":"other","value":""}`)
 
-	for _, path := range []string{"/api/read/hello", "/api/consistent_read/hello"} {
+	for _, path := range []string{
+		"/api/read/hello", "/api/consistent_read/hello",
+		"/api/read/hello?consistency=stale", "/api/read/hello?consistency=stale&min_revision=2",
+	} {
 		got := send(t, "GET", server.URL+path, "")
 		wantBody(t, got, 200, `{"key":"hello","value":"world","revision":1,"applied_index":2}`)
 		for name, want := range map[string]string{
@@ -28,6 +31,17 @@ func TestReadsReturnWrittenValueAndRevision(t *testing.T) {
 		}
 	}
 	wantBody(t, send(t, "GET", server.URL+"/api/read/other", ""), 200, `{"key":"other","value":"","revision":2,"applied_index":2}`)
+}
+
+func TestReadsRejectUnclearConsistency(t *testing.T) {
+	server := serve(t, apitest.NewStore(t), &apitest.Cluster{})
+	for _, path := range []string{
+		"/api/read/k?consistency=Stale", "/api/read/k?stale", "/api/read/k?min_revision=1",
+		"/api/read/k?consistency=stale&consistency=linearizable", "/api/read/k?consistency=stale&min_revision=-1",
+		"/api/consistent_read/k?consistency=stale",
+	} {
+		wantProblem(t, send(t, "GET", server.URL+path, ""), wire.InvalidRequest)
+	}
 }
 
 func TestMissingKeyReturnsProblem(t *testing.T) {

@@ -79,7 +79,7 @@ var usualValues = memoryTable{budget: 128, workloads: []workload{
 	{name: "headers with thousands of fields", margin: true, run: func(m *memoryRun) { m.headers(numbered(4000, "%x:\r\n")) }},
 	{name: "headers with a long field", margin: true, run: func(m *memoryRun) { m.headers(cookie(31 << 10)) }},
 	{name: "200 waiters for a lock", run: (*memoryRun).locks},
-	{name: "too many connections", run: func(m *memoryRun) { m.stall(4000, "GET /api/read/none", "", 0) }},
+	{name: "too many connections", run: func(m *memoryRun) { m.stall(4000, quickRequest, "", 0) }},
 	{name: "too many active connections", margin: nodesUseCgo, run: (*memoryRun).manyWriters},
 	{name: "a follower that catches up", run: func(m *memoryRun) { m.lateFollower(0) }},
 	{name: "snapshot", run: (*memoryRun).snapshot},
@@ -375,7 +375,7 @@ func cookie(length int) string { return "Cookie: " + strings.Repeat("c", length)
 func (m *memoryRun) headers(fields string) {
 	m.stallAfterRequest(m.head("GET /api/watch?key=none") + fields + "\r\n")
 	m.stallAfterRequest(m.head("PUT /api/kv/slow") + fields + "Content-Length: 1\r\n\r\n")
-	m.stallAfterRequest(m.head("GET /api/read/none") + fields) // the header never ends
+	m.stallAfterRequest(m.head(quickRequest) + fields) // the header never ends
 }
 
 func (m *memoryRun) trailers() {
@@ -464,7 +464,7 @@ func (m *memoryRun) lateFollower(connections int) {
 		follower = m.nodes[1]
 	}
 	write := func(ctx context.Context, n int) error { return m.putAll(ctx, fmt.Sprint("many/", n), 128) }
-	defer m.sendTo(follower, connections, m.head("GET /api/read/none")+"\r\n")()
+	defer m.sendTo(follower, connections, m.head(quickRequest)+"\r\n")()
 	follower.pause()
 	m.each(4, 500, write)
 	follower.resume()
@@ -515,9 +515,12 @@ func (m *memoryRun) stall(clients int, request, body string, length int) {
 // stallAfterRequest sends a text on each of 1,000 connections, and reads no response for -duration. An
 // ordinary request comes first, because a node reads from only a few clients that it has not authenticated.
 func (m *memoryRun) stallAfterRequest(text string) {
-	defer m.send(1000, m.head("GET /api/read/none")+"\r\n"+text)()
+	defer m.send(1000, m.head(quickRequest)+"\r\n"+text)()
 	load.Pause(m.t.Context(), *duration)
 }
+
+// quickRequest needs no leader, so thousands of them neither wait nor are rejected as busy.
+const quickRequest = "GET /api/read/none?consistency=stale"
 
 // head returns the beginning of the header of a request.
 func (m *memoryRun) head(request string) string {

@@ -77,11 +77,19 @@ func (s *Store) syncIsDue() bool {
 	}},
 	{"HoldInVirtualTime/^leader_cut_off_with_a_follower$", contradiction, mutants.Mutant{
 		Name: "leader-reads-own-state", File: "api/text.go",
-		Old: `	item, found, err := r.store.LinearizableGet(ctx, []byte(r.key))`,
-		New: `	if h.config.Leader != nil && h.config.Leader() == h.config.NodeID {
-		return h.read(ctx, w, r)
+		Old: `	item, found, err := lookUp(ctx, r)`,
+		New: `	if h.config.Leader != nil && h.config.Leader() == h.config.NodeID && r.URL.RawQuery == "" {
+		r.URL.RawQuery = "consistency=stale"
 	}
-	item, found, err := r.store.LinearizableGet(ctx, []byte(r.key))`,
+	item, found, err := lookUp(ctx, r)`,
+	}},
+	{"HoldInVirtualTime/^slow_node$", contradiction, mutants.Mutant{
+		Name: "read-is-stale-by-default", File: "api/text.go",
+		Old: `	item, found, err := lookUp(ctx, r)`,
+		New: `	if r.URL.Path == "/api/read/"+r.key && r.URL.RawQuery == "" {
+		r.URL.RawQuery = "consistency=stale"
+	}
+	item, found, err := lookUp(ctx, r)`,
 	}},
 }
 

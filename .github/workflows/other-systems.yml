@@ -29,6 +29,6 @@ jobs:
           trap 'kill $!' EXIT
           ./balsa status --wait 2m
           curl --fail-with-body http://localhost:3001/api/write -X POST -H 'Content-Type: application/json' -d '{"key":"hello","value":"world"}'
-          curl --fail-with-body http://localhost:3002/api/consistent_read/hello | grep '"value":"world"'
+          curl --fail-with-body http://localhost:3002/api/read/hello | grep '"value":"world"'
       - if: runner.os == 'macOS' && !cancelled()
         run: go test ./...

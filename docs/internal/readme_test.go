@@ -63,9 +63,8 @@ func (s shown) run(t *testing.T, dir string, replace *strings.Replacer, env []st
 	}
 }
 
-// notYet matches the errors of try that a healthy cluster can cause: an election is in progress, or a
-// local read has overtaken the write.
-var notYet = regexp.MustCompile(`"status":50[34]|exit status [56]\n|/api/read/hello\nprinted\n.*key-not-found`)
+// notYet matches the errors of try that a healthy cluster can cause: an election is in progress.
+var notYet = regexp.MustCompile(`"status":50[34]|exit status [56]\n`)
 
 // runOnCluster is like run, for several nodes. The command must be idempotent.
 func (s shown) runOnCluster(t *testing.T, dir string, replace *strings.Replacer, env []string) {

@@ -12,8 +12,8 @@ var Exceptions = map[string][]string{
 		"PUT /api/kv/{key}?session", "PUT /api/kv/{key}?ttl", "GET /api/kv?sessions",
 	},
 	"this only makes the nodes of other clusters refuse the request": {"GET /api/watch?cluster"},
-	"these are for stale reads, which are not linearizable": {
-		"GET /api/read/{key}", "GET /api/kv?consistency", "GET /api/kv?min_revision",
+	"these are for stale lists, which are not linearizable": {
+		"GET /api/kv?consistency", "GET /api/kv?min_revision",
 	},
 	"these describe or manage nodes, and neither read nor write a key": {
 		"GET /api/cluster", "GET /api/view", "GET /healthz", "GET /readyz", "GET /metrics", "PUT /api/log-level/{level}",

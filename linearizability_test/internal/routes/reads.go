@@ -24,7 +24,19 @@ func found(value string, revision uint64) history.Output {
 }
 
 func readText(ctx context.Context, c call) (history.Output, error) {
-	result, err := Call[wire.ReadResult](ctx, c.node, Request{Path: "/api/consistent_read/" + string(c.Key)})
+	return c.getText(ctx, "/api/read/"+string(c.Key))
+}
+
+func readConsistentText(ctx context.Context, c call) (history.Output, error) {
+	return c.getText(ctx, "/api/consistent_read/"+string(c.Key))
+}
+
+func readStaleText(ctx context.Context, c call) (history.Output, error) {
+	return c.getText(ctx, "/api/read/"+string(c.Key)+c.staleQuery())
+}
+
+func (c call) getText(ctx context.Context, path string) (history.Output, error) {
+	result, err := Call[wire.ReadResult](ctx, c.node, Request{Path: path})
 	return found(result.Value, result.Revision), err
 }
 
@@ -33,7 +45,11 @@ func readBytes(ctx context.Context, c call) (history.Output, error) {
 }
 
 func readStale(ctx context.Context, c call) (history.Output, error) {
-	return c.get(ctx, Request{Path: fmt.Sprintf("%s?consistency=stale&min_revision=%d", c.path(), c.MinRevision)})
+	return c.get(ctx, Request{Path: c.path() + c.staleQuery()})
+}
+
+func (c call) staleQuery() string {
+	return fmt.Sprint("?consistency=stale&min_revision=", c.MinRevision)
 }
 
 // readIfChanged sends an outdated revision in If-None-Match. A stale node would wrongly answer "not modified".

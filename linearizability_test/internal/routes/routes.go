@@ -35,7 +35,8 @@ var All = []Route{
 	{Name: "POST /api/txn with else", kinds: puts, send: writeInElse},
 	{Name: batchRoute, kinds: slices.Concat(reads, writes), send: batchOfOne},
 
-	{Name: "GET /api/consistent_read/{key}", kinds: reads, send: readText},
+	{Name: "GET /api/read/{key}", kinds: reads, send: readText},
+	{Name: "GET /api/consistent_read/{key}", kinds: reads, send: readConsistentText},
 	{Name: "GET /api/kv/{key}", kinds: reads, send: readBytes},
 	{Name: "GET /api/kv/{key} with If-None-Match", kinds: reads, send: readIfChanged},
 	{Name: "GET /api/kv/{key} with If-Match", kinds: reads, send: readIfUnchanged},
@@ -48,6 +49,7 @@ var All = []Route{
 	{Name: "POST /api/txn without writes", kinds: reads, send: compare},
 	{Name: "GET /api/watch?wait=", kinds: reads, send: poll},
 
+	{Name: "GET /api/read/{key}?consistency=stale", kinds: staleReads, send: readStaleText},
 	{Name: "GET /api/kv/{key}?consistency=stale", kinds: staleReads, send: readStale},
 }
 

@@ -106,7 +106,7 @@ func (d *demo) banner(found census, took time.Duration) {
 	line("")
 	line("Write on one node, and read on another:")
 	line("  %s%s/api/write -X POST -H 'Content-Type: application/json' -d '{\"key\":\"hello\",\"value\":\"world\"}'", curl, first.apiAddr)
-	line("  %s%s/api/consistent_read/hello", curl, last.apiAddr)
+	line("  %s%s/api/read/hello", curl, last.apiAddr)
 	line("  balsa get hello")
 	line("")
 	joiner := d.joiner

@@ -151,8 +151,8 @@ func killAllNodesUnderLoad(t *testing.T, nodes []*node) (acknowledged []string) 
 	return acknowledged
 }
 
-// A single node of three rejects consistent reads within the request timeout, and still serves
-// local reads.
+// A single node of three rejects linearizable reads within the request timeout, and still serves
+// stale reads.
 //
 // Fault 39.
 func TestMinorityRejectsWithinTimeout(t *testing.T) {
@@ -167,15 +167,17 @@ func TestMinorityRejectsWithinTimeout(t *testing.T) {
 	leader.kill()
 	others[1].kill()
 
-	var problem wire.Problem
-	code, err := getJSON(t.Context(), "http://"+others[0].api+"/api/consistent_read/hello", &problem)
-	if err != nil || code != http.StatusServiceUnavailable || problem.Type != wire.NoQuorum {
-		t.Errorf("consistent read: %d %v %v, want 503 %s", code, problem.Type, err, wire.NoQuorum)
+	for _, path := range []string{"/api/read/hello", "/api/consistent_read/hello"} {
+		var problem wire.Problem
+		code, err := getJSON(t.Context(), "http://"+others[0].api+path, &problem)
+		if err != nil || code != http.StatusServiceUnavailable || problem.Type != wire.NoQuorum {
+			t.Errorf("%s: %d %v %v, want 503 %s", path, code, problem.Type, err, wire.NoQuorum)
+		}
 	}
 	var result wire.ReadResult
-	code, err = getJSON(t.Context(), "http://"+others[0].api+"/api/read/hello", &result)
+	code, err := getJSON(t.Context(), "http://"+others[0].api+"/api/read/hello?consistency=stale", &result)
 	if err != nil || code != http.StatusOK || result.Value != "world" {
-		t.Errorf("local read: %d %q %v, want 200 world", code, result.Value, err)
+		t.Errorf("stale read: %d %q %v, want 200 world", code, result.Value, err)
 	}
 	out, code := runBalsa(t, "status", "--endpoints", others[0].api)
 	if code != exitUnavailable || !strings.Contains(out, "Writes fail: two of three voters are unreachable.") {
@@ -300,9 +302,9 @@ func TestNodeWithSeedsAloneWaits(t *testing.T) {
 		t.Fatalf("status %+v, %v", s, err)
 	}
 	for path, want := range map[string]string{
-		"/readyz":                    wire.NotReady,
-		"/api/read/hello":            wire.NotAMember,
-		"/api/consistent_read/hello": wire.NotAMember,
+		"/readyz":                           wire.NotReady,
+		"/api/read/hello":                   wire.NotAMember,
+		"/api/read/hello?consistency=stale": wire.NotAMember,
 	} {
 		var problem wire.Problem
 		code, err := getJSON(t.Context(), "http://"+n.api+path, &problem)

@@ -28,7 +28,7 @@ func wantDiverged(t *testing.T, n *node) string {
 		}
 		return err
 	})
-	for _, path := range []string{"/readyz", "/api/read/k", "/api/consistent_read/k", "/api/watch", "/api/backup"} {
+	for _, path := range []string{"/readyz", "/api/read/k", "/api/read/k?consistency=stale", "/api/watch", "/api/backup"} {
 		var problem wire.Problem
 		code, err := getJSON(t.Context(), "http://"+n.api+path, &problem)
 		if err != nil || code != http.StatusServiceUnavailable || !strings.Contains(problem.Detail, "the log of this node conflicts") {

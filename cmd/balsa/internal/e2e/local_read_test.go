@@ -17,7 +17,7 @@ import (
 func localRead(t *testing.T, n *node, key string) (status int, problem string, contact bool) {
 	t.Helper()
 	eventually(t, "the node has opened its state", func(context.Context) error {
-		response, err := http.Get("http://" + n.api + "/api/read/" + key)
+		response, err := http.Get("http://" + n.api + "/api/read/" + key + "?consistency=stale")
 		if err != nil {
 			return err
 		}
