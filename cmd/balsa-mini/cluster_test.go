@@ -169,7 +169,11 @@ func (c *cluster) write(id int, key, value string) (status int) {
 
 // read is a linearizable read. The value of a missing key is "".
 func (c *cluster) read(id int, key string) (value string, answered bool) {
-	status, reply := c.request(id, "GET", "/api/consistent_read/"+url.PathEscape(key), "")
+	route := "/api/read/"
+	if *copyFolder != "" {
+		route = "/api/consistent_read/" // in copies from a4aba3ee and before, /api/read is always stale
+	}
+	status, reply := c.request(id, "GET", route+url.PathEscape(key), "")
 	var it struct{ Value string }
 	err := json.Unmarshal(reply, &it)
 	return it.Value, err == nil && (status == http.StatusOK || status == http.StatusNotFound)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"net/http"
 	"os"
 	"reflect"
 	"slices"
@@ -88,6 +89,29 @@ func TestResponsesAreThoseOfBalsaServe(t *testing.T) {
 			if !reflect.DeepEqual(got[field], want[field]) {
 				t.Errorf("%s: %s is %v, and in balsa serve %v", path, field, got[field], want[field])
 			}
+		}
+	}
+}
+
+func TestOnlyStaleReadWorksWithoutMajority(t *testing.T) {
+	t.Parallel()
+	c := newClusterOf(t, os.Args[0]) // a reader's copy may be older than this rule
+	c.start(1, 2)
+	c.waitForVoters(1, 2)
+	c.mustWrite(1, "x", "1")
+	c.mustRead(2, "x", "1")
+	c.kill(1)
+	for path, want := range map[string]int{
+		"/api/read/x":                                  noQuorum.Status,
+		"/api/read/x?consistency=linearizable":         noQuorum.Status,
+		"/api/consistent_read/x":                       noQuorum.Status,
+		"/api/read/x?consistency=stale":                http.StatusOK,
+		"/api/read/missing?consistency=stale":          keyNotFound.Status,
+		"/api/read/x?consistency=stail":                invalidRequest.Status,
+		"/api/read/x?consistency=stale&min_revision=9": invalidRequest.Status,
+	} {
+		if status, reply := c.request(2, "GET", path, ""); status != want {
+			t.Errorf("%s: got %d %s, want %d", path, status, reply, want)
 		}
 	}
 }

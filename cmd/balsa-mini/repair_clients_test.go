@@ -36,10 +36,10 @@ func (r *repair) startRead(id int, path string) <-chan int {
 	return result
 }
 
-// stored reads a key from a server's own store.
+// stored reads a key from a server's own store. Older copies ignore the query, and always read /api/read from there.
 func (r *repair) stored(id int, key string) (a answer) {
-	r.waitFor("a response from /api/read, which needs no leader", func() bool {
-		a = newAnswer(r.request(id, "GET", "/api/read/"+key, ""))
+	r.waitFor("a response to a stale read, which needs no leader", func() bool {
+		a = newAnswer(r.request(id, "GET", "/api/read/"+key+"?consistency=stale", ""))
 		return a.status == http.StatusOK || a.status == http.StatusNotFound
 	})
 	return a

@@ -19,11 +19,34 @@ var repairs = []string{"GroupCommit", "Overload", "Retries"}
 
 // solvedCopy returns the folder of a copy to which some of the chapter's diffs have been applied.
 func solvedCopy(t *testing.T, solutions ...int) string {
-	need(t, "patch")
 	dir := t.TempDir()
 	for _, file := range sourceFiles(t, ".") {
 		check(os.WriteFile(filepath.Join(dir, file), []byte(readText(t, file)), 0o644))
 	}
+	solve(t, dir, solutions...)
+	return dir
+}
+
+// releasedCopy returns the folder of a copy that a reader has made from a release.
+func releasedCopy(t *testing.T, commit string) string {
+	names, err := exec.Command("git", "ls-tree", "--name-only", commit).Output()
+	if err != nil {
+		t.Skipf("needs the releases: Git does not find commit %s (%v)", commit, err)
+	}
+	dir := t.TempDir()
+	for _, name := range strings.Fields(string(names)) {
+		if strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go") {
+			source, err := exec.Command("git", "show", commit+":./"+name).Output()
+			check(err)
+			check(os.WriteFile(filepath.Join(dir, name), source, 0o644))
+		}
+	}
+	return dir
+}
+
+// solve applies some of the chapter's diffs to a copy.
+func solve(t *testing.T, dir string, solutions ...int) {
+	need(t, "patch")
 	diffs := regexp.MustCompile("(?ms)^```diff\n(.*?)^```").FindAllStringSubmatch(readText(t, root+"/docs/book/11-one-write.md"), -1)
 	if len(diffs) != len(repairs) {
 		t.Fatalf("the chapter has %d diffs", len(diffs))
@@ -35,7 +58,6 @@ func solvedCopy(t *testing.T, solutions ...int) string {
 			t.Fatalf("update the diff for %s in chapter 11: %v\n%s", repairs[i], err, out)
 		}
 	}
-	return dir
 }
 
 // judge runs a repair's test on a copy. The test must pass if complaint is empty or otherMessages,
@@ -62,7 +84,24 @@ func judge(t *testing.T, repair int, dir, complaint string, flags ...string) {
 func TestSolutionsPassTogether(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
-	dir := solvedCopy(t, groupCommit, overload, retries)
+	judgeAll(t, solvedCopy(t, groupCommit, overload, retries))
+}
+
+// Readers keep their copies when they update balsa. These ones answer /api/read from their own store, with any query.
+func TestCopiesOfReleasesTakeSolutions(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	for _, commit := range level.Pick(nil, []string{"a4aba3ee"}, []string{"16fe39fd", "a4aba3ee"}) {
+		t.Run(commit, func(t *testing.T) {
+			dir := releasedCopy(t, commit)
+			solve(t, dir, groupCommit, overload, retries)
+			judgeAll(t, dir)
+		})
+	}
+}
+
+// judgeAll runs the tests of all repairs on a copy that must pass them.
+func judgeAll(t *testing.T, dir string) {
 	for i, name := range repairs {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
