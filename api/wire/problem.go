@@ -217,7 +217,8 @@ var ProblemTypes = []ProblemType{
 		Remedy:      "Try again after the time in Retry-After: an election takes less than a second. If there is still no leader, see /api/cluster for the voters that are missing."},
 	{URI: NoQuorum, Title: "No quorum", Status: http.StatusServiceUnavailable, Temporary: true,
 		Explanation: "No leader could confirm the read with a majority of the voters in time.",
-		Remedy:      "Check that most of the voters are running and reach each other. A read with consistency=stale still works."},
+		Remedy: "Check that most of the voters are running and reach each other. " +
+			"A read with consistency=stale still works, but may be out of date."},
 	{URI: NotAMember, Title: "Not a member", Status: http.StatusServiceUnavailable, Temporary: true,
 		Explanation: "This node does not belong to a cluster yet, or was removed from it; the detail gives the reason. Nothing was written.",
 		Remedy:      "Send the request to another node."},

@@ -28,7 +28,8 @@ func wantDiverged(t *testing.T, n *node) string {
 		}
 		return err
 	})
-	for _, path := range []string{"/readyz", "/api/read/k", "/api/read/k?consistency=stale", "/api/watch", "/api/backup"} {
+	paths := []string{"/readyz", "/api/read/k", "/api/read/k?consistency=stale", "/api/watch", "/api/backup"}
+	for _, path := range paths {
 		var problem wire.Problem
 		code, err := getJSON(t.Context(), "http://"+n.api+path, &problem)
 		if err != nil || code != http.StatusServiceUnavailable || !strings.Contains(problem.Detail, "the log of this node conflicts") {
