@@ -107,7 +107,7 @@ func TestCommandFindsPlantedBugs(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			const maxRuns = 10
+			const maxRuns = 30 // a missing sync shows in only about one run of four
 			var log []byte
 			for run := 1; run <= maxRuns; run++ {
 				command := exec.CommandContext(t.Context(), program.Path(), "-test.timeout=5m", "-test.run="+p.test, fmt.Sprint("-fresh=", run > 1))
