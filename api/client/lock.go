@@ -83,7 +83,8 @@ func (f *Fence) guard(then ...Op) Txn {
 func (f *Fence) explain(err error) error {
 	if e, ok := errors.AsType[*Error](err); ok && e.Kind == ErrConflict {
 		failed, _ := wire.KeyValue{Key: e.Problem.Key, KeyBase64: e.Problem.KeyBase64}.Bytes()
-		if bytes.Equal(failed, f.key) {
+		held := e.Problem.Revision != nil && *e.Problem.Revision == f.token // the caller has compared the key, too
+		if bytes.Equal(failed, f.key) && !held {
 			lost := *e
 			lost.Kind = ErrLockLost
 			return &lost

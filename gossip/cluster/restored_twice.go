@@ -49,7 +49,7 @@ const (
 	// at the same moment. It must not wait forever: usually, they start only after this node.
 	seedWait  = 5 * time.Second
 	seedPause = 250 * time.Millisecond
-	// callWait is how long a node waits to be called as a member of the original, to which no seed may lead.
+	// callWait is how long a node waits to be called as a member of the old cluster, to which no seed may lead.
 	// It is twice the longest pause between a leader's attempts to connect.
 	callWait = 2 * time.Second
 )
@@ -104,26 +104,30 @@ func (s *Server) checkOnlyRestore(ctx context.Context) error {
 	}
 }
 
-// checkOriginalStopped returns an error if gossip or a call has revealed a node of the original by the time that
-// waited fires. It leaves no mark in the data directory, because the next start must work once that node is stopped.
+// checkOriginalStopped returns an error if, by the time that waited fires, gossip has found the original, or a cluster
+// has called this node as its member. That cluster is being replaced, whatever its ID. The data directory gets no
+// mark, because the next start must work once the old nodes are stopped.
 func (s *Server) checkOriginalStopped(ctx context.Context, waited <-chan time.Time) error {
 	select {
 	case <-waited:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	others := s.Gossip.Conflicts()
 	if caller := s.otherCluster.Load(); caller != nil {
-		others = append(others, gossip.Conflict{ID: uint64(caller.Node), Cluster: gossip.UUID(caller.Cluster)})
+		return oldNodeRunsError(uint64(caller.Node))
 	}
-	for _, other := range others {
-		if own := s.clusterID(); WithOrigin(own, other.Cluster.String()) == own {
-			return fmt.Errorf("this node must not run yet: node %d of the cluster from which it was restored or recovered "+
-				"still runs, and both clusters would grant the same locks. Stop all old nodes, set their data directories "+
-				"aside, and start this node again. To test a backup instead, use other addresses and no seeds", other.ID)
+	for _, c := range s.Gossip.Conflicts() {
+		if own := s.clusterID(); WithOrigin(own, c.Cluster.String()) == own {
+			return oldNodeRunsError(c.ID)
 		}
 	}
 	return nil
+}
+
+func oldNodeRunsError(id uint64) error {
+	return fmt.Errorf("this node must not run yet: it was restored or recovered, but node %d of the old cluster "+
+		"still runs, and both clusters would grant the same locks. Stop all old nodes, set their data directories "+
+		"aside, and start this node again. To test a backup instead, use other addresses and no seeds", id)
 }
 
 // refuseSecondRestore marks the data directory like a copy, and returns the reason. Otherwise, a

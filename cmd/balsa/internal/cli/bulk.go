@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -146,6 +147,9 @@ func (w *bulkWriter) deleteAll(ctx context.Context, prefix []byte) error {
 
 func (w *bulkWriter) deleteItems(ctx context.Context, items []client.Item) error {
 	for _, item := range items {
+		if w.fence != nil && bytes.Equal(item.Key, w.fence.Key()) {
+			continue // the later batches need the lock, and its holder deletes it
+		}
 		if err := w.add(ctx, client.DeleteOp(item.Key)); err != nil {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 
 	"balsa/api/client"
 	"balsa/api/wire"
+	"balsa/kv"
 )
 
 // lockVariable names the lock in the environment of a program that runs under it, as KEY@TOKEN.
@@ -94,9 +95,6 @@ func (w *writeCommand) writeFenced(ctx context.Context, op client.Op, expected *
 // that, so it compares the key's revision, and learns the current one from each conflict.
 func (w *writeCommand) deleteFenced(ctx context.Context, key []byte) (revision uint64, err error) {
 	var current uint64
-	if string(key) == string(w.fence.Key()) {
-		current = w.fence.Token()
-	}
 	for began := time.Now(); ; {
 		revision, err = w.writeFenced(ctx, client.DeleteOp(key), &current)
 		if err == nil && current == 0 {
@@ -121,7 +119,8 @@ func (w *writeCommand) explain(err error) error {
 	case failed.Kind == client.ErrForbidden:
 		return fmt.Errorf("%w; a fenced write also reads the lock %s; %s", err, word(w.fence.Key()), unfenced)
 	case failed.Problem != nil && failed.Problem.Type == wire.TooLarge:
-		return fmt.Errorf("%w; a fenced write is a transaction with one more comparison; %s", err, unfenced)
+		return fmt.Errorf("%w; a fenced write also has at most %d MiB and %d steps, unlike one with --%s=false",
+			err, kv.MaxTxnBytes>>20, kv.MaxTxnSteps-1, ifHeldFlag)
 	}
 	return w.connection.withAdvice(err)
 }

@@ -125,7 +125,7 @@ func (k *writeCommand) sendTxn(cmd *cobra.Command, txn wire.Txn) error {
 	}
 	defer c.Close()
 	send := c.SendTxn
-	if k.fence != nil {
+	if k.fence != nil && len(txn.If)+len(txn.Then) > 0 { // with the fence, the node would accept an empty one
 		send = k.fence.SendTxn
 	}
 	result, err := send(cmd.Context(), txn)

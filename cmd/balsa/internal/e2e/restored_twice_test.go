@@ -127,12 +127,23 @@ func TestOnlyFreshRestoreStopsForAnother(t *testing.T) {
 	}
 }
 
-// Node 1 has no seeds, as in the README, so it learns of the original only from the calls of its members.
-func TestRestoreWithoutSeedsStopsBesideOriginal(t *testing.T) {
+// Node 1 has no seeds, as in the README, so it learns of the old cluster only from the calls of its members.
+func TestRestoreWithoutSeedsStopsBesideOldCluster(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	dir := t.TempDir()
 	first := startNode(t, 1, filepath.Join(dir, "1"))
+	first.ready(t)
+	put(t, clientOf(t, first), "key", "saved")
+	file := filepath.Join(dir, "backup")
+	saveCluster(t, file, first)
+	for _, old := range []string{"original", "earlier restore"} {
+		restoreBesideOldNodes(t, first, file, filepath.Join(dir, old))
+	}
+}
+
+// restoreBesideOldNodes adds two nodes to first, and then replaces their cluster with a backup.
+func restoreBesideOldNodes(t *testing.T, first *node, file, dir string) {
 	second := startNode(t, 2, filepath.Join(dir, "2"), "--seed-gossip-addrs", first.gossip)
 	third := startNode(t, 3, filepath.Join(dir, "3"), "--seed-gossip-addrs", first.gossip)
 	eventually(t, "all nodes vote", func(ctx context.Context) error {
@@ -142,9 +153,6 @@ func TestRestoreWithoutSeedsStopsBesideOriginal(t *testing.T) {
 		}
 		return err
 	})
-	put(t, clientOf(t, first), "key", "saved")
-	file := filepath.Join(dir, "backup")
-	saveCluster(t, file, first)
 	first.stopCleanly(t)
 	put(t, clientOf(t, second, third), "key", "later")
 
