@@ -163,8 +163,9 @@ func byCertificate(clients *access.File, certificate *x509.Certificate) (access.
 	if client, ok := clients.ByLimitedCertificate(name); ok {
 		return client, nil
 	}
-	return access.Client{Name: name}, newProblem(wire.Forbidden, fmt.Sprintf("%s has a limited certificate, but no line: run "+
-		"balsa token %s write --certificate --prefix PREFIX, and copy the token file to each node", name, platform.ShellWord(name)))
+	return access.Client{Name: name}, newProblem(wire.Forbidden, fmt.Sprintf(
+		"%s has a limited certificate, but no line: run "+
+			"balsa token %s write --certificate --prefix PREFIX, and copy the token file to each node", name, platform.ShellWord(name)))
 }
 
 func unauthenticated(detail string) *problem {

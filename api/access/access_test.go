@@ -155,7 +155,8 @@ func TestOthersMustNotBeAbleToWriteFile(t *testing.T) {
 	if _, err := access.AddToken(path, "alice", access.Read); err != nil {
 		t.Fatal(err)
 	}
-	for mode, valid := range map[os.FileMode]bool{0o600: true, 0o400: true, 0o640: true, 0o644: true, 0o660: false, 0o602: false} {
+	modes := map[os.FileMode]bool{0o600: true, 0o400: true, 0o640: true, 0o644: true, 0o660: false, 0o602: false}
+	for mode, valid := range modes {
 		if err := os.Chmod(path, mode); err != nil {
 			t.Fatal(err)
 		}

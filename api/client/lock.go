@@ -65,8 +65,8 @@ func (f *Fence) SendTxn(ctx context.Context, txn wire.Txn) (TxnResult, error) {
 	}
 	for _, op := range txn.Then {
 		if key, _ := op.Bytes(); op.Op == wire.OpPut && bytes.Equal(key, f.key) {
-			return TxnResult{}, fmt.Errorf("%w: %.60q is the key of the lock itself, and a new value would end the lock: "+
-				"write the value to another key", ErrRejected, key)
+			return TxnResult{}, fmt.Errorf("%w: %.60q is the key of the lock itself, "+
+				"and a new value would end the lock: write the value to another key", ErrRejected, key)
 		}
 	}
 	txn.If = append(f.guard().wire().If, txn.If...)

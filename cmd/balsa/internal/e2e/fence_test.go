@@ -55,7 +55,8 @@ func TestFencedCommandsKeepTheirResults(t *testing.T) {
 		{"balsa put a 1 --endpoints " + other.api + " " + remedy, exitOK, "ok, revision"},
 		{"echo {} | balsa txn -", exitError, "is empty"},
 		{"balsa txn --if leader@1 --put a=1", exitConflict, "balsa: http"}, // not "the lock is lost"
-		{manyKeys + " | sed s/many/leader/ | balsa import - && balsa del --prefix leader", exitOK, "keys deleted: 2500"},
+		{manyKeys + " | sed s/many/leader/ | balsa import - && balsa del --prefix leader",
+			exitOK, "keys deleted: 2500"},
 		{"balsa put leader new", exitError, "another key"},
 		{"balsa txn --put leader=new", exitError, "another key"},
 		{`echo '{"key":"leader","value":"new"}' | balsa import -`, exitError, "another key"},

@@ -162,7 +162,8 @@ func restoreBesideOldNodes(t *testing.T, first *node, file, dir string) {
 	}
 	first.process = start(t, first.serve(t)...)
 	code, out := first.exitCode(), first.out.String()
-	if code != exitError || !strings.Contains(out, "Stop all old nodes") || strings.Contains(out, "this node is ready") {
+	if code != exitError || !strings.Contains(out, "Stop all old nodes") ||
+		strings.Contains(out, "this node is ready") {
 		t.Errorf("the restored node ended with code %d: %s", code, out)
 	}
 	wantValue(t, clientOf(t, second, third), "key", "later")
