@@ -113,7 +113,7 @@ highest one it has seen.
 
 While the lock is held, balsa get KEY prints the host and the process that hold it.`,
 		Example: `  balsa lock locks/nightly -- ./nightly.sh
-  balsa lock locks/nightly --wait 0s -- sh -c './report >out && balsa put report - <out'`,
+  balsa lock locks/nightly --wait 0s -- sh -c 'text=$(./report) && balsa put report "$text"'`,
 		Args: wordsBeforeCommand(true, "a key"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			host, _ := os.Hostname() // only for people
