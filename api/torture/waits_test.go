@@ -69,8 +69,10 @@ func TestSetupSucceedsOnceBeforeFirstRequest(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	done := filepath.Join(t.TempDir(), "done")
+	s, logs := storeOfNode(t)
 	cfg := Config{
-		Driver: "test -e " + done + " && " + driverFor(t, &valueStore{}), Nodes: []string{"sleep 600"}, Faults: []string{killOne},
+		Driver: "test -e " + done + " && " + driverFor(t, s), LogPrefix: logs,
+		Nodes: []string{"sleep 600"}, Faults: []string{killOne},
 		Setup: "mkdir {dir1}/tried && exit 1; echo bucket >>" + done, // fails the first time
 	}
 	if err := runRound(t, cfg).Err(); err != nil {
