@@ -93,7 +93,9 @@ func runUntilResponse(t *testing.T, args ...string) (out string, code int) {
 	t.Helper()
 	eventually(t, fmt.Sprintf("balsa %v gets a response", args), func(context.Context) error {
 		out, code = runBalsa(t, args...)
-		if code == exitOutcomeUnknown || strings.Contains(out, context.DeadlineExceeded.Error()) {
+		// With --retry, the request whose time runs out may be the one that opens the session. The code is then 5.
+		timedOut := strings.Contains(out, context.DeadlineExceeded.Error()) || strings.Contains(out, "(504)")
+		if code == exitOutcomeUnknown || timedOut {
 			return errors.New(out)
 		}
 		return nil
