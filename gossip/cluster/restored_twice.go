@@ -49,12 +49,12 @@ const (
 	// at the same moment. It must not wait forever: usually, they start only after this node.
 	seedWait  = 5 * time.Second
 	seedPause = 250 * time.Millisecond
-	// callWait is how long a node waits to be called as a member of the old cluster, to which no seed may lead.
-	// It is twice the longest pause between a leader's attempts to connect.
+	// callWait is how long a node waits for the old cluster to call it as a member. Without seeds, that is its
+	// only way to find that cluster. The wait is twice the longest pause between a leader's attempts to connect.
 	callWait = 2 * time.Second
 )
 
-// mayBeSecondRestore reports whether this server must call checkOnlyRestore before it serves.
+// mayBeSecondRestore reports whether this server must look for other clusters before it serves.
 func (s *Server) mayBeSecondRestore() bool {
 	_, log, err := s.logStore.State()
 	return err == nil && hasNeverServed(log) // StartNode reports an error

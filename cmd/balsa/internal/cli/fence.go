@@ -91,8 +91,8 @@ func (w *writeCommand) writeFenced(ctx context.Context, op client.Op, expected *
 	return result.Revision, err
 }
 
-// deleteFenced deletes a key, and fails with ErrNotFound if it does not exist. A transaction does not report
-// that, so it compares the key's revision, and learns the current one from each conflict.
+// deleteFenced deletes a key, and fails with ErrNotFound if it does not exist. A transaction does not say
+// whether it has deleted anything. So each attempt expects a revision, first 0, and a conflict reveals the right one.
 func (w *writeCommand) deleteFenced(ctx context.Context, key []byte) (revision uint64, err error) {
 	var current uint64
 	for began := time.Now(); ; {
