@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -369,6 +370,31 @@ func TestAdviceHasNoEmptyValue(t *testing.T) {
 			if empty.MatchString(a.Text) || empty.MatchString(a.Command) {
 				t.Errorf("%s: %+v", s.name, a)
 			}
+		}
+	}
+}
+
+// The leader that has added a node may fail before gossip has told the next leader about that node.
+func TestAdviceHasAddressesThatOthersDoNotKnowYet(t *testing.T) {
+	for _, s := range situations() {
+		want := Build(s.cluster.input(s.self)).Advice
+		in := s.cluster.input(s.self)
+		reports := []*Report{&in.Self}
+		for _, a := range in.Others {
+			if a.current(now) {
+				reports = append(reports, a.Report)
+			}
+		}
+		for _, r := range reports {
+			for i, m := range r.Members {
+				responds := func(other *Report) bool { return other.InstanceID == m.InstanceID }
+				if m.InstanceID != r.InstanceID && m.Role != wire.RoleNone && slices.ContainsFunc(reports, responds) {
+					r.Members[i].APIAddr, r.Members[i].GossipAddr = "", ""
+				}
+			}
+		}
+		if got := Build(in).Advice; !slices.Equal(got, want) {
+			t.Errorf("%s:\n got %+v\nwant %+v", s.name, got, want)
 		}
 	}
 }

@@ -100,6 +100,7 @@ func newCluster(in Input) *cluster {
 		slices.SortStableFunc(c.nodes, func(a, b *node) int { return cmp.Compare(a.ID, b.ID) })
 	}
 	for _, n := range c.nodes {
+		n.useOwnAddresses()
 		n.condition, n.since = c.diagnose(n)
 		if (n.condition == unreachable || n.condition == separated) && !n.hasAcknowledged() && n.Snapshot == nil {
 			// These are only a new leader's initial values: a matchIndex of 0, and the time since its election.
@@ -204,6 +205,19 @@ func (c *cluster) newNode(m wire.Member) *node {
 		}
 	}
 	return n
+}
+
+// useOwnAddresses takes the addresses from the node's own report. Gossip may not have told the source yet.
+func (n *node) useOwnAddresses() {
+	if !n.responds {
+		return
+	}
+	for _, m := range n.report.Members {
+		if m.ID == n.ID && m.InstanceID == n.InstanceID {
+			n.APIAddr = m.APIAddr
+			n.GossipAddr = m.GossipAddr
+		}
+	}
 }
 
 // diagnose returns the condition of a node, and since when it has it.
