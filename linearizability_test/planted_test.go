@@ -140,23 +140,26 @@ func TestPlantedBugsAreFound(t *testing.T) {
 					node.Program = program
 				}
 			}
-			// Some bugs show in only one of about 30 faults, so a run can miss them.
+			// Some bugs show in only one of about 30 faults, so a run can miss them. It can also miss the expected
+			// check: a power failure may lose only a few writes, and all of them from other clients.
 			const maxRuns = 5
-			var failed *failure
-			for run := uint64(0); failed == nil; run++ {
-				if run == maxRuns {
-					t.Fatalf("the suite passes %d runs, want %q", maxRuns, p.expected)
-				}
-				var s *testRun
-				s, failed = p.run(t, seed()+run)
+			for run := range uint64(maxRuns) {
+				s, failed := p.run(t, seed()+run)
 				for _, node := range s.nodes {
 					node.kill()
 				}
+				if failed == nil {
+					continue
+				}
+				text, _ := failed.explain()
+				if t.Log(text); regexp.MustCompile(p.expected).MatchString(text) {
+					return
+				}
+				if !failed.isViolation {
+					t.Fatalf("the run failed without a wrong response, want %q", p.expected)
+				}
 			}
-			text, _ := failed.explain()
-			if t.Log(text); !regexp.MustCompile(p.expected).MatchString(text) {
-				t.Errorf("want %q", p.expected)
-			}
+			t.Errorf("none of %d runs shows %q", maxRuns, p.expected)
 		})
 	}
 }
