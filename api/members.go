@@ -47,6 +47,7 @@ const maxChangeBody = 4 << 10
 
 // registerMembers adds the endpoints for membership changes and leadership transfer.
 func (h *handler) registerMembers(api huma.API) {
+	h.registerInit(api)
 	huma.Register(api, huma.Operation{
 		OperationID: "members",
 		Metadata:    needs(access.Read),

@@ -99,6 +99,10 @@ type Cluster interface {
 	// complete. Otherwise the error describes what the node is waiting for.
 	Ready(ctx context.Context) error
 
+	// Init makes one attempt to create a cluster with these first voters, and limits its own time. It fails with
+	// wire.NotReady if a node cannot be reached, and with wire.InvalidChange if one refuses.
+	Init(ctx context.Context, ids []uint64) (wire.InitResult, error)
+
 	// SetMember adds a node to the cluster, or promotes or demotes a member; see
 	// [wire.MemberRequest]. A new node always starts as a learner. Its address and the
 	// ID of its data directory come from gossip, unless the request contains them.

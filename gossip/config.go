@@ -69,9 +69,6 @@ type Config struct {
 	// Log, if set, describes the Raft log of this node when gossip finds a copy of its data
 	// directory. It must be quick, and safe for concurrent use.
 	Log func() LogSummary
-	// Expect is the number of nodes, including this one, that bootstrap a cluster
-	// together, up to 255. 0 means that this node does not bootstrap one.
-	Expect int
 	// Seeds are gossip addresses of other nodes, as host:port, used to find the
 	// cluster. Host names are resolved again at each attempt, and all of their
 	// addresses are tried.
@@ -124,9 +121,6 @@ func (c Config) withDefaults() (Config, error) {
 	if n := len(c.Cluster); n > memberlist.LabelMaxSize {
 		return c, &FieldError{"Cluster", fmt.Errorf("gossip: the cluster name has %d bytes: use at most %d", n, memberlist.LabelMaxSize)}
 	}
-	if c.Expect < 0 || c.Expect > 255 {
-		return c, fmt.Errorf("gossip: cannot bootstrap a cluster of %d nodes: use 1 to 255, or 0 to join an existing cluster", c.Expect)
-	}
 	if err := c.meta().validate(); err != nil {
 		return c, fmt.Errorf("gossip: invalid node settings: %w", err)
 	}
@@ -142,7 +136,7 @@ func (c Config) withDefaults() (Config, error) {
 func (c Config) meta() meta {
 	return meta{
 		id: c.ID, instance: c.InstanceID, cluster: c.ClusterID, generation: announcedGeneration(c.Generation),
-		rpcAddr: c.RPCAddr, apiAddr: c.APIAddr, expect: c.Expect,
+		rpcAddr: c.RPCAddr, apiAddr: c.APIAddr,
 	}
 }
 

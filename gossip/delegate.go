@@ -51,9 +51,9 @@ func (d delegate) AckPayload() []byte {
 // NotifyPingComplete reports that another node has answered a probe.
 func (d delegate) NotifyPingComplete(*memberlist.Node, time.Duration, []byte) { d.view.recordProbe() }
 
-// LocalState returns the data that is added to a push/pull exchange.
+// LocalState returns the data that is added to a push/pull exchange. The seniority must come first: see seeds.go.
 func (d delegate) LocalState(bool) []byte {
-	return encodeLeaves(slices.Concat([]string{d.view.encodeSeniority()}, d.view.encodeLogs(), d.view.encodeSeenCluster(), d.view.leaves()))
+	return encodeLeaves(slices.Concat([]string{d.view.encodeSeniority()}, d.view.encodeLogs(), d.view.leaves()))
 }
 
 // MergeRemoteState receives the LocalState of another node. Undecodable data is
@@ -62,7 +62,6 @@ func (d delegate) MergeRemoteState(b []byte, _ bool) {
 	if runs, err := decodeLeaves(b); err == nil {
 		d.view.applyLeaves(runs)
 		d.view.applySeniority(runs)
-		d.view.applySeenCluster(runs)
 	}
 }
 

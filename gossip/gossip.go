@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log"
 	"log/slog"
-	"maps"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -107,6 +106,7 @@ func (g *Gossip) open(ctx context.Context) error {
 		network = port
 	}
 	port := newTransport(network, g.config.Cluster, func() keyring { return *g.keys.Load() }, g.view.recordOtherKey)
+	port.reportAnswer = g.view.recordAnswer
 	mc.Transport = port
 
 	g.turn <- struct{}{}
@@ -230,15 +230,9 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
 
-	// If all nodes were stopped to start over, new ones may run before this one is gone. They must not
-	// learn of the old cluster from its table.
-	others := g.view.aliveMembers()
-	g.port.endExchanges(others)
-
 	// First tell each node directly that this is not a crash; see leave.go.
 	g.view.recordLeave()
-	unreached := g.join(ctx, others)
-	maps.DeleteFunc(unreached, func(_ string, err error) bool { return errors.Is(err, errNoAnswer) }) // it leaves, too
+	unreached := g.join(ctx, g.view.aliveMembers())
 
 	deadline, _ := ctx.Deadline()
 	// memberlist takes 0 for "without limit".

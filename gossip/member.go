@@ -36,10 +36,7 @@ type Member struct {
 	APIAddr string
 	// GossipAddr is the address of its gossip port, as ip:port.
 	GossipAddr string
-	// Expect is the number of nodes, including this one, with which it wants to
-	// bootstrap a cluster. 0 means that it does not.
-	Expect int
-	Status Status
+	Status     Status
 	// Since is when Status last changed, as far as this node has noticed.
 	Since time.Time
 }
@@ -83,7 +80,7 @@ func (r *record) member() Member {
 	return Member{
 		ID: r.id, Name: r.nodeName(), InstanceID: r.instance, ClusterID: r.cluster,
 		RPCAddr: r.rpcAddr, APIAddr: r.apiAddr, GossipAddr: r.addr,
-		Expect: r.expect, Status: r.status(), Since: r.since,
+		Status: r.status(), Since: r.since,
 	}
 }
 

@@ -43,8 +43,6 @@ type meta struct {
 	rpcAddr    string
 	// apiAddr is empty if the node serves no clients.
 	apiAddr string
-	// expect is the number of nodes that bootstrap a cluster together, or 0.
-	expect int
 }
 
 // formatVersion is the first byte of everything that this package sends. A node with
@@ -61,7 +59,7 @@ const metaFixed = 1 + 8 + 16 + 16 + 8 + 1 + 1 + 1
 //	9   instance    16
 //	25  cluster     16
 //	41  generation  8, little-endian
-//	49  expect      1
+//	49  unused      1
 //	50  rpc         1 for the length, then the text
 //	..  api         1 for the length, then the text
 func (m meta) encode() []byte {
@@ -71,7 +69,7 @@ func (m meta) encode() []byte {
 	b = append(b, m.instance[:]...)
 	b = append(b, m.cluster[:]...)
 	b = binary.LittleEndian.AppendUint64(b, m.generation)
-	b = append(b, byte(m.expect))
+	b = append(b, 0)
 	b = append(b, byte(len(m.rpcAddr)))
 	b = append(b, m.rpcAddr...)
 	b = append(b, byte(len(m.apiAddr)))
@@ -89,7 +87,7 @@ func decodeMeta(b []byte) (meta, error) {
 	copy(m.instance[:], r.take(len(m.instance)))
 	copy(m.cluster[:], r.take(len(m.cluster)))
 	m.generation = r.uint64()
-	m.expect = int(r.byte())
+	r.byte()
 	m.rpcAddr = r.text()
 	m.apiAddr = r.text()
 	err := r.end()

@@ -62,7 +62,14 @@ type seed struct {
 // joinSeed calls a seed, and logs why it cannot be reached until it is found. This is not
 // a warning: when nodes start together, the first attempts often fail.
 func (g *Gossip) joinSeed(ctx context.Context, s *seed) {
-	problem, err := g.callSeed(ctx, s.addr, g.view.isPresent)
+	_, err := g.callSeed(ctx, s.addr, g.view.knowsSeedAt)
+	problem := "unreachable"
+	switch {
+	case errors.Is(err, errUnresolved):
+		problem = "unknown host"
+	case errors.Is(err, errNoAnswer):
+		problem = "no answer"
+	}
 	s.found = s.found || err == nil
 	if s.found || problem == s.problem || ctx.Err() != nil {
 		return
@@ -71,47 +78,20 @@ func (g *Gossip) joinSeed(ctx context.Context, s *seed) {
 	g.log.Info("gossip: cannot reach seed; trying again every few seconds", "seed", s.addr, "problem", problem, "error", err)
 }
 
-// callSeed calls all addresses of a seed, except for those that skip selects. One address that
-// works or is skipped is enough.
-func (g *Gossip) callSeed(ctx context.Context, seed string, skip func(addr string) bool) (problem string, err error) {
+// callSeed calls all addresses of a seed, except for those that skip selects. It returns the addresses that work
+// or are skipped, and an error if there are none.
+func (g *Gossip) callSeed(ctx context.Context, seed string, skip func(addr string) bool) ([]string, error) {
 	addrs, err := g.resolveSeed(ctx, seed)
 	if err != nil {
-		return "unknown host", err
+		return nil, err
 	}
+	g.view.addSeedAddresses(addrs)
 	failed := g.join(ctx, slices.DeleteFunc(slices.Clone(addrs), skip))
-	for _, addr := range addrs {
-		if err = failed[addr]; err == nil {
-			return "", nil
-		}
+	reached := slices.DeleteFunc(slices.Clone(addrs), func(addr string) bool { return failed[addr] != nil })
+	if len(reached) == 0 {
+		return nil, failed[addrs[0]]
 	}
-	if errors.Is(err, errNoAnswer) {
-		return "no answer", err
-	}
-	return "unreachable", err
-}
-
-// CallSeeds exchanges tables with all seeds now, and returns those that it could not reach.
-// Afterwards, [Gossip.Members] and [Gossip.Conflicts] reflect the others. Each lookup and each exchange has its
-// own timeout, so ctx needs no deadline. A short one would take a seed with a slow lookup for a missing one.
-func (g *Gossip) CallSeeds(ctx context.Context) (unreached []string) {
-	unreached = slices.Clone(g.config.Seeds)
-	g.turn <- struct{}{} // waits for open, during which Self already reports the address
-	<-g.turn
-	if !g.isOpen() {
-		return unreached
-	}
-	// Call even the seeds that are listed as alive, because an entry may describe an earlier run at that address.
-	isOwn := func(addr string) bool { return addr == g.Self().GossipAddr }
-	var all sync.WaitGroup
-	for i, seed := range g.config.Seeds {
-		all.Go(func() {
-			if _, err := g.callSeed(ctx, seed, isOwn); err == nil {
-				unreached[i] = ""
-			}
-		})
-	}
-	all.Wait()
-	return slices.DeleteFunc(unreached, func(seed string) bool { return seed == "" })
+	return reached, nil
 }
 
 // rejoinCallers is how many live nodes, on average, call a dead node in each round.

@@ -19,14 +19,19 @@ import (
 type stream struct {
 	net.Conn
 	transport *transport
+	dialled   string // the address, or "" if the connection was accepted
 	network   *bufio.Reader
 	parts     io.Reader // what memberlist reads
 	close     func() error
 	size      int64 // of the encrypted message, as counted by transport
+	// text is the message, as far as it has been read and decrypted. Its last stateSize bytes are the LocalState.
+	text      bytes.Buffer
+	stateSize int
 }
 
-func (t *transport) newStream(c net.Conn, accepted bool) *stream {
-	s := &stream{Conn: c, transport: t, network: bufio.NewReader(c)}
+func (t *transport) newStream(c net.Conn, dialled string) *stream {
+	accepted := dialled == ""
+	s := &stream{Conn: c, transport: t, dialled: dialled, network: bufio.NewReader(c)}
 	s.parts = &part{open: s.openMessage}
 	if accepted {
 		// The label is a part of its own. If the message is rejected after it, memberlist
@@ -38,6 +43,8 @@ func (t *transport) newStream(c net.Conn, accepted bool) *stream {
 		t.encrypted.Add(-s.size)
 		if accepted {
 			<-t.places
+		} else if 0 < s.stateSize && s.stateSize < s.text.Len() {
+			t.reportAnswer(dialled, s.text.Bytes()[s.text.Len()-s.stateSize:])
 		}
 		return err
 	})
@@ -101,11 +108,14 @@ func (s *stream) checkedMessage() (io.Reader, error) {
 		}
 		return s.readEncrypted()
 	}
-	if err := checkMessage(s.network); err != nil {
+	if s.stateSize, err = checkMessage(s.network); err != nil {
 		return nil, err
 	}
 	if hasKeys {
 		return nil, errNoKey
+	}
+	if s.dialled != "" {
+		return io.TeeReader(s.network, &s.text), nil
 	}
 	return s.network, nil
 }
@@ -145,7 +155,9 @@ func (s *stream) readEncrypted() (io.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	return bytes.NewReader(message), checkMessage(bufio.NewReader(bytes.NewReader(text)))
+	s.text = *bytes.NewBuffer(text)
+	s.stateSize, err = checkMessage(bufio.NewReader(bytes.NewReader(text)))
+	return bytes.NewReader(message), err
 }
 
 // pushPullHeader is the beginning of memberlist's push/pull exchange.
@@ -156,28 +168,29 @@ type pushPullHeader struct{ Nodes, UserStateLen int }
 const maxHeader = 48
 
 // checkMessage checks the beginning of a message that is not encrypted, without reading it.
-func checkMessage(r *bufio.Reader) error {
+// It returns the size of the LocalState at its end.
+func checkMessage(r *bufio.Reader) (stateSize int, err error) {
 	b, err := r.Peek(1)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	switch b[0] {
 	case messagePing, messageAck, messageError:
-		return nil
+		return 0, nil
 	case messagePushPull:
 	default:
-		return errNotBalsa
+		return 0, errNotBalsa
 	}
 	if b, err = r.Peek(1 + maxHeader); err != nil {
-		return err
+		return 0, err
 	}
 	var h pushPullHeader
 	if err := codec.NewDecoderBytes(b[1:], new(codec.MsgpackHandle)).Decode(&h); err != nil {
-		return fmt.Errorf("%w: %w", errNotBalsa, err)
+		return 0, fmt.Errorf("%w: %w", errNotBalsa, err)
 	}
 	// memberlist remembers some nodes that this package has forgotten.
 	if h.Nodes > 4*maxMembers || h.UserStateLen > maxMembers*256 {
-		return errNotBalsa
+		return 0, errNotBalsa
 	}
-	return nil
+	return h.UserStateLen, nil
 }

@@ -32,15 +32,14 @@ type transport struct {
 	keys    func() keyring // empty if gossip is not encrypted
 	// reportKey is called for each connection to a node that has other keys.
 	reportKey func(remote net.Addr, err keyError)
-	packets   chan *memberlist.Packet
-	streams   chan net.Conn
+	// reportAnswer receives the LocalState of the node that has answered at an address.
+	reportAnswer func(addr string, state []byte)
+	packets      chan *memberlist.Packet
+	streams      chan net.Conn
 	// places has a value for each open incoming connection.
 	places chan struct{}
 	// encrypted is the size of the encrypted messages of all open connections, in bytes.
 	encrypted atomic.Int64
-	// ending is set by endExchanges. lastCalls has a key for each address that may still be dialled.
-	ending    atomic.Bool
-	lastCalls sync.Map
 
 	end context.CancelFunc
 	wg  sync.WaitGroup
@@ -96,11 +95,7 @@ func (t *transport) receiveStreams(end <-chan struct{}) {
 		}
 		select {
 		case c := <-t.Transport.StreamCh():
-			s := t.newStream(c, true)
-			if t.ending.Load() {
-				s.Close()
-				continue
-			}
+			s := t.newStream(c, "")
 			select {
 			case t.streams <- s:
 			case <-end:
@@ -110,15 +105,6 @@ func (t *transport) receiveStreams(end <-chan struct{}) {
 		case <-end:
 			return
 		}
-	}
-}
-
-// endExchanges refuses all further connections, apart from one outgoing one to each of the given addresses.
-// Packets still pass.
-func (t *transport) endExchanges(lastCalls []string) {
-	t.ending.Store(true)
-	for _, addr := range lastCalls {
-		t.lastCalls.Store(addr, true)
 	}
 }
 
@@ -142,14 +128,11 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 	if _, err := netip.ParseAddrPort(addr); err != nil {
 		return nil, err
 	}
-	if _, allowed := t.lastCalls.LoadAndDelete(addr); t.ending.Load() && !allowed {
-		return nil, net.ErrClosed
-	}
 	c, err := t.Transport.DialTimeout(addr, timeout)
 	if err != nil {
 		return nil, err
 	}
-	return t.newStream(c, false), nil
+	return t.newStream(c, addr), nil
 }
 
 // The types of memberlist's messages, which it does not export.

@@ -33,8 +33,8 @@ type view struct {
 	// lastProbe is when it last received a probe or the answer to one, and probedSince when it first
 	// did after a silence.
 	probedSince, lastProbe time.Time
-	// seenCluster is the result of [Gossip.SeenCluster].
-	seenCluster UUID
+	// seeds has the addresses of the seeds, and the run that has last answered at each, or "": see seeds.go.
+	seeds map[string]string
 	// log is Config.Log.
 	log func() LogSummary
 }
@@ -46,6 +46,7 @@ func newView(run string, own meta) *view {
 		runs:      map[string]*record{run: {meta: own, run: run, alive: true, since: time.Now()}},
 		conflicts: make(map[conflictKey]*Conflict),
 		watchers:  make(map[chan struct{}]struct{}),
+		seeds:     make(map[string]string),
 	}
 }
 
@@ -194,7 +195,6 @@ func (v *view) recordAlive(run, addr string, encoded []byte) {
 		m.cluster = r.cluster // no run leaves its cluster: the announcement is outdated
 	}
 	r.meta, r.addr = m, addr
-	v.seenCluster = cmp.Or(m.cluster, v.seenCluster)
 	if !v.isOtherCluster(m) {
 		v.dropResolved(addr)
 	}

@@ -51,11 +51,13 @@ func (t *Transport) AskAdmission(ctx context.Context, addr string) (Admission, I
 	return a, peer, err
 }
 
-// AskBootstrap asks the node at an address whether it agrees to bootstrap from the plan
-// with this ID. Package gossip/bootstrap defines the encoding of the answer.
-func (t *Transport) AskBootstrap(ctx context.Context, addr string, plan [16]byte) (answer []byte, err error) {
-	_, err = t.ask(ctx, classQuestion, raft.None, []string{addr}, methodBootstrap, &plan, &answer)
-	return answer, err
+// AskBootstrap passes a question to [Handler].Bootstrap of the node with an ID, at the first of the addresses
+// at which it answers. The host defines the encoding. The Identity is that of the node that answered.
+func (t *Transport) AskBootstrap(
+	ctx context.Context, id raft.NodeID, addrs []string, question []byte,
+) (answer []byte, peer Identity, err error) {
+	peer, err = t.ask(ctx, classQuestion, id, addrs, methodBootstrap, &question, &answer)
+	return answer, peer, err
 }
 
 // AskReport asks another member of the cluster, or a node that wants to become one, for a

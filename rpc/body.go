@@ -36,8 +36,7 @@ type (
 		// the client until it is read. It is not sent.
 		cost int
 	}
-	// planID is the argument of Questions.Bootstrap, and payload its reply.
-	planID  = [planIDSize]byte
+	// payload is the argument and the reply of Questions.Bootstrap, and a report.
 	payload = []byte
 	// offer is the argument of Snapshots.Offer.
 	offer = node.SnapshotOffer
@@ -86,7 +85,6 @@ const (
 	commandHeader  = 8
 	resultHeader   = 1
 	batchHeader    = 4
-	planIDSize     = 16
 	snapshotIDSize = 16
 	// offerHeader covers ID, from, to, term and size.
 	offerHeader = snapshotIDSize + 4*8
@@ -117,8 +115,6 @@ func appendBody(buf []byte, v any) []byte {
 		return append(buf, v.Payload...)
 	case *result:
 		return append(append(buf, byte(v.Status)), v.Payload...)
-	case *planID:
-		return append(buf, v[:]...)
 	case *payload:
 		return append(buf, *v...)
 	case *Admission:
@@ -171,12 +167,6 @@ func decodeBody(body []byte, v any) (err error) {
 			return fmt.Errorf("%w: a result without a known status", errBadFrame)
 		}
 		v.Status, v.Payload = status(body[0]), body[resultHeader:]
-		return nil
-	case *planID:
-		if len(body) != planIDSize {
-			return fmt.Errorf("%w: a plan ID has %d bytes", errBadFrame, len(body))
-		}
-		*v = planID(body)
 		return nil
 	case *payload:
 		*v = body

@@ -28,9 +28,9 @@ type Handler interface {
 	Execute(ctx context.Context, command []byte) (reply []byte)
 	// ChangeMembers does the same for a membership change or a leadership transfer.
 	ChangeMembers(ctx context.Context, request []byte) (reply []byte)
-	// Bootstrap answers a node that wants to bootstrap a cluster with this one. plan is
-	// the ID of the cluster. The answer has at most [MaxAnswer] bytes.
-	Bootstrap(plan [16]byte) (answer []byte)
+	// Bootstrap answers a node that wants to create a cluster with this one. The answer has at most
+	// [MaxAnswer] bytes. ctx ends when the connection breaks.
+	Bootstrap(ctx context.Context, question []byte) (answer []byte)
 	// Admission returns whether a node belongs to this node's cluster.
 	Admission(peer Identity) Admission
 	// Report returns the state of this node for another member, at most [MaxReport] bytes.

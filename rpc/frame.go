@@ -22,7 +22,7 @@ const (
 	// MaxCommand is the maximum length of a forwarded command and of its reply. A
 	// longer command would not fit into a log entry.
 	MaxCommand = raft.MaxEntryData
-	// MaxAnswer is the maximum length of an answer to [Transport.AskBootstrap].
+	// MaxAnswer is the maximum length of the question and the answer of [Transport.AskBootstrap].
 	MaxAnswer = 64 << 10
 	// MaxReport is the maximum length of an answer to [Transport.AskReport]. The status of
 	// a cluster with the maximum number of members has about 300 KiB.
@@ -44,7 +44,6 @@ const (
 	frameDelivered     frameKind = 2
 	frameExecute       frameKind = 3
 	frameExecuted      frameKind = 4
-	frameBootstrap     frameKind = 5
 	frameAnswer        frameKind = 6
 	frameOffer         frameKind = 7
 	frameChunk         frameKind = 8
@@ -57,6 +56,8 @@ const (
 	frameChangeMembers frameKind = 12
 	frameAdmission     frameKind = 13
 	frameReport        frameKind = 14
+	// frameBootstrap is not 5, because release a4aba3ee asks another question with that kind.
+	frameBootstrap frameKind = 15
 )
 
 // frame is the unit of transmission. Its layout, with little-endian integers:

@@ -108,7 +108,7 @@ func protocolOf(c class) (protocol, bool) {
 		return protocol{
 			service: "Questions",
 			methods: []method{
-				{methodBootstrap, frameBootstrap, planIDSize},
+				{methodBootstrap, frameBootstrap, MaxAnswer},
 				{methodAdmission, frameAdmission, 0},
 			},
 			reply: frameAnswer, maxReply: MaxAnswer,

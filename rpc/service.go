@@ -80,9 +80,9 @@ func (s commandService) run(execute func(context.Context, []byte) []byte, c *com
 type questionService struct{ in *inbound }
 
 // Bootstrap answers a node that wants to bootstrap a cluster with this one.
-func (s questionService) Bootstrap(plan *planID, answer *payload) (err error) {
+func (s questionService) Bootstrap(question, answer *payload) (err error) {
 	defer s.in.t.recoverPanic(s.in.conn, methodBootstrap, &err)
-	*answer = s.in.t.config.Handler.Bootstrap(*plan)
+	*answer = s.in.t.config.Handler.Bootstrap(s.in.ctx, *question)
 	return raft.CheckSize("the answer", len(*answer), MaxAnswer)
 }
 

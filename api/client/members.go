@@ -16,6 +16,17 @@ func (c *Client) Members(ctx context.Context) (wire.Membership, error) {
 	return requestJSON(ctx, c, r, func(members wire.Membership) bool { return members.NodeID != 0 })
 }
 
+// Init creates a cluster whose first voters have the given IDs. It waits for nodes that are still starting, until
+// the timeout. Call it only on request: nodes that have lost their data would become a new, empty cluster.
+//
+// It is safe to repeat: it then completes the same cluster, or reports that it exists. It fails with ErrRejected
+// if a node or one of its seeds belongs to another cluster.
+func (c *Client) Init(ctx context.Context, ids ...uint64) (wire.InitResult, error) {
+	r := request{method: http.MethodPost, path: "/api/init", writes: true, idempotent: true, patient: true}
+	r = r.withJSON(wire.InitRequest{IDs: ids})
+	return requestJSON(ctx, c, r, func(result wire.InitResult) bool { return result.ClusterID != "" })
+}
+
 // AddMember adds a node as a learner, which the cluster may promote automatically. If
 // voter is true, the node becomes a voter as soon as it has caught up, even if it is
 // already a learner. [wire.MemberResult.Done] reports whether it is a voter yet.

@@ -26,6 +26,7 @@ type Member struct {
 	StatusSince int64  `json:"status_since,omitempty" doc:"When this status began, in milliseconds since 1970, as far as this node knows. Missing if gossip does not know the node." example:"1734491646000"`
 	Role        string `json:"role" enum:"leader,follower,learner,none" doc:"Its role in Raft. follower: a voter that does not lead. none: not a member, but known to gossip." example:"follower"`
 	StayLearner bool   `json:"stay_learner,omitempty" doc:"true for a learner that is promoted only on request, because an operator has demoted it." example:"false"`
+	Waiting     bool   `json:"waiting,omitempty" doc:"true for a live node that belongs to no cluster yet." example:"false"`
 	// Only a leader sets the fields below.
 	MatchIndex    *uint64           `json:"match_index,omitempty" doc:"Only from the leader: the last log entry up to which this member's log is known to match the leader's." example:"15"`
 	LastContactMS *int64            `json:"last_contact_ms,omitempty" doc:"Only from the leader: milliseconds since the last reply from this member, or since the election if there was none." example:"12"`
@@ -72,6 +73,18 @@ type Membership struct {
 	Change             *PendingChange `json:"change,omitempty" doc:"The membership change in progress. Missing if there is none."`
 	TransferTo         uint64         `json:"transfer_to,omitempty" doc:"Only from the leader: the target of the leadership transfer in progress. Missing if there is none." example:"2"`
 	Members            []Member       `json:"members" doc:"Every node in Raft's configuration or known to gossip, in ascending order of ID."`
+}
+
+// InitRequest is the body of POST /api/init.
+type InitRequest struct {
+	IDs []uint64 `json:"ids" minItems:"1" maxItems:"15" doc:"The IDs of the first voters." example:"[1,2,3]"`
+}
+
+// InitResult is the response to POST /api/init.
+type InitResult struct {
+	ClusterID string `json:"cluster_id" doc:"The ID of the cluster." example:"3c9d1e0a-7b52-8f10-9a6e-52d1c07be441"`
+	Created   bool   `json:"created" doc:"false if the cluster existed, and nothing was changed." example:"true"`
+	Message   string `json:"message" doc:"The result, for operators." example:"created cluster 3c9d1e0a"`
 }
 
 // MemberRequest is the body of POST /api/members: a node to add, promote or demote.

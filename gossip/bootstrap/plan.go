@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"balsa/gossip"
@@ -23,7 +22,7 @@ type Plan struct {
 	Servers []Server
 }
 
-// Server is a node that takes part in the bootstrap.
+// Server is one of the first voters.
 type Server struct {
 	ID uint64
 	// InstanceID is the ID of its data directory.
@@ -39,77 +38,73 @@ const (
 	hashPrefix = "balsa founding plan\x00"
 )
 
-// ErrCorrupt is wrapped by every error of a decoder in this package.
-var ErrCorrupt = errors.New("bootstrap: corrupt encoding")
-
 // ClusterID returns the ID of the cluster that the plan creates: a UUID of version 8
 // (RFC 9562) from the SHA-256 hash of the encoded plan. All nodes of the plan compute
 // the same ID. The hash covers the addresses, because the first log entry contains
 // them, and clusters with different first entries must not share an ID.
 func (p Plan) ClusterID() gossip.UUID {
-	sum := sha256.Sum256(append([]byte(hashPrefix), p.Encode()...))
+	sum := sha256.Sum256(append([]byte(hashPrefix), p.encode()...))
 	id := gossip.UUID(sum[:16])
 	id[6] = id[6]&0x0f | 0x80 // version 8: defined by the application
 	id[8] = id[8]&0x3f | 0x80 // the variant of RFC 9562
 	return id
 }
 
-// Server returns the node with an ID.
-func (p Plan) Server(id uint64) (Server, bool) {
-	for _, s := range p.Servers {
-		if s.ID == id {
-			return s, true
-		}
-	}
-	return Server{}, false
-}
-
-func (p Plan) Equal(q Plan) bool { return slices.Equal(p.Servers, q.Servers) }
-
-// sameNodes reports whether two plans are equal, apart from their addresses.
-func (p Plan) sameNodes(q Plan) bool {
-	return slices.EqualFunc(p.Servers, q.Servers, func(a, b Server) bool { return a.ID == b.ID && a.InstanceID == b.InstanceID })
-}
-
-func (p Plan) String() string {
-	names := make([]string, len(p.Servers))
+// IDs returns the IDs of the nodes.
+func (p Plan) IDs() []uint64 {
+	ids := make([]uint64, len(p.Servers))
 	for i, s := range p.Servers {
-		names[i] = serverName(s.ID)
+		ids[i] = s.ID
 	}
-	return strings.Join(names, ", ")
+	return ids
 }
 
-func serverName(id uint64) string { return "n" + strconv.FormatUint(id, 10) }
-
-func (p Plan) validate() error {
-	if n := len(p.Servers); n < 1 || n > MaxServers {
-		return fmt.Errorf("a plan for %d nodes, want 1 to %d", n, MaxServers)
+// Describe returns a text such as "the voters 1, 2, 3".
+func Describe(ids []uint64) string {
+	if len(ids) == 1 {
+		return fmt.Sprint("the voter ", ids[0])
 	}
-	var last uint64
-	for _, s := range p.Servers {
-		if s.ID <= last {
-			return fmt.Errorf("node %d follows node %d, want ascending IDs", s.ID, last)
+	return "the voters " + strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ", ")
+}
+
+// CheckIDs returns an error unless these can be the IDs of a cluster's first voters.
+func CheckIDs(ids []uint64) error {
+	if len(ids) < 1 || len(ids) > MaxServers {
+		return fmt.Errorf("name 1 to %d first voters, not %d; further nodes join by themselves", MaxServers, len(ids))
+	}
+	for i, id := range ids {
+		if id == 0 {
+			return errors.New("invalid node ID 0: want 1 or higher")
 		}
-		if s.InstanceID == (gossip.UUID{}) {
-			return fmt.Errorf("node %d has no instance ID", s.ID)
+		if slices.Contains(ids[:i], id) {
+			return fmt.Errorf("node %d is named twice: name each node once", id)
 		}
-		if n := len(s.RPCAddr); n < 1 || n > gossip.MaxAddress {
-			return fmt.Errorf("node %d has an address of %d bytes", s.ID, n)
-		}
-		last = s.ID
 	}
 	return nil
 }
 
-// Encode returns the canonical binary form of the plan. It is stored in the data
-// directory and sent by nodes that have bootstrapped. Integers are little-endian:
+// Validate checks a plan that has come from another node.
+func (p Plan) Validate() error {
+	for _, s := range p.Servers {
+		if s.InstanceID == (gossip.UUID{}) || s.RPCAddr == "" || len(s.RPCAddr) > gossip.MaxAddress {
+			return fmt.Errorf("the plan has no valid data directory or address for node %d", s.ID)
+		}
+	}
+	if !slices.IsSorted(p.IDs()) {
+		return errors.New("the plan is not in ascending order of ID")
+	}
+	return CheckIDs(p.IDs())
+}
+
+// encode returns the canonical form of the plan. It must never change, because the stored IDs of
+// clusters depend on it. Integers are little-endian:
 //
 //	0   version   1
 //	1   count     1, then for each node
 //	    id        8
 //	    instance  16
 //	    address   1 for the length, then the text
-func (p Plan) Encode() []byte {
+func (p Plan) encode() []byte {
 	b := []byte{planVersion, byte(len(p.Servers))}
 	for _, s := range p.Servers {
 		b = binary.LittleEndian.AppendUint64(b, s.ID)
@@ -118,32 +113,4 @@ func (p Plan) Encode() []byte {
 		b = append(b, s.RPCAddr...)
 	}
 	return b
-}
-
-// DecodePlan is the inverse of [Plan.Encode]. Errors wrap [ErrCorrupt].
-func DecodePlan(b []byte) (Plan, error) {
-	r := reader{rest: b}
-	if v := r.byte(); r.err == nil && v != planVersion {
-		r.fail("plan of version %d, this program supports %d; run the same version of balsa on all nodes", v, planVersion)
-	}
-	count := int(r.byte())
-	if count > MaxServers {
-		r.fail("plan for %d nodes, want at most %d", count, MaxServers)
-	}
-	var p Plan
-	for i := 0; i < count && r.err == nil; i++ {
-		s := Server{ID: r.uint64(), InstanceID: r.uuid()}
-		s.RPCAddr = string(r.take(int(r.byte())))
-		p.Servers = append(p.Servers, s)
-	}
-	r.end()
-	if r.err == nil {
-		if err := p.validate(); err != nil {
-			r.fail("%v", err)
-		}
-	}
-	if r.err != nil {
-		return Plan{}, r.err
-	}
-	return p, nil
 }

@@ -24,11 +24,9 @@ func withAdvice(err error) error {
 		advice = "For that, start it with a new Config.DataDir and Config.Seeds"
 	case errors.Is(err, ErrIDInUse):
 		advice = "Correct Config.ID or Config.DataDir, or call Replica.Remove on a member"
-	case errors.Is(err, ErrTooFewFounders):
-		advice = "For a new cluster, give each of its nodes the same Config.BootstrapExpect"
 	case errors.Is(err, ErrNoClusterFound):
 		advice = "Config.Seeds must lead to nodes with the same Config.Gossip.Cluster, whose Config.GossipAddr this machine can reach. " +
-			"For a new cluster, give each of them the same Config.BootstrapExpect"
+			"For a new cluster, call Replica.Init, but not if this node should have data"
 	default:
 		return err
 	}

@@ -3,8 +3,8 @@ package cluster
 import "balsa/raft"
 
 // A member can take seconds to stop, because it transfers leadership and lets requests finish. If an operator
-// resets all nodes at once, new nodes run at the addresses of its peers by then. They must not notice the old
-// cluster, or they would refuse to create theirs.
+// resets all nodes at once, new nodes run at the addresses of its peers by then. It must not call them: a node
+// that has just created a cluster by itself would stop (see other_cluster.go).
 
 // BeginClose makes a member stop looking for other nodes: it closes gossip in the background, and opens
 // connections only to the leader. Call it before StepDown and Close. It does nothing on a server that is

@@ -18,7 +18,6 @@ import (
 
 	"balsa/gossip"
 	"balsa/gossip/autopilot"
-	"balsa/gossip/bootstrap"
 	"balsa/raft"
 	"balsa/raft/logstore"
 	"balsa/raft/node"
@@ -35,14 +34,10 @@ type Config struct {
 	// RPCAddr and GossipAddr are the addresses to listen on, as host:port. Gossip uses TCP and UDP.
 	// If others reach them at different addresses, set Gossip.RPCAddr and Gossip.Advertise to those.
 	RPCAddr, GossipAddr string
-	// Seeds are gossip addresses of other nodes. The own one may be among them.
+	// Seeds are gossip addresses of other nodes. The own one may be among them. A node without data joins the
+	// cluster of its seeds, or waits for [Replica.Init]. Only if it has no seeds, and its RPC address is on
+	// loopback, does it create a cluster by itself.
 	Seeds []string
-	// BootstrapExpect is the number of nodes, including this one, that bootstrap a new cluster
-	// together. A node that joins an existing cluster leaves it 0.
-	//
-	// Once the cluster exists, set it to 0, and give every node Seeds. Otherwise, nodes that start
-	// without their data, say because a disk was not mounted, can form a new, empty cluster.
-	BootstrapExpect int
 	// NoAutopilot keeps the leader from adding and promoting the nodes that gossip discovers.
 	NoAutopilot bool
 	// Insecure allows addresses that other machines can reach, without RPC.TLS and Gossip.Keys.
@@ -68,7 +63,7 @@ type Config struct {
 // filledIn lists the fields of the parts that this package sets.
 var filledIn = []struct{ part, fields string }{
 	{"Log", "NodeID Logger ForRecovery"},
-	{"Gossip", "ID InstanceID Bind ClusterID Generation Log Expect Seeds Logger"},
+	{"Gossip", "ID InstanceID Bind ClusterID Generation Log Seeds Logger"},
 	{"RPC", "Node Instance Cluster Handler Resolver Admit IsMember IsVoter OnConnectionLost OnRefused OnWrongCluster OnReceiving Logger"},
 	{"Node", "ID Instance Log Transport StateMachine WasApplied Preloaded BusyWith Logger"},
 	{"Autopilot", "Raft View ClusterID Enabled Changed Logger"},
@@ -81,8 +76,6 @@ func (c Config) validate() error {
 		return errors.New("Config.ID is required: give each node a different number, 1 or higher")
 	case c.DataDir == "":
 		return errors.New("Config.DataDir is required: give each node a directory of its own")
-	case c.BootstrapExpect < 0 || c.BootstrapExpect > bootstrap.MaxServers:
-		return fmt.Errorf("invalid Config.BootstrapExpect %d: want 1 to %d nodes, or 0", c.BootstrapExpect, bootstrap.MaxServers)
 	case c.RPC.Listener != nil && c.RPCAddr != "":
 		return errors.New("Config.RPCAddr and Config.RPC.Listener are both set: use one of them")
 	}
@@ -101,16 +94,15 @@ func (c Config) validate() error {
 	return cmp.Or(c.Node.Validate(), c.RPC.Limits.Validate(), c.autopilot().Validate(), c.checkTLS())
 }
 
-// maxVotersProblem describes why a cluster of the expected size would lose a voter with each replacement,
+// MaxVotersProblem describes why a cluster that begins with so many voters would lose one with each replacement,
 // or returns "".
-func (c Config) maxVotersProblem() string {
+func (c Config) MaxVotersProblem(voters int) string {
 	maxVoters := cmp.Or(c.Autopilot.MaxVoters, autopilot.DefaultMaxVoters)
-	if c.NoAutopilot || c.BootstrapExpect <= maxVoters {
+	if c.NoAutopilot || voters <= maxVoters {
 		return ""
 	}
-	return fmt.Sprintf("Config.BootstrapExpect %d exceeds Config.Autopilot.MaxVoters %d, so a node that replaces "+
-		"a voter would stay a learner: set MaxVoters to %d on all nodes",
-		c.BootstrapExpect, maxVoters, c.BootstrapExpect|1)
+	return fmt.Sprintf("%d voters exceed Config.Autopilot.MaxVoters %d, so a node that replaces "+
+		"a voter would stay a learner: set it to %d on all nodes", voters, maxVoters, voters|1)
 }
 
 // checkTLS rejects a configuration with which no other node could connect, or anyone could.

@@ -1,7 +1,7 @@
 // Package cluster replicates your own state machine with Raft. A program implements the three
 // methods of [node.Machine], and then needs only a few calls:
 //
-//   - [Replicate] starts a node, which bootstraps a cluster or joins one.
+//   - [Replicate] starts a node, and [Replica.Init] creates a cluster from such nodes.
 //   - [Replica.Propose] replicates a command, and returns the result of applying it.
 //   - [Replica.Read] calls a function that reads the state. The read is linearizable.
 //   - [Replica.Close] stops the node, and [Replica.Failed] reports that it has stopped by itself.
@@ -15,9 +15,8 @@
 //	result, err := replica.Propose(ctx, []byte("apples"))
 //	err = replica.Read(ctx, func() { count = state["apples"] })
 //
-// For three nodes, give each its own ID, directory and addresses, set BootstrapExpect to 3, and
-// list their gossip addresses in Seeds. Any node accepts any request. Once the cluster works, remove
-// BootstrapExpect, or three nodes that start without their data would form a new, empty one.
+// For three nodes, give each its own ID, directory and addresses, and list their gossip addresses in Seeds.
+// Then call Init(ctx, 1, 2, 3) on node 1, once, and on request only. Any node accepts any request.
 //
 // Apply must be deterministic, UnmarshalBinary must replace the whole state, and the program may
 // read the state only inside Read or ReadLocal. The guide is docs/use/embedding.md.
@@ -33,10 +32,8 @@
 //
 //   - If the data directory belongs to a cluster, the server rejoins it, whatever the
 //     settings say.
-//   - If it is empty, and there are neither seeds nor BootstrapExpect, the server bootstraps
-//     a new single-node cluster. With BootstrapExpect, it bootstraps a cluster of that many
-//     nodes. But if it finds an existing cluster first, it waits to join instead. If it finds
-//     more founders than it expects, it waits until the extra ones have stopped.
-//   - If it is empty, and there are only seeds, the server waits to join. It never creates a
-//     cluster: an unreachable cluster looks the same as one that does not exist.
+//   - If it is empty, the server waits to join the cluster of its seeds, or for Init. It cannot decide by itself
+//     to create a cluster, because one that is unreachable looks the same as one that does not exist.
+//   - The exception is for a first try: without seeds, and with an RPC address on loopback, the server
+//     creates a single-node cluster.
 package cluster

@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 
@@ -15,32 +17,49 @@ import (
 
 // The initial state of a replica is in no log entry: see raft/node/preloaded.go. So a founder saves it as
 // a snapshot first, and only then writes the log that makes it a member. After a crash, it either has
-// both, or it has founded nothing. For several founders, see founders.go.
+// both, or it has founded nothing.
+//
+// Several founders may have different initial states, for example because each has drawn a random secret. So only
+// the one with the lowest ID writes the first entry. The others join with empty logs: they vote, but cannot lead
+// until they have received its snapshot.
 
-// initialState is what a replica passes to its server if that may found a cluster.
-type initialState struct {
-	size int
-	// save stores the state as the effect of the first entry of a cluster.
-	save func(cluster gossip.UUID, first raft.Entry) error
-}
+// saveInitialState stores the state as the effect of the first entry of a cluster.
+type saveInitialState func(cluster gossip.UUID, first raft.Entry) error
 
-// marshalInitialState returns nil if this node will found no cluster.
-func (r *Replica) marshalInitialState(ctx context.Context, cfg *Config) (*initialState, error) {
-	if !r.log.Empty() || cfg.BootstrapExpect == 0 && len(cfg.Seeds) > 0 {
+// marshalInitialState returns nil if this node belongs to a cluster.
+func (r *Replica) marshalInitialState(ctx context.Context) (saveInitialState, error) {
+	if !r.log.Empty() {
 		return nil, nil
 	}
-	state, err := marshalWithin(ctx, r.machine.Machine)
+	state, err := within(ctx, marshalWork, func() (state []byte, err error) {
+		unreadable := r.state.ViewContext(ctx, func() { state, err = marshal(r.machine.Machine) })
+		return state, cmp.Or(unreadable, err)
+	})
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("no cluster was created, because the initial state cannot be saved: %w", err)
 	}
-	return &initialState{len(state), func(cluster gossip.UUID, first raft.Entry) error {
+	return func(cluster gossip.UUID, first raft.Entry) error {
 		if _, err := r.state.Apply([]raft.Entry{first}); err != nil {
 			return err
 		}
 		r.machine.marshaled = append(cluster[:], state...)
 		defer func() { r.machine.marshaled = nil }()
 		return r.disk.changeSnapshot(r.state.Flush)
-	}}, nil
+	}, nil
+}
+
+// explainMissingState rewords a "no leader" or "no quorum" error if this node has received nothing of its cluster.
+// In a new cluster, a running majority does not help then, because only the founder with the lowest ID can lead.
+func (r *Replica) explainMissingState(err error) error {
+	_, configuration := r.node.Configuration()
+	lacksLeader := errors.Is(err, raft.ErrNoLeader) || errors.Is(err, node.ErrNoQuorum)
+	if !lacksLeader || len(configuration.Members) > 0 || r.node.Leader() != raft.None {
+		return err
+	}
+	return describedError{err, "there is no leader, and this node waits for the cluster's state: " +
+		"check that the members run, above all the one that Init was called on. If that one has lost its data, " +
+		"ask each of the others. If all of them wait for the state, nothing was committed. " +
+		"Only then, stop all nodes, empty all data directories and start again"}
 }
 
 // sharedFile records that this node has sent its state to another node. If this node later loses its snapshot, it

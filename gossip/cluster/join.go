@@ -22,6 +22,9 @@ import (
 // Gossip also contains the cluster ID, but it is not reliable enough: a stored cluster ID can
 // never be changed, and an error in gossip must not bind an empty data directory to a cluster
 // that has not added it.
+//
+// The server asks only the cluster that one of its seeds belongs to. Members keep calling the
+// addresses that they know, so any other cluster may have found it by accident.
 
 // Admission answers a server that asks whether this cluster has added it.
 func (s inbound) Admission(peer rpc.Identity) rpc.Admission {
@@ -77,7 +80,6 @@ func (s *Server) waitToJoin(ctx context.Context) {
 	var informant uint64
 	for pause := firstJoinPause; !s.joined.Load(); pause = min(pause*3/2, maxJoinRetryPause) {
 		if s.askMembers(ctx, &informant) {
-			s.announceJoined()
 			return
 		}
 		select {
@@ -95,21 +97,15 @@ func (s *Server) waitToJoin(ctx context.Context) {
 // so that the reason does not change with the random choice of the others.
 func (s *Server) askMembers(ctx context.Context, informant *uint64) bool {
 	previous := *informant
-	waiting, best := s.noMemberFound(), noReason
+	members, waiting := s.membersToAsk()
+	best := noReason
 	consider := func(from uint64, reason error, u usefulness) {
 		if u > best || u == best && from == previous {
 			waiting, best, *informant = reason, u, from
 		}
 	}
-	members := s.liveMembers()
 	others := pickRandom(slices.DeleteFunc(slices.Clone(members), func(m gossip.Member) bool { return m.ID == previous }), askedMembers)
-	clusters := map[gossip.UUID]bool{}
 	for _, m := range members {
-		clusters[m.ClusterID] = true
-		if len(clusters) > 1 {
-			s.setWaitingFor(errors.New("gossip shows two clusters with the same name, and this node cannot choose: give each its own cluster name"))
-			return false
-		}
 		if m.ID != previous && !slices.Contains(others, m) {
 			continue
 		}
@@ -120,14 +116,8 @@ func (s *Server) askMembers(ctx context.Context, informant *uint64) bool {
 			consider(m.ID, fmt.Errorf("cannot connect to member node %d at %s: %s", m.ID, m.RPCAddr, refusal.Message), connectionFailure)
 		case err != nil:
 			consider(m.ID, fmt.Errorf("member node %d does not respond at %s", m.ID, m.RPCAddr), connectionFailure)
-		case answer.Status == rpc.AdmissionVoter && s.cfg.BootstrapExpect > 0 && s.awaitBootstrap(ctx):
-			return false
 		case answer.Status == rpc.AdmissionVoter || answer.Status == rpc.AdmissionLearner:
-			err := s.joinCluster(m.ClusterID)
-			if err != nil {
-				s.fail(err)
-			}
-			return err == nil
+			return s.joinOnce(func() error { return s.joinCluster(m.ClusterID) }) == nil
 		case answer.Status == rpc.AdmissionRemoved:
 			s.markRemoved()
 			s.fail(&RemovedError{answer.Message})
@@ -138,13 +128,7 @@ func (s *Server) askMembers(ctx context.Context, informant *uint64) bool {
 			consider(m.ID, pendingError(answer.Message), specificAnswer)
 		}
 	}
-	// If no member has responded and this server is bootstrapping, the coordinator describes
-	// better what it is waiting for.
-	if best >= generalAnswer || s.cfg.BootstrapExpect == 0 {
-		s.setWaitingFor(waiting)
-	} else {
-		s.waitingFor.Store(nil)
-	}
+	s.setWaitingFor(waiting)
 	return false
 }
 
@@ -166,20 +150,24 @@ func (s *Server) liveMembers() []gossip.Member {
 	})
 }
 
-// bootstrapWait is ample time for the coordinator to get a plan from a member.
-const bootstrapWait = 15 * time.Second
-
-// awaitBootstrap gives the coordinator of a late founder time to write the same first log entry as the other
-// founders. It returns false if the server should join with an empty log instead: the members no longer know
-// the plan once they have changed the configuration and compacted their logs.
-func (s *Server) awaitBootstrap(ctx context.Context) (done bool) {
-	select {
-	case <-s.ready:
-	case <-ctx.Done():
-	case <-time.After(bootstrapWait):
-		return false
+// membersToAsk returns the live members of the cluster that the seeds belong to, or the reason why there are none.
+func (s *Server) membersToAsk() ([]gossip.Member, error) {
+	var cluster gossip.UUID
+	members := s.liveMembers()
+	for _, seed := range s.Gossip.Seeds() {
+		isLive := slices.ContainsFunc(members, func(m gossip.Member) bool { return m.ClusterID == seed.ClusterID })
+		if !isLive {
+			continue
+		}
+		if cluster != (gossip.UUID{}) && cluster != seed.ClusterID {
+			return nil, errors.New("the seeds belong to two clusters, and this node cannot choose: list only one's nodes")
+		}
+		cluster = seed.ClusterID
 	}
-	return true
+	if cluster == (gossip.UUID{}) {
+		return nil, s.noMemberFound()
+	}
+	return slices.DeleteFunc(members, func(m gossip.Member) bool { return m.ClusterID != cluster }), errNoAnswer
 }
 
 // admissionTimeout is how long a member may take to answer.
@@ -193,7 +181,7 @@ func (s *Server) requestJoin(ctx context.Context, m gossip.Member) (rpc.Admissio
 	ctx, cancel := context.WithTimeout(ctx, admissionTimeout)
 	defer cancel()
 	failed := errNoAnswer
-	for _, addr := range s.AddressesOf(raft.Member{ID: raft.NodeID(m.ID), Instance: raft.InstanceID(m.InstanceID), Address: m.RPCAddr}) {
+	for _, addr := range s.addressesInGossip(m) {
 		answer, peer, err := s.Transport.AskAdmission(ctx, addr)
 		if err == nil && peer.Node == raft.NodeID(m.ID) && peer.Cluster == m.ClusterID && answer.Status != rpc.AdmissionUnknown {
 			return answer, nil
@@ -203,15 +191,16 @@ func (s *Server) requestJoin(ctx context.Context, m gossip.Member) (rpc.Admissio
 	return rpc.Admission{}, failed
 }
 
+// addressesInGossip returns the RPC addresses of a node that gossip has found.
+func (s *Server) addressesInGossip(m gossip.Member) []string {
+	return s.AddressesOf(raft.Member{ID: raft.NodeID(m.ID), Instance: raft.InstanceID(m.InstanceID), Address: m.RPCAddr})
+}
+
 // joinCluster stores the ID of the cluster that has added this server.
 func (s *Server) joinCluster(cluster gossip.UUID) error {
-	s.coordinator.Load().Close() // it must not bootstrap another cluster now
 	if err := s.logStore.Join(cluster); err != nil {
 		return fmt.Errorf("joining the cluster: %w", err)
 	}
-	s.log.Info("joined a cluster as a learner", "cluster", cluster.String())
-	s.dropInitialState()
-	s.joined.Store(true)
-	s.Gossip.SetClusterID(cluster)
-	return s.startCoordinator() // from now on, it only answers
+	s.log.Info("joined a cluster", "cluster", cluster.String())
+	return s.join()
 }

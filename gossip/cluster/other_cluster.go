@@ -11,7 +11,7 @@ import "balsa/rpc"
 // That cluster is then probably a mistake. But any process can make such a call, so it must not stop a
 // cluster that has data. To learn when to call this method, pass a Config.RPC.OnWrongCluster to [Open].
 func (s *Server) CalledByOtherCluster() (caller rpc.Identity, called bool) {
-	if c := s.otherCluster.Load(); c != nil && s.bootstrappedAlone.Load() {
+	if c := s.otherCluster.Load(); c != nil && s.bootstrappedAlone {
 		return *c, true
 	}
 	return rpc.Identity{}, false

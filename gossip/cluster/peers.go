@@ -77,15 +77,3 @@ func (s *Server) checkSnapshot(ctx context.Context, offer node.SnapshotOffer) er
 		return s.Transport.AskReport(ctx, offer.From)
 	})
 }
-
-// Bootstrap answers a server that is bootstrapping a cluster. While this server is still
-// starting, the answer is nil, which means no.
-func (s inbound) Bootstrap(plan [16]byte) []byte {
-	if plan == sizeQuestion {
-		return s.answerSize()
-	}
-	if coordinator := s.coordinator.Load(); coordinator != nil {
-		return coordinator.Answer(plan)
-	}
-	return nil
-}

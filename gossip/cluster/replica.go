@@ -48,14 +48,12 @@ var errClosed = errors.New("the replica was closed")
 // Replicate starts a node, which runs until Close. From now on, only the function that is passed to
 // [Replica.Read] may use m.
 //
-// The content of m is the initial state of the cluster if this node creates one. If several nodes do so together,
-// the largest state is used, and the lowest node ID breaks a tie. On all other nodes, a snapshot from the data
-// directory or from the leader replaces the content of m. The initial state is on disk before the cluster exists.
-// With one founder, it is there when Replicate returns; with several, by the time a Read succeeds.
+// Replicate does not wait for other nodes. A node without data joins the cluster of its seeds, or waits for
+// [Replica.Init]. Only if it has no seeds, and its RPC address is on loopback, does Replicate create a cluster.
 //
-// Replicate does not wait for other nodes, except that a single founder asks each of its seeds once, as soon as
-// its own host name resolves. That can take a few seconds. If the seeds lead to a cluster, the node joins that one.
-// If they lead to other single founders, it creates the cluster only once those have stopped.
+// The content of m is the initial state of the cluster if this node creates one. On all other nodes, a snapshot
+// from the data directory or from the leader replaces it.
+//
 // ctx applies only to this call. An error loses no data.
 // If ctx ends during a method of m, that method continues, so do not use m again.
 func Replicate(ctx context.Context, cfg Config, m node.Machine) (*Replica, error) {
@@ -102,15 +100,17 @@ func (r *Replica) start(ctx context.Context, cfg *Config, m node.Machine) (err e
 	if r.state, err = openStateWithin(ctx, cfg.DataDir, r.log, r.machine); err != nil {
 		return err
 	}
-	initial, err := r.marshalInitialState(ctx, cfg)
-	if err != nil {
-		return fmt.Errorf("no cluster was created, because the initial state cannot be saved: %w", err)
+	var save saveInitialState
+	if cfg.bootstrapsAlone() {
+		if save, err = r.marshalInitialState(ctx); err != nil {
+			return err
+		}
 	}
 	cfg.Node.Preloaded, cfg.Node.BusyWith = true, r.state.BusyWith
 	if cfg.Node.SnapshotSize == nil && cfg.Node.MaxLogEntries == 0 && cfg.Node.MaxLogBytes == 0 {
 		cfg.Node.SnapshotSize = r.state.SnapshotSize // the node sees only the wrappers of the state
 	}
-	if r.server, err = open(ctx, *cfg, r.log, initial); err != nil {
+	if r.server, err = open(ctx, *cfg, r.log, save); err != nil {
 		if e, ok := errors.AsType[*gossip.FieldError](err); ok {
 			return fmt.Errorf("%s: %w", gossipField(e.Field), err)
 		}
@@ -119,9 +119,6 @@ func (r *Replica) start(ctx context.Context, cfg *Config, m node.Machine) (err e
 	cfg.Logger.Info("listening", "rpc", cfg.Gossip.RPCAddr, "gossip", r.server.Gossip.Self().GossipAddr, "data", cfg.DataDir)
 	if r.loopbackProblem = cfg.LoopbackProblem(ctx, func(field string) string { return "Config." + field }); r.loopbackProblem != "" {
 		cfg.Logger.Warn(r.loopbackProblem)
-	}
-	if problem := cfg.maxVotersProblem(); problem != "" {
-		cfg.Logger.Warn(problem)
 	}
 	isMember := !r.log.Empty() && !r.server.mayBeSecondRestore()
 	if err = r.server.Start(replicaService{r}); err != nil || !isMember {

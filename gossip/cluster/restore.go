@@ -54,7 +54,7 @@ func Restore(ctx context.Context, cfg Config, m node.Machine, source string) (er
 	if err != nil {
 		return fmt.Errorf("cannot restore from %q: %w", source, ExplainOwner(source, err))
 	}
-	state, err := marshalWithin(ctx, m)
+	state, err := within(ctx, marshalWork, func() ([]byte, error) { return marshal(m) })
 	if err == nil {
 		err = createRestored(cfg, state, from)
 	}

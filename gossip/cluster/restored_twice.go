@@ -81,7 +81,7 @@ func (s *Server) checkOnlyRestore(ctx context.Context) error {
 	waiting, cancel := context.WithTimeout(ctx, seedWait)
 	defer cancel()
 	for {
-		unreached := s.Gossip.CallSeeds(ctx) // a lookup may take longer than seedWait
+		_, unreached := s.Gossip.CallSeeds(ctx) // a lookup may take longer than seedWait
 		for _, c := range s.Gossip.Conflicts() {
 			if c.Kind == gossip.ConflictCluster && sameOrigin(c.Cluster, s.logStore.Identity().ClusterID) {
 				err := s.refuseSecondRestore(c)

@@ -6,13 +6,12 @@ import (
 	"strings"
 
 	"balsa/gossip"
-	"balsa/gossip/internal/startover"
 )
 
 // setWaitingFor records what this server is waiting for, and logs every change.
 func (s *Server) setWaitingFor(what error) {
 	if old := s.waitingFor.Swap(&what); old == nil || (*old).Error() != what.Error() {
-		s.log.Info("waiting to be added to a cluster: " + what.Error())
+		s.log.Info(s.NotJoined().Error())
 	}
 }
 
@@ -21,32 +20,25 @@ const emptyDataDir = "the data directory is empty, so if this node should have d
 
 // Reasons of [Server.NotJoined].
 var (
-	// ErrNoClusterFound means that gossip has not found enough other nodes to join or to bootstrap a cluster.
-	ErrNoClusterFound = errors.New("no cluster member found yet")
-	// ErrTooFewFounders means that gossip has found enough nodes to bootstrap a cluster, but too few of them
-	// have Config.BootstrapExpect. It wraps ErrNoClusterFound.
-	ErrTooFewFounders error = describedError{ErrNoClusterFound, "too few nodes were started to bootstrap a cluster"}
+	// ErrNoClusterFound means that no seed belongs to a cluster.
+	ErrNoClusterFound = errors.New("no seed belongs to a cluster yet")
 	// ErrIDInUse means that the cluster has a member with the ID of this node and another data directory.
 	ErrIDInUse = errors.New("the ID belongs to a member with another data directory")
 )
 
 // NotJoined describes what this server is waiting for before its Raft node can start. It never returns nil.
 func (s *Server) NotJoined() error {
-	coordinator, reason := s.coordinator.Load(), s.waitingFor.Load()
-	switch {
-	case s.joined.Load() || coordinator == nil:
-		return errors.New("starting")
-	case reason != nil:
-		return fmt.Errorf("waiting to be added to a cluster: %w", *reason)
-	case s.cfg.BootstrapExpect == 0:
-		return fmt.Errorf("waiting to be added to a cluster: %w", ErrNoClusterFound)
-	case s.Gossip.SeenCluster() != gossip.UUID{}: // so more founders would not help
-	case s.lacksFounders():
-		return describedError{ErrTooFewFounders, coordinator.State()}
-	case len(s.Gossip.Members()) < s.cfg.BootstrapExpect:
-		return describedError{ErrNoClusterFound, coordinator.State()}
+	reason := ErrNoClusterFound
+	if last := s.waitingFor.Load(); last != nil {
+		reason = *last
 	}
-	return errors.New(coordinator.State())
+	switch {
+	case s.joined.Load():
+		return errors.New("starting")
+	case errors.Is(reason, ErrNoClusterFound):
+		return fmt.Errorf("waiting to join a cluster, or for init to create one: %w", reason)
+	}
+	return fmt.Errorf("waiting to be added to a cluster: %w", reason)
 }
 
 // pendingError returns the reason that a member gives for not adding this server.
@@ -57,30 +49,18 @@ func pendingError(message string) error {
 	return errors.New(message)
 }
 
-// noMemberFound returns the reason to wait if gossip shows no live member of a cluster.
+// noMemberFound returns the reason to wait if the seeds lead to no live member of a cluster.
 func (s *Server) noMemberFound() error {
-	if cluster := s.Gossip.SeenCluster(); cluster != (gossip.UUID{}) {
-		// This is not an ErrNoClusterFound, because the advice for that error leads to a new cluster.
-		return fmt.Errorf("this node has seen cluster %s, but reaches none of its members now; "+
-			"start, recover or restore that cluster. %s", cluster, startover.Advice(s.Gossip.Members()))
+	for _, seed := range s.Gossip.Seeds() {
+		if seed.ClusterID != (gossip.UUID{}) {
+			// This is not an ErrNoClusterFound, because the advice for that error leads to a new cluster.
+			return fmt.Errorf("a seed belongs to cluster %s, but this node reaches none of its members now: "+
+				"start, recover or restore that cluster", seed.ClusterID)
+		}
 	}
-	if s.lacksFounders() {
-		return describedError{ErrTooFewFounders, "the other nodes are waiting for more nodes to bootstrap one with, but this node was started only to join"}
+	if others := s.liveMembers(); len(others) > 0 {
+		return fmt.Errorf("%w; node %d at %s does, but this node joins that cluster only if it is given such an address "+
+			"as a seed", ErrNoClusterFound, others[0].ID, others[0].GossipAddr)
 	}
 	return ErrNoClusterFound
-}
-
-// lacksFounders reports whether gossip shows the situation of [ErrTooFewFounders].
-func (s *Server) lacksFounders() bool {
-	var alive, founders, expect int
-	for _, m := range s.Gossip.Members() {
-		if m.Status != gossip.StatusAlive {
-			continue
-		}
-		alive++
-		if m.Expect > 0 {
-			founders, expect = founders+1, max(expect, m.Expect)
-		}
-	}
-	return founders < expect && expect <= alive
 }

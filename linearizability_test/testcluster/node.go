@@ -1,6 +1,7 @@
 package testcluster
 
 import (
+	"bytes"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -56,17 +57,46 @@ func New(t testing.TB, n int, flags ...string) []*Node {
 	return nodes
 }
 
-// Bootstrap starts nodes as the voters of a new cluster. It does not wait for them. Other nodes
-// of [New] join when they start.
-func Bootstrap(nodes []*Node) {
+// Bootstrap starts nodes, and makes them the voters of a new cluster. Other nodes of [New] join when they start.
+// The flags are for balsa init.
+func Bootstrap(nodes []*Node, flags ...string) {
 	nodes[0].t.Helper()
-	if len(nodes) > 1 {
-		nodes[0].Seeds = []string{nodes[1].Gossip}
+	nodes[0].Seeds = nil
+	for _, n := range nodes {
+		nodes[0].Seeds = append(nodes[0].Seeds, n.Gossip)
 	}
 	for _, n := range nodes {
-		n.Flags = append(n.Flags, "--bootstrap-expect", strconv.Itoa(len(nodes)))
 		n.Start()
 	}
+	Init(nodes, flags...)
+}
+
+// Init runs balsa init for nodes that have been started, in the network of the first one.
+func Init(nodes []*Node, flags ...string) {
+	first := nodes[0]
+	first.t.Helper()
+	args := append([]string{"init", "--endpoints", first.API, "--timeout", "2m"}, flags...)
+	for _, n := range nodes {
+		args = append(args, strconv.Itoa(n.ID))
+	}
+	var output bytes.Buffer
+	cmd := exec.Command(Program(first.t), args...)
+	cmd.Stdout = &output
+	cmd.Stderr = &output
+	err := first.spawn(cmd)
+	if err == nil {
+		err = cmd.Wait()
+	}
+	if err != nil {
+		first.t.Fatalf("balsa init: %v: %s", err, &output)
+	}
+}
+
+func (n *Node) spawn(cmd *exec.Cmd) error {
+	if n.Spawn == nil {
+		return cmd.Start()
+	}
+	return n.Spawn(cmd)
 }
 
 // Args returns the arguments with which the program starts.
@@ -87,14 +117,11 @@ func (n *Node) Start() {
 	if n.Running() {
 		n.t.Fatalf("node %d is running already", n.ID)
 	}
-	program, spawn := n.Program, n.Spawn
+	program := n.Program
 	if program == "" {
 		program = Program(n.t)
 	}
-	if spawn == nil {
-		spawn = (*exec.Cmd).Start
-	}
-	n.Process = start(n.t, exec.Command(program, n.Args()...), &n.log, spawn)
+	n.Process = start(n.t, exec.Command(program, n.Args()...), &n.log, n.spawn)
 }
 
 // Running reports whether the node has been started and has not ended.

@@ -64,6 +64,11 @@ func (c *Cluster) View(context.Context) (wire.Overview, error) { return c.ViewVa
 // Ready implements api.Cluster.
 func (c *Cluster) Ready(context.Context) error { return c.ReadyError }
 
+// Init implements api.Cluster.
+func (c *Cluster) Init(ctx context.Context, ids []uint64) (wire.InitResult, error) {
+	return wire.InitResult{ClusterID: c.StatusValue.ClusterID, Created: true}, c.begin(ctx, "init %v", ids)
+}
+
 // SetMember implements api.Cluster.
 func (c *Cluster) SetMember(ctx context.Context, r wire.MemberRequest) (wire.MemberResult, error) {
 	voter := "unsaid"

@@ -48,12 +48,14 @@ func Start(t testing.TB, nodes int) *Cluster {
 	c, cfg := &Cluster{t: t, network: newNetwork()}, server.DefaultConfig()
 	var reserved ports.Set
 	t.Cleanup(reserved.Release)
-	cfg.BootstrapExpect, cfg.MaxVoters = nodes, nodes|1
+	cfg.MaxVoters = nodes | 1
 	cfg.ClusterName = rand.Text() // another cluster may still send to a port that it has released
 	cfg.HeartbeatInterval, cfg.Election = 30*time.Millisecond, 150*time.Millisecond
 	cfg.Fatal = func(message string) { panic("balsatest: " + message) }
 	log := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
+	var ids []uint64
 	for id := 1; id <= nodes; id++ {
+		ids = append(ids, uint64(id))
 		cfg.ID, cfg.DataDir, cfg.Logger = raft.NodeID(id), t.TempDir(), log.With("node", id)
 		for _, address := range []*string{&cfg.RPCAddr, &cfg.APIAddr, &cfg.GossipAddr} {
 			var err error
@@ -69,6 +71,11 @@ func Start(t testing.TB, nodes int) *Cluster {
 		c.nodes = append(c.nodes, n)
 	}
 	c.client = c.newClient(c.Addresses()...)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	if _, err := c.client.Init(ctx, ids...); err != nil {
+		t.Fatalf("balsatest: %v", err)
+	}
 	for _, n := range c.nodes {
 		c.awaitReady(n)
 	}
@@ -172,6 +179,7 @@ func (c *Cluster) node(id int) *node {
 func (c *Cluster) start(n *node) {
 	c.t.Helper()
 	cfg, listening, ended := n.cfg, make(chan struct{}), make(chan struct{})
+	cfg.Seeds = []string{cfg.GossipAddr} // without any seed, the first node would create a cluster alone
 	for _, other := range c.nodes {
 		if other.stop != nil {
 			cfg.Seeds = append(cfg.Seeds, other.cfg.GossipAddr)

@@ -111,7 +111,6 @@ func main() {
 	flag.StringVar(&cfg.RPCAddr, "rpc", "", "address for other nodes")
 	flag.StringVar(&cfg.Gossip.RPCAddr, "advertise", "", "address at which they reach -rpc, if it differs")
 	flag.StringVar(&cfg.GossipAddr, "gossip", "", "address for gossip")
-	flag.IntVar(&cfg.BootstrapExpect, "expect", 0, "number of nodes that create the cluster")
 	flag.Func("seed", "gossip address of another node", func(seed string) error {
 		cfg.Seeds = append(cfg.Seeds, seed)
 		return nil

@@ -111,5 +111,5 @@ func (in inbound) FinishSnapshot(ctx context.Context, id node.SnapshotID) error 
 // No simulated server makes these calls.
 
 func (inbound) ChangeMembers(context.Context, []byte) []byte { return nil }
-func (inbound) Bootstrap([16]byte) []byte                    { return nil }
+func (inbound) Bootstrap(context.Context, []byte) []byte     { return nil }
 func (inbound) Admission(rpc.Identity) rpc.Admission         { return rpc.Admission{} }

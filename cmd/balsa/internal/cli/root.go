@@ -20,6 +20,7 @@
 //	lock.go, services.go       balsa lock, elect, register and services
 //	long_lived_client.go       the client of a command that runs for months
 //	program.go                 a program of the user; package supervise runs it
+//	init.go                    balsa init
 //	members.go                 membership commands; members_view.go prints their tables, members_wait.go is --wait
 //	backup.go                  balsa backup, inspect and restore; rotate.go deletes old backups
 //	recover.go                 balsa recover
@@ -125,7 +126,7 @@ Exit codes:
 	root.AddCommand(newList(), newExport(), newImport())
 	root.AddCommand(newLock(), newElect(), newRegister(), newServices())
 	root.AddCommand(newBench(), newCheck(), newTorture(), newSim(), newLab(), newExercise())
-	root.AddCommand(newMembers(), newAdd(), newRemove(), newPromote(), newDemote(), newTransfer())
+	root.AddCommand(newInit(), newMembers(), newAdd(), newRemove(), newPromote(), newDemote(), newTransfer())
 	for _, cmd := range root.Commands() {
 		duration.UseIn(cmd.Flags())
 	}

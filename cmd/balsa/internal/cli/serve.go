@@ -57,15 +57,9 @@ func newServe() *cobra.Command {
 "balsa --id 1 ..." does the same.
 
 If the data directory belongs to a cluster, the node rejoins that cluster. If the
-directory is empty, two flags decide how the node starts:
-
-  - With neither --bootstrap-expect nor --seed-gossip-addrs, it bootstraps a new
-    single-node cluster.
-  - With --bootstrap-expect N, it bootstraps a new cluster together with N-1 other
-    nodes, which it discovers through --seed-gossip-addrs. If it discovers an
-    existing cluster, it waits to join that one instead.
-  - With --seed-gossip-addrs only, it joins the existing cluster of those nodes and
-    never creates one.
+directory is empty, the node waits: it joins the cluster that --seed-gossip-addrs
+belong to, or balsa init creates a new one. Only a node without seeds, whose RPC
+address is on loopback, creates a single-node cluster by itself.
 
 The autopilot, which runs on the leader, adds a joining node as a learner: the node
 receives the log but does not vote. Once learners have caught up, the autopilot promotes
@@ -79,20 +73,21 @@ all goroutines for a bug report, and exits. The node reloads its certificates, g
 tokens by itself. SIGHUP does that at once, but stops the node if its terminal has been closed.
 
 The examples keep their data in ./balsa-data, so start each new cluster in a new directory.`,
-		Example: `  Bootstrap a single-node cluster:
+		Example: `  Create a single-node cluster:
     balsa serve --id 1 --rpc-addr 127.0.0.1:21001 --api-addr 127.0.0.1:3001
 
   Add a second node to it:
     balsa serve --id 2 --rpc-addr 127.0.0.1:21002 --api-addr 127.0.0.1:3002 \
       --gossip-addr 127.0.0.1:20002 --seed-gossip-addrs 127.0.0.1:9000
 
-  Bootstrap a three-node cluster, with each command in its own terminal:
+  Create a three-node cluster, with each command in its own terminal:
     balsa serve --id 1 --rpc-addr 127.0.0.1:21001 --api-addr 127.0.0.1:3001 \
-      --gossip-addr 127.0.0.1:20001 --bootstrap-expect 3
+      --gossip-addr 127.0.0.1:20001 --seed-gossip-addrs 127.0.0.1:20002,127.0.0.1:20003
     balsa serve --id 2 --rpc-addr 127.0.0.1:21002 --api-addr 127.0.0.1:3002 \
-      --gossip-addr 127.0.0.1:20002 --bootstrap-expect 3 --seed-gossip-addrs 127.0.0.1:20001
+      --gossip-addr 127.0.0.1:20002 --seed-gossip-addrs 127.0.0.1:20001,127.0.0.1:20003
     balsa serve --id 3 --rpc-addr 127.0.0.1:21003 --api-addr 127.0.0.1:3003 \
-      --gossip-addr 127.0.0.1:20003 --bootstrap-expect 3 --seed-gossip-addrs 127.0.0.1:20001`,
+      --gossip-addr 127.0.0.1:20003 --seed-gossip-addrs 127.0.0.1:20001,127.0.0.1:20002
+    balsa init 1 2 3`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg.ID, cfg.MaxValue, cfg.SnapshotRate, cfg.Version = raft.NodeID(id), int(maxValue), int(rate), version()
@@ -129,7 +124,6 @@ The examples keep their data in ./balsa-data, so start each new cluster in a new
 	flags.StringSliceVar(&cfg.Seeds, "seed-gossip-addrs", nil, "gossip `addresses` of other nodes, from which this node discovers the cluster; separate them with commas or repeat the flag")
 	flags.StringVar(&cfg.GossipName, "node-name", "", "`name` of this node in gossip (default n1 for node 1)")
 	flags.StringVar(&cfg.DataDir, "data-dir", "", "`directory` for persistent data (default balsa-data/n1 for node 1)")
-	flags.IntVar(&cfg.BootstrapExpect, "bootstrap-expect", 0, "bootstrap a new cluster of `N` nodes, including this one, once all of them have been discovered")
 	flags.BoolVar(&cfg.Autopilot, "autopilot", cfg.Autopilot, "while leading, add discovered nodes to the cluster, promote them to voters, and remove nodes that have left")
 	flags.IntVar(&cfg.MaxVoters, "max-voters", cfg.MaxVoters, "highest `number` of voters to which the autopilot promotes learners, must be odd; further nodes stay learners and serve reads")
 	flags.DurationVar(&cfg.StabilizationTime, "stabilization-time", 0,

@@ -28,11 +28,9 @@ func (s *server) withAdvice(err error) error {
 		advice = "For that, start it with " + newDirectory
 	case errors.Is(err, cluster.ErrIDInUse):
 		advice = fmt.Sprintf("Correct --id or --data-dir, or run `balsa remove %d`", s.cfg.ID)
-	case errors.Is(err, cluster.ErrTooFewFounders):
-		advice = "For a new cluster of N nodes, start each of them with --bootstrap-expect N"
 	case errors.Is(err, cluster.ErrNoClusterFound):
 		advice = "--seed-gossip-addrs must lead to nodes with the same --cluster-name, whose --gossip-addr this machine can reach. " +
-			"For a new cluster of N nodes, start each of them with --bootstrap-expect N"
+			"For a new cluster, run `balsa init`, but not if this node should have data"
 	default:
 		return err
 	}

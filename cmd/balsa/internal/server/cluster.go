@@ -335,6 +335,7 @@ func mergeMembers(status raft.Status, tick time.Duration, seen []gossip.Member) 
 		if !configured[raft.InstanceID(g.InstanceID)] {
 			m := wire.Member{ID: g.ID, InstanceID: g.InstanceID.String(), Role: wire.RoleNone}
 			addGossip(&m, g)
+			m.Waiting = g.Status == gossip.StatusAlive && g.ClusterID == gossip.UUID{}
 			members = append(members, m)
 		}
 	}

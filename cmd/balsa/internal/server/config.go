@@ -13,7 +13,6 @@ import (
 	"balsa/api"
 	"balsa/gossip"
 	"balsa/gossip/autopilot"
-	"balsa/gossip/bootstrap"
 	"balsa/gossip/cluster"
 	"balsa/kv"
 	"balsa/raft"
@@ -60,9 +59,6 @@ type Config struct {
 	ClusterName string
 	// Seeds are gossip addresses of other nodes, used for discovery.
 	Seeds []string
-	// BootstrapExpect is the number of nodes, including this one, that bootstrap a new
-	// cluster together. 0 means that the setting is absent.
-	BootstrapExpect int
 
 	// Autopilot lets the leader add discovered nodes to the cluster and remove nodes that
 	// have left. It and the next three settings are explained in package autopilot.
@@ -198,8 +194,6 @@ func (c Config) validate(ctx context.Context) error {
 		return errors.New("--data-dir is empty: set it to the directory for the data of this node")
 	case c.RPCAddr == "":
 		return errors.New("--rpc-addr is required: set it to an address for traffic between nodes, such as 127.0.0.1:21001")
-	case c.BootstrapExpect < 0 || c.BootstrapExpect > bootstrap.MaxServers:
-		return fmt.Errorf("invalid --bootstrap-expect %d: want 1 to %d nodes", c.BootstrapExpect, bootstrap.MaxServers)
 	case c.MaxVoters < 1 || c.MaxVoters%2 == 0:
 		return fmt.Errorf("--max-voters %d must be odd and positive: an even number of voters tolerates no more failures "+
 			"than one fewer", c.MaxVoters)
@@ -278,14 +272,14 @@ func (c Config) validateFiles() error {
 	return fmt.Errorf("TLS needs a CA, a certificate, its key and a gossip key: add %s, or --certs-dir", strings.Join(missing, " and "))
 }
 
-// maxVotersProblem describes why a cluster of the expected size would lose a voter with each replacement,
+// maxVotersProblem describes why a cluster that begins with so many voters would lose one with each replacement,
 // or returns "".
-func (c Config) maxVotersProblem() string {
-	if !c.Autopilot || c.BootstrapExpect <= c.MaxVoters {
+func (c Config) maxVotersProblem(voters int) string {
+	if !c.Autopilot || voters <= c.MaxVoters {
 		return ""
 	}
-	return fmt.Sprintf("--bootstrap-expect %d exceeds --max-voters %d, so a node that replaces a voter would stay "+
-		"a learner: start all nodes with --max-voters %d", c.BootstrapExpect, c.MaxVoters, c.BootstrapExpect|1)
+	return fmt.Sprintf("%d voters exceed --max-voters %d, so a node that replaces a voter would stay "+
+		"a learner: start all nodes with --max-voters %d", voters, c.MaxVoters, voters|1)
 }
 
 // rpcFlag returns the flag that sets the RPC address that other nodes use.

@@ -33,6 +33,7 @@
 //	memory.go      dividing the memory; garbage.go and malloc.go limit the process
 //	state.go       opening the state store
 //	log.go         opening the log
+//	init.go        balsa init
 //	members.go     membership changes and leadership transfers
 //	diverged.go    a node whose log conflicts with the leader's
 //	cluster.go     the status of the cluster; notes.go adds the autopilot's notes

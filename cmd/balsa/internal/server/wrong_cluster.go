@@ -6,25 +6,32 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"balsa/gossip"
 	"balsa/raft/platform"
 )
 
-// stopIfWrongCluster stops a single founder if it has probably created its cluster by mistake. Otherwise the node
+// firstMinute is how long a cluster that a node has created by itself may be stopped although it has data. If
+// the node is a member of another cluster, that one calls within seconds, but a client can be even faster.
+const firstMinute = time.Minute
+
+// stopIfWrongCluster stops a node that has probably created its cluster by mistake. Otherwise the node
 // would tell clients that their keys do not exist, and accept writes that the real cluster never sees. Refusing
 // clients is not enough, because other nodes would join the new cluster and serve those clients.
 //
-// Joint founders only log the call. They get one from any node that is left over from an earlier cluster at their
-// addresses, which is far more common than losing all of their disks.
+// A cluster from balsa init only logs the call. It gets one from any node that is left over from an earlier
+// cluster at its addresses.
 func (s *server) stopIfWrongCluster(ctx context.Context, m *member) {
+	created := time.Now()
 	select {
 	case <-s.otherClusterCalled:
 	case <-ctx.Done():
 		return
 	}
 	caller, called := s.cluster.CalledByOtherCluster()
-	if !called || m.state.HasChanged() {
+	isNew := time.Since(created) < firstMinute && len(s.configuration().Members) == 1
+	if !called || m.state.HasChanged() && !isNew {
 		return
 	}
 	// Stop Raft now, because Run would first let pending requests finish in the wrong cluster.

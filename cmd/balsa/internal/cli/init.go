@@ -1,0 +1,121 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"balsa/api/wire"
+	"balsa/gossip/autopilot"
+	"balsa/gossip/bootstrap"
+)
+
+// initTimeout is the default of --timeout. It leaves nodes the time to start and to find each other.
+const initTimeout = 30 * time.Second
+
+func newInit() *cobra.Command {
+	var o memberCommand
+	cmd := &cobra.Command{
+		Use:        "init [ID...]",
+		SuggestFor: []string{"bootstrap", "create", "cluster create"},
+		Short:      "Create a cluster from nodes that are waiting",
+		Long: `Create a cluster whose first voters are the nodes with these IDs. Start them first, with
+each other as seeds, and send this command to one of them. Without IDs, it lists the
+nodes that are waiting, and creates nothing.
+
+Run it once, by hand. Do not run it if the nodes should have data, or from a script that
+runs at every start: nodes that have lost their disks would become a new, empty cluster.
+
+It waits for nodes that are still starting, up to --timeout. It creates nothing if a node
+cannot be reached, or if a node or one of its seeds belongs to another cluster. It is safe
+to repeat: it then completes the same cluster, or says that it exists.`,
+		Example: "  balsa init 1 2 3",
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			ids := make([]uint64, len(args))
+			for i, text := range args {
+				if ids[i], err = nodeID(cmd, text); err != nil {
+					return err
+				}
+			}
+			if len(ids) == 0 {
+				return o.listWaiting(cmd)
+			}
+			if err := bootstrap.CheckIDs(ids); err != nil {
+				return usageErrorf(cmd, "%w", err)
+			}
+			return o.init(cmd, ids)
+		},
+	}
+	o.addFlags(cmd)
+	o.timeout = initTimeout
+	cmd.Flags().Lookup(timeoutFlag).DefValue = initTimeout.String()
+	return cmd
+}
+
+func (o *memberCommand) init(cmd *cobra.Command, ids []uint64) error {
+	c, err := o.open(cmd)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(cmd.Context(), o.timeout)
+	defer cancel()
+	result, err := c.Init(ctx, ids...)
+	if err != nil {
+		return o.connection.withAdvice(err)
+	}
+	if o.output == outputJSON {
+		return printJSON(cmd.OutOrStdout(), result)
+	}
+	_, err = fmt.Fprintln(cmd.OutOrStdout(), result.Message)
+	return err
+}
+
+// listWaiting prints the nodes without a cluster that one node sees, and the command that would create one.
+func (o *memberCommand) listWaiting(cmd *cobra.Command) error {
+	c, err := o.open(cmd)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	status, err := c.Status(cmd.Context())
+	if err != nil {
+		return o.connection.withAdvice(err)
+	}
+	waiting := []wire.Member{}
+	for _, m := range status.Members {
+		if m.Waiting {
+			waiting = append(waiting, m)
+		}
+	}
+	out := cmd.OutOrStdout()
+	switch {
+	case o.output == outputJSON:
+		return printJSON(out, waiting)
+	case status.ClusterID != "":
+		_, err = fmt.Fprintf(out, "cluster %s exists already; new nodes join it through their seeds: see %s\n",
+			status.ClusterID, o.command("members"))
+		return err
+	}
+	return o.printWaiting(out, waiting)
+}
+
+func (o *memberCommand) printWaiting(w io.Writer, waiting []wire.Member) error {
+	words := []string{"init"}
+	t := tabwriter.NewWriter(w, 0, 8, 3, ' ', 0)
+	fmt.Fprintln(t, "ID\tRPC\tAPI\tGOSSIP")
+	for i, m := range waiting {
+		fmt.Fprintf(t, "%d\t%s\t%s\t%s\n", m.ID, m.RPCAddr, m.APIAddr, m.GossipAddr)
+		if i < autopilot.DefaultMaxVoters { // the others join as learners
+			words = append(words, strconv.FormatUint(m.ID, 10))
+		}
+	}
+	fmt.Fprintf(t, "\nThese nodes have no data. If they should have some, do not create a cluster: check their --data-dir.\n"+
+		"Otherwise, once all first voters are listed, run:\n  %s\n", o.command(words...))
+	return t.Flush()
+}

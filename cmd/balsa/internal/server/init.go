@@ -1,0 +1,49 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"balsa/api/wire"
+	"balsa/gossip/bootstrap"
+	"balsa/raft/node"
+)
+
+// Init implements [api.Cluster].
+func (s clusterView) Init(ctx context.Context, ids []uint64) (wire.InitResult, error) {
+	if err := bootstrap.CheckIDs(ids); err != nil {
+		return wire.InitResult{}, wire.NewProblem(wire.InvalidRequest, err.Error())
+	}
+	attempt, cancel := context.WithTimeout(ctx, maxRequestTimeout) // the nodes wait for seeds that do not answer
+	defer cancel()
+	result, err := s.cluster.Init(attempt, ids)
+	if errors.Is(err, bootstrap.ErrUnreachable) {
+		return wire.InitResult{}, wire.NewProblem(wire.NotReady, err.Error())
+	}
+	if err != nil {
+		return wire.InitResult{}, wire.NewProblem(wire.InvalidChange, err.Error())
+	}
+	out := wire.InitResult{ClusterID: result.Cluster.String(), Created: result.Created}
+	if !result.Created {
+		out.Message = fmt.Sprintf("cluster %s exists already; nothing was changed", result.Cluster)
+		return out, nil
+	}
+	voters := bootstrap.Describe(slices.Sorted(slices.Values(ids)))
+	out.Message = fmt.Sprintf("created cluster %s with %s", result.Cluster, voters)
+	if problem := s.cfg.maxVotersProblem(len(ids)); problem != "" {
+		out.Message += "; warning: " + problem
+	}
+	if slices.Contains(ids, uint64(s.cfg.ID)) {
+		s.awaitFirstLeader(ctx)
+	}
+	return out, nil
+}
+
+// awaitFirstLeader waits for the first election, so that the caller's next request is not too early.
+func (s *server) awaitFirstLeader(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.RequestTimeout)
+	defer cancel()
+	node.Retry(ctx, func() bool { return s.leader() == 0 })
+}

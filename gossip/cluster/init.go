@@ -1,0 +1,140 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"balsa/gossip"
+	"balsa/gossip/bootstrap"
+	"balsa/raft"
+	"balsa/raft/node"
+)
+
+// Init creates a cluster whose first voters have the given IDs, and waits for nodes that are still starting. Call
+// it on the replica with the lowest of these IDs: its machine has the cluster's initial state, which is on its
+// disk when Init returns nil.
+//
+// Call Init only on request, and never at every start: nodes that have lost their data would become a new, empty
+// cluster. It is safe to repeat after an error, and returns nil if the cluster exists. It creates nothing if a node
+// cannot be reached, or if a node or one of its seeds belongs to another cluster.
+func (r *Replica) Init(ctx context.Context, ids ...raft.NodeID) error {
+	numbers := make([]uint64, len(ids))
+	for i, id := range ids {
+		numbers[i] = uint64(id)
+	}
+	if err := cmp.Or(r.checkRunning(), checkContext(ctx), bootstrap.CheckIDs(numbers)); err != nil {
+		return err
+	}
+	if lowest := slices.Min(ids); lowest != r.server.cfg.ID {
+		return fmt.Errorf("call Init on node %d: the node with the lowest ID has the cluster's initial state", lowest)
+	}
+	save, err := r.marshalInitialState(ctx)
+	if err != nil {
+		return err
+	}
+	var reason error
+	node.Retry(ctx, func() bool {
+		_, err = r.server.init(ctx, numbers, save)
+		if ctx.Err() == nil || reason == nil { // the end of ctx hides the reason
+			reason = err
+		}
+		return errors.Is(err, bootstrap.ErrUnreachable) && r.running.Err() == nil
+	})
+	if errors.Is(err, bootstrap.ErrUnreachable) {
+		return cmp.Or(r.checkRunning(), fmt.Errorf("%w (%w)", reason, ctx.Err()))
+	}
+	return err
+}
+
+// Init makes one attempt to create a cluster whose first voters have the given IDs: see package bootstrap. Call it
+// after Start, and only on request. Repeat it after [bootstrap.ErrUnreachable].
+func (s *Server) Init(ctx context.Context, ids []uint64) (bootstrap.Result, error) {
+	return s.init(ctx, ids, nil)
+}
+
+func (s *Server) init(ctx context.Context, ids []uint64, save saveInitialState) (bootstrap.Result, error) {
+	self := s.self()
+	ask := func(ctx context.Context, m gossip.Member, plan *bootstrap.Plan) (bootstrap.Answer, error) {
+		if m.InstanceID == self.InstanceID {
+			return s.answerInit(ctx, plan, save)
+		}
+		return s.askInit(ctx, m, plan)
+	}
+	result, err := bootstrap.Init(ctx, ids, self.ID, s.Gossip.Members(), ask)
+	if conflicts := s.Gossip.Conflicts(); len(conflicts) > 0 && errors.Is(err, bootstrap.ErrUnreachable) {
+		err = fmt.Errorf("%w; warning: %s", err, conflicts[0].Message)
+	}
+	return result, err
+}
+
+// initTimeout is how long a node may take to answer. It calls its seeds first, whose names may resolve slowly.
+const initTimeout = 20 * time.Second
+
+// askInit implements [bootstrap.Ask] for other nodes.
+func (s *Server) askInit(ctx context.Context, m gossip.Member, plan *bootstrap.Plan) (a bootstrap.Answer, err error) {
+	ctx, cancel := context.WithTimeout(ctx, initTimeout)
+	defer cancel()
+	question, _ := json.Marshal(plan) // it has only numbers and strings
+	answer, peer, err := s.Transport.AskBootstrap(ctx, raft.NodeID(m.ID), s.addressesInGossip(m), question)
+	switch {
+	case err != nil:
+		return a, err
+	case gossip.UUID(peer.Instance) != m.InstanceID:
+		return a, errors.New("it has another data directory than gossip reports")
+	case len(answer) == 0:
+		return a, errors.New("it is starting or stopping")
+	}
+	err = json.Unmarshal(answer, &a)
+	return a, err
+}
+
+// Bootstrap answers askInit of another node. An empty answer makes that node try again.
+func (s inbound) Bootstrap(ctx context.Context, question []byte) []byte {
+	var plan *bootstrap.Plan
+	if json.Unmarshal(question, &plan) != nil || s.service.Load() == nil {
+		return nil
+	}
+	a, err := s.answerInit(ctx, plan, nil)
+	if err != nil {
+		return nil
+	}
+	answer, _ := json.Marshal(a) // it has only numbers and strings
+	return answer
+}
+
+// answerInit implements [bootstrap.Ask] for this node.
+func (s *Server) answerInit(ctx context.Context, plan *bootstrap.Plan, save saveInitialState) (bootstrap.Answer, error) {
+	if plan != nil {
+		if err := plan.Validate(); err != nil {
+			return bootstrap.Answer{}, err
+		}
+		err := s.joinOnce(func() error {
+			if (bootstrap.Answer{Server: s.self()}).Check(*plan) != nil {
+				return nil // the caller learns the reason from the answer
+			}
+			return s.bootstrap(*plan, save)
+		})
+		return bootstrap.Answer{Server: s.self(), Cluster: s.clusterID()}, err
+	}
+	a := bootstrap.Answer{Server: s.self(), Cluster: s.clusterID()}
+	if a.Cluster != (gossip.UUID{}) {
+		var err error
+		a.Plan, err = s.bootstrapPlan()
+		return a, err
+	}
+	if len(s.cfg.Seeds) > 0 && s.Gossip.Self().GossipAddr == "" {
+		return a, errors.New("its host name does not resolve yet, so it cannot ask its seeds whether a cluster exists")
+	}
+	seeds, _ := s.Gossip.CallSeeds(ctx) // a seed that does not answer may never have run
+	for _, seed := range seeds {
+		if seed.ClusterID != (gossip.UUID{}) {
+			a.Seeds = append(a.Seeds, bootstrap.Seed{ID: seed.ID, Cluster: seed.ClusterID})
+		}
+	}
+	return a, ctx.Err()
+}
