@@ -38,7 +38,6 @@ func TestInvalidConfigIsRejected(t *testing.T) {
 		{"long cluster name", func(c *Config) { c.Cluster = strings.Repeat("c", 256) }, "at most 255"},
 		{"short key", func(c *Config) { c.Keys = [][]byte{{1}} }, "has 1 bytes: use 16, 24 or 32"},
 		{"many keys", func(c *Config) { c.Keys = make([][]byte, 5) }, "use at most 4"},
-		{"expects too many", func(c *Config) { c.Expect = 256 }, "cannot bootstrap a cluster of 256 nodes"},
 		{"seed without a port", func(c *Config) { c.Seeds = []string{"10.0.0.1"} }, "seed address"},
 		{"bind without a port", func(c *Config) { c.Bind = "127.0.0.1" }, "not an address of the form host:port"},
 		{"bind to a link-local address", func(c *Config) { c.Bind = "[fe80::1%lo]:0" }, "link-local"},

@@ -205,7 +205,7 @@ func TestMemoryForEncryptedMessagesIsLimited(t *testing.T) {
 			near, far := net.Pipe()
 			go far.Write(append(binary.BigEndian.AppendUint32([]byte{messageEncrypted}, size), encryptionVersion))
 			near.SetDeadline(time.Now().Add(time.Second))
-			s := port.newStream(near, false)
+			s := port.newStream(near, "peer")
 			_, err := s.Read(make([]byte, 1))
 			return s, err
 		}

@@ -9,13 +9,13 @@ import (
 func fullMeta() meta {
 	return meta{
 		id: 7, instance: UUID{1, 2}, cluster: UUID{3, 4}, generation: 6,
-		rpcAddr: "node-7.example:21007", apiAddr: "[2001:db8::7]:3007", expect: 3,
+		rpcAddr: "node-7.example:21007", apiAddr: "[2001:db8::7]:3007",
 	}
 }
 
 func TestMetaRoundTrips(t *testing.T) {
 	withoutAPI := fullMeta()
-	withoutAPI.apiAddr, withoutAPI.cluster, withoutAPI.expect = "", UUID{}, 0
+	withoutAPI.apiAddr, withoutAPI.cluster = "", UUID{}
 	for _, m := range []meta{fullMeta(), withoutAPI} {
 		got, err := decodeMeta(m.encode())
 		if err != nil || got != m {

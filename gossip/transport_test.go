@@ -92,7 +92,7 @@ func TestStreamsWithHugeHeadersAreRejected(t *testing.T) {
 			Join                bool
 		}{c.nodes, c.state, true})
 		stream = append(append(stream, header...), make([]byte, 100)...)
-		if err := checkMessage(bufio.NewReader(bytes.NewReader(stream))); (err == nil) != c.ok {
+		if _, err := checkMessage(bufio.NewReader(bytes.NewReader(stream))); (err == nil) != c.ok {
 			t.Errorf("%d nodes, %d bytes of state: %v", c.nodes, c.state, err)
 		}
 	}

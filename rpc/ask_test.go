@@ -58,11 +58,11 @@ func TestAsk(t *testing.T) {
 
 func TestAskBootstrapReturnsTheAnswerToThePlan(t *testing.T) {
 	d := newDirectory()
-	b := start(t, d, 2, &host{bootstrap: func(plan [16]byte) []byte { return append([]byte("yes to "), plan[:]...) }})
+	b := start(t, d, 2, &host{bootstrap: func(plan []byte) []byte { return append([]byte("yes to "), plan...) }})
 	a := start(t, d, 1, &host{})
-	plan := [16]byte{1, 15: 2}
-	answer, err := a.AskBootstrap(t.Context(), b.addr, plan)
-	if want := append([]byte("yes to "), plan[:]...); err != nil || !bytes.Equal(answer, want) {
+	plan := []byte("a plan")
+	answer, peer, err := a.AskBootstrap(t.Context(), 2, []string{b.addr}, plan)
+	if want := append([]byte("yes to "), plan...); err != nil || !bytes.Equal(answer, want) || peer.Node != 2 {
 		t.Errorf("%q, %v; want %q", answer, err, want)
 	}
 }
@@ -124,8 +124,8 @@ func TestAskGivesUp(t *testing.T) {
 		_, peer, err := a.AskAdmission(ctx, silent)
 		return errors.Is(err, context.DeadlineExceeded) && peer.Node == 2
 	})
-	b := start(t, d, 2, &host{bootstrap: func([16]byte) []byte { return make([]byte, MaxAnswer+1) }})
-	if _, err := a.AskBootstrap(t.Context(), b.addr, [16]byte{}); err == nil {
+	b := start(t, d, 2, &host{bootstrap: func([]byte) []byte { return make([]byte, MaxAnswer+1) }})
+	if _, _, err := a.AskBootstrap(t.Context(), 2, []string{b.addr}, nil); err == nil {
 		t.Error("too long an answer arrived")
 	}
 }

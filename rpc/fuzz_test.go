@@ -17,13 +17,13 @@ func FuzzCommandBodies(f *testing.F) {
 	for _, content := range []any{
 		&command{Timeout: time.Second, Payload: []byte("x")},
 		&result{Status: statusReplyTooLarge}, &result{Payload: []byte("x")}, &n,
-		&planID{1}, &Admission{AdmissionPending, "not yet"}, &Admission{AdmissionRemoved, "a\x1b[31m\nb\xffc"},
+		&Admission{AdmissionPending, "not yet"}, &Admission{AdmissionRemoved, "a\x1b[31m\nb\xffc"},
 	} {
 		f.Add(appendBody(nil, content))
 	}
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		for _, content := range []any{new(command), new(result), new(payload), new(planID), new(Admission)} {
+		for _, content := range []any{new(command), new(result), new(payload), new(Admission)} {
 			if err := decodeBody(b, content); err != nil {
 				if !errors.Is(err, errBadFrame) {
 					t.Errorf("the error has no known kind: %v", err)

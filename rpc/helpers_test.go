@@ -101,7 +101,7 @@ func receive[T any](t testing.TB, what string, c <-chan T) T {
 type host struct {
 	deliver   func([]raft.Message)
 	execute   func(context.Context, []byte) []byte
-	bootstrap func(plan [16]byte) []byte
+	bootstrap func(plan []byte) []byte
 	admission func(Identity) Admission
 	report    []byte
 	snapshotStore
@@ -132,7 +132,7 @@ func (h *host) ChangeMembers(ctx context.Context, request []byte) []byte {
 	return append([]byte("changed "), request...)
 }
 
-func (h *host) Bootstrap(plan [16]byte) []byte {
+func (h *host) Bootstrap(_ context.Context, plan []byte) []byte {
 	if h.bootstrap == nil {
 		return nil
 	}

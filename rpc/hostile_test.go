@@ -107,8 +107,7 @@ func TestInvalidBytesCloseOnlyTheirConnection(t *testing.T) {
 		{"a message for another node", classRaft, deliver(numberedMessage(3, 2, 666))},
 		{"a command without a timeout", classCommands, rawFrame(frameExecute, 1, []byte{1, 2, 3})},
 		{"a change without a timeout", classCommands, rawFrame(frameChangeMembers, 1, []byte{1, 2, 3})},
-		{"a plan that is too long", classQuestion, rawFrame(frameBootstrap, 1, make([]byte, planIDSize+1))},
-		{"a plan that is too short", classQuestion, rawFrame(frameBootstrap, 1, make([]byte, planIDSize-1))},
+		{"a plan that is too long", classQuestion, claimOf(frameBootstrap, MaxAnswer+1)},
 		{"a question about admission with a body", classQuestion, rawFrame(frameAdmission, 1, []byte{0})},
 		{"a change of members instead of a question", classQuestion, mustFrame(t, frameChangeMembers, 1, &command{})},
 		{"silence instead of a question", classQuestion, nil},
@@ -363,7 +362,7 @@ func TestPanicInHandlerClosesConnection(t *testing.T) {
 				explode()
 			}
 		},
-		bootstrap: func([16]byte) []byte { explode(); return nil },
+		bootstrap: func([]byte) []byte { explode(); return nil },
 	}
 	victim := start(t, d, 1, h)
 	a := start(t, d, 2, &host{})
@@ -373,7 +372,7 @@ func TestPanicInHandlerClosesConnection(t *testing.T) {
 	eventually(t, "the connection is closed", func() bool { return len(a.host.losses()) == 1 })
 	sendUntil(t, a, victim, 2)
 
-	if _, err := a.AskBootstrap(t.Context(), victim.addr, [16]byte{}); err == nil {
+	if _, _, err := a.AskBootstrap(t.Context(), raft.None, []string{victim.addr}, nil); err == nil {
 		t.Error("a question that made the handler panic was answered")
 	}
 	if _, _, err := a.AskAdmission(t.Context(), victim.addr); err != nil {

@@ -51,12 +51,14 @@ func TestMoreFoundersThanMaxVotersCauseWarning(t *testing.T) {
 	for maxVoters, want := range map[int]bool{0: true, 7: false} {
 		inBubble(t, func(t *testing.T) {
 			var log strings.Builder
-			cfg := testConfig(t, 1)
-			cfg.BootstrapExpect = 7
-			cfg.Autopilot.MaxVoters = maxVoters
-			cfg.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
-			check(t, start(t, cfg, new(text)).Close())
-			if strings.Contains(log.String(), "set MaxVoters to 7") != want {
+			logger := slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+			for _, r := range startCluster(t, 7, nil, func(cfg *Config) {
+				cfg.Autopilot.MaxVoters = maxVoters
+				cfg.Logger = logger
+			}) {
+				check(t, r.Close())
+			}
+			if strings.Contains(log.String(), "to 7 on all nodes") != want {
 				t.Errorf("with MaxVoters %d, the log is\n%s", maxVoters, &log)
 			}
 		})

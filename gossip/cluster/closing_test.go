@@ -13,6 +13,7 @@ func TestResetOfAllNodesFormsCluster(t *testing.T) {
 		all := ids(1, 2, 3)
 		m.found(all, all...)
 		m.resetAtOnce(all...)
+		m.init(all...)
 		m.expect("", all...)
 	})
 }
@@ -22,12 +23,13 @@ func TestResetIncludesWaitingNode(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		all := ids(1, 2, 3)
 		m.found(all, all...)
-		m.install(ids(4), 0, all...)
+		m.install(ids(4), all...)
 		m.loseDisk(3)
 		m.start(3, 4)
 		m.expectWaiting(ids(3), idInUse)
 		m.split(4) // so node 3 also waits for an answer of node 4
 		m.resetAtOnce(all...)
+		m.init(all...)
 		m.expect("", all...)
 	})
 }
@@ -36,7 +38,7 @@ func TestResetIncludesWaitingNode(t *testing.T) {
 func TestStoppingLeaderDoesNotCallNewCluster(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.found(ids(1))
-		m.install(ids(2, 3), 0, 1)
+		m.install(ids(2, 3), 1)
 		m.start(2, 3)
 		time.Sleep(30 * time.Second)
 		check(t, m.nodes[1].node.TransferLeadership(testContext(t), 2))
@@ -52,7 +54,7 @@ func TestStoppingLeaderDoesNotCallNewCluster(t *testing.T) {
 func TestOnlyNodesThatAreGoneForGoodLeaveGossip(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.found(ids(1, 2, 3, 4), 1)
-		m.install(ids(5), 0, 1)
+		m.install(ids(5), 1)
 		m.network.Split(ipOf(5) + rpcPort) // it is in gossip, but cannot join
 		m.start(5)
 		m.expectWaiting(ids(5), "does not respond")

@@ -19,8 +19,9 @@ func TestNodeWarnsIfItsTimeoutsAreTooShort(t *testing.T) {
 			c := newFarCluster(t, roundTrip)
 			c.heartbeat, c.election = node.DefaultHeartbeat, node.DefaultElection
 			var log warningLog
-			r := c.start(2, nil, log.attach)
-			other := c.start(2, nil).server.Gossip.Self()
+			r := c.start(nil, log.attach)
+			other := c.start(nil).server.Gossip.Self()
+			initAll(c.nodes...)
 			time.Sleep(time.Minute)
 			c.network.Split(other.RPCAddr) // an outage does not end the problem
 			time.Sleep(30 * time.Second)

@@ -42,9 +42,11 @@ func atEachDistance(t *testing.T, test func(*testing.T, *farCluster)) {
 	}
 }
 
-func (c *farCluster) start(founders int, state []byte, changes ...func(*Config)) testReplica {
+func (c *farCluster) start(state []byte, changes ...func(*Config)) testReplica {
 	cfg := testConfig(c.t, raft.NodeID(len(c.nodes)+1))
-	cfg.BootstrapExpect, cfg.Node.Heartbeat, cfg.Node.Election = founders, c.heartbeat, c.election
+	cfg.Seeds = absentSeed()
+	cfg.Node.Heartbeat = c.heartbeat
+	cfg.Node.Election = c.election
 	cfg.RPC.TLS = certificatesOf(c.t, c.ca, cfg.ID).Peer
 	for _, other := range c.nodes {
 		cfg.Seeds = append(cfg.Seeds, other.server.Gossip.Self().GossipAddr)
@@ -60,8 +62,9 @@ func (c *farCluster) start(founders int, state []byte, changes ...func(*Config))
 // found returns when all nodes serve reads.
 func (c *farCluster) found(n int) {
 	for range n {
-		c.start(n, nil)
+		c.start(nil)
 	}
+	initAll(c.nodes...)
 	for _, r := range c.nodes {
 		r.expect("")
 	}
@@ -158,10 +161,11 @@ func TestRequestsAtADistance(t *testing.T) {
 func TestJoiningBySnapshotAtADistance(t *testing.T) {
 	state := strings.Repeat("x", 24<<20)
 	atEachDistance(t, func(t *testing.T, c *farCluster) {
-		leader := c.start(1, []byte(state))
+		leader := c.start([]byte(state))
+		initAll(leader)
 		leader.expect(state)
 		term := leader.term()
-		c.within("joining", 22, time.Second, func() { c.start(0, nil).expect(state) })
+		c.within("joining", 22, time.Second, func() { c.start(nil).expect(state) })
 		leader.electionsSince(term, 0)
 		if sent := leader.server.Transport.Stats().Peers[2].SnapshotBytesSent; sent>>20 != 24 {
 			t.Errorf("the leader has sent %d bytes of snapshots; want its state once", sent)

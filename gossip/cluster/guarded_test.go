@@ -79,12 +79,13 @@ func TestReplicaWithoutDataHasNothingToRescue(t *testing.T) {
 			check(t, os.Rename(dir+"-hidden", dir))
 			time.Sleep(2 * deletedDirInterval)
 		}
-		m.install(ids(1, 2), 2, 1)
+		m.install(ids(1, 2), 1)
 		m.start(1)
 		m.expectWaiting(ids(1), "mount its volume and restart it")
 		wantAdvice(1, "nothing to rescue: restart it")
 
 		m.start(2)
+		m.init(1, 2)
 		m.expect("", 1, 2)
 		wantAdvice(1, "nothing to rescue: restart it")
 

@@ -99,7 +99,7 @@ func TestStatusAndLocalReadNeedNoMajority(t *testing.T) {
 		}
 
 		cfg := testConfig(t, 7)
-		cfg.BootstrapExpect = 3
+		cfg.Seeds = absentSeed()
 		if s := start(t, cfg, new(text)).status(); s.ID != 7 || len(s.Configuration.Members) > 0 {
 			t.Errorf("the status without a cluster is %+v", s)
 		}

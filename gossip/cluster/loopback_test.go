@@ -60,11 +60,11 @@ func TestLoopbackProblemNamesItsSettings(t *testing.T) {
 }
 
 func TestReplicaOnLoopbackDoesNotBlameItsSeeds(t *testing.T) {
-	for _, expect := range []int{0, 3} {
+	{
 		inBubble(t, func(t *testing.T) {
 			var log strings.Builder
 			cfg := testConfig(t, 1)
-			cfg.BootstrapExpect, cfg.Seeds = expect, []string{"192.0.2.2:20001"}
+			cfg.Seeds = []string{"192.0.2.2:20001"}
 			cfg.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 			r := start(t, cfg, new(text))
 			_, err := r.Propose(testContext(t), []byte("a"))

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
@@ -38,10 +37,11 @@ func ipOf(id int) string { return fmt.Sprint("127.0.0.", id) }
 func ids(list ...int) []int { return list }
 
 // install gives machines their settings and empty disks.
-func (m *machines) install(nodes []int, expect int, seeds ...int) {
+func (m *machines) install(nodes []int, seeds ...int) {
 	for _, id := range nodes {
 		cfg := testConfig(m.t, raft.NodeID(id))
-		cfg.BootstrapExpect, cfg.Node.Heartbeat, cfg.Node.Election = expect, 200*time.Millisecond, time.Second
+		cfg.Node.Heartbeat = 200 * time.Millisecond
+		cfg.Node.Election = time.Second
 		cfg.Autopilot.StabilizationTime = 3 * time.Second
 		if *logNodes {
 			cfg.Logger = slog.New(slog.NewTextHandler(m.t.Output(), nil)).With("machine", id)
@@ -63,8 +63,9 @@ func (m *machines) start(nodes ...int) {
 // found creates a cluster whose state is "data".
 func (m *machines) found(nodes []int, seeds ...int) gossip.UUID {
 	m.t.Helper()
-	m.install(nodes, len(nodes), seeds...)
+	m.install(nodes, seeds...)
 	m.start(nodes...)
+	m.init(nodes...)
 	m.expect("", nodes...)
 	m.nodes[nodes[0]].append("data", "data")
 	m.expect("data", nodes...)
@@ -109,21 +110,21 @@ func (m *machines) resetAtOnce(nodes ...int) {
 	}
 }
 
-// startAtOnce is like start, for nodes whose start waits for their seeds.
-func (m *machines) startAtOnce(nodes ...int) {
-	started := make([]testReplica, len(nodes))
-	var configs []Config
-	for _, id := range nodes { // open all ports first
-		configs = append(configs, onHost(m.network, ipOf(id), *m.configs[id]))
+// tryInit calls Init on the first of the nodes.
+func (m *machines) tryInit(nodes ...int) error {
+	return m.nodes[nodes[0]].Init(testContext(m.t), nodeIDs(nodes)...)
+}
+
+func (m *machines) init(nodes ...int) {
+	m.t.Helper()
+	check(m.t, m.tryInit(nodes...))
+}
+
+func nodeIDs(nodes []int) (converted []raft.NodeID) {
+	for _, id := range nodes {
+		converted = append(converted, raft.NodeID(id))
 	}
-	var all sync.WaitGroup
-	for i, cfg := range configs {
-		all.Go(func() { started[i] = startAsGiven(m.t, cfg, new(text)) })
-	}
-	all.Wait()
-	for i, id := range nodes {
-		m.nodes[id] = started[i]
-	}
+	return converted
 }
 
 func (m *machines) setRoundTrip(some, others []int, roundTrip time.Duration) {

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -16,7 +17,7 @@ import (
 	"balsa/raft"
 )
 
-// Six nodes have the settings of three founders, so any three empty ones are enough for a second cluster.
+// Calls of Init meet crashes, partitions and lost disks, on six real replicas that have each other as seeds.
 // A seed fixes the faults, but not the order of the goroutines, so use -count to repeat a failure.
 func TestRandomFaults(t *testing.T) {
 	for seed := range level.Pick[uint64](3, 8, 300) {
@@ -24,15 +25,18 @@ func TestRandomFaults(t *testing.T) {
 			onMachines(t, func(t *testing.T, m *machines) {
 				r := &randomRun{
 					machines: m, rng: rand.New(rand.NewPCG(seed, 0)), began: time.Now(), all: ids(1, 2, 3, 4, 5, 6),
-					contacts: map[[2]int]time.Time{}, couldKnow: map[int]bool{}, stopped: map[string]time.Time{}, clusters: map[gossip.UUID]bool{},
+					clusters: map[raft.InstanceID]gossip.UUID{},
 				}
-				m.install(r.all, 3, r.all...)
-				r.startNodes(r.pick(3))
+				m.install(r.all, r.all...)
+				r.founders = slices.Sorted(slices.Values(r.pick(3)))
+				r.startNodes(r.founders)
+				r.beginInit(r.founders)
 				for range 14 {
 					r.pause([]time.Duration{observeInterval, time.Second, 5 * time.Second, 20 * time.Second}[r.rng.IntN(4)])
 					r.injectFault()
 				}
 				r.endFaults()
+				r.repeatInit()
 				r.awaitRest()
 				r.replaceLostDisks()
 				r.startOver()
@@ -46,24 +50,15 @@ type randomRun struct {
 	rng   *rand.Rand
 	began time.Time
 	all   []int
-	// side is one side of the current partition.
-	side []int
-	// contacts records since when a node could reach a member of a cluster without interruption.
-	// The time is zero if it could from its start.
-	contacts map[[2]int]time.Time
-	// couldKnow lists the nodes that have had such a contact for noticeTime.
-	couldKnow map[int]bool
-	// stopped records when the node with a data directory last stopped.
-	stopped  map[string]time.Time
-	clusters map[gossip.UUID]bool
+	// founders are the nodes that most calls of Init name.
+	founders []int
+	calls    sync.WaitGroup
+	// clusters has the cluster of each data directory that has had one.
+	clusters map[raft.InstanceID]gossip.UUID
 }
 
-const (
-	// observeInterval is the time between two calls of observe.
-	observeInterval = 50 * time.Millisecond
-	// noticeTime is ample for gossip to call a seed, and for a founder to finish an attempt.
-	noticeTime = 12 * time.Second
-)
+// observeInterval is the time between two calls of observe.
+const observeInterval = 50 * time.Millisecond
 
 func (r *randomRun) logf(format string, args ...any) {
 	r.t.Helper()
@@ -86,7 +81,7 @@ func (r *randomRun) pause(limit time.Duration) {
 
 func (r *randomRun) injectFault() {
 	nodes := r.pick(1 + r.rng.IntN(3))
-	switch r.rng.IntN(12) {
+	switch r.rng.IntN(13) {
 	case 0, 1, 2:
 		r.startNodes(nodes)
 	case 3, 4:
@@ -96,11 +91,6 @@ func (r *randomRun) injectFault() {
 		r.logf("empty the disks of %v", nodes)
 		r.loseDisk(nodes...)
 		r.startNodes(nodes)
-		if len(nodes) == 3 { // enough founders see the cluster, and then lose sight of it
-			r.pause(3 * noticeTime)
-			r.partition(nodes)
-			r.pause(3 * noticeTime)
-		}
 	case 6:
 		r.remove(nodes[0])
 	case 7:
@@ -111,14 +101,10 @@ func (r *randomRun) injectFault() {
 		roundTrip := time.Duration(1+r.rng.IntN(180)) * time.Millisecond
 		r.logf("move %v away from the others by a round trip of %v", nodes, roundTrip)
 		r.setRoundTrip(nodes, r.except(nodes), roundTrip)
-	default: // the easiest way to a second cluster
-		nodes = r.except(slices.Collect(maps.Keys(r.nodes)))
-		r.logf("move %v far away from the others", nodes)
-		r.setRoundTrip(nodes, r.except(nodes), 160*time.Millisecond)
-		if r.rng.IntN(4) == 0 {
-			r.partition(nodes)
-		}
-		r.startNodes(nodes)
+	case 10:
+		r.beginInit(slices.Sorted(slices.Values(nodes)))
+	default:
+		r.beginInit(r.founders)
 	}
 	r.observe()
 }
@@ -134,10 +120,6 @@ func (r *randomRun) startNodes(nodes []int) {
 		}
 		r.logf("start %d", id)
 		r.start(id)
-		// Otherwise, another founder may still rely on the agreement of the previous run.
-		if time.Since(r.stopped[r.configs[id].DataDir]) > noticeTime {
-			r.updateContacts(id, time.Time{})
-		}
 	}
 }
 
@@ -145,15 +127,12 @@ func (r *randomRun) stopNodes(nodes []int) {
 	for _, id := range nodes {
 		r.logf("stop %d", id)
 		r.stop(id)
-		r.stopped[r.configs[id].DataDir] = time.Now()
-		delete(r.couldKnow, id)
 		r.observe()
 	}
 }
 
 func (r *randomRun) partition(side []int) {
 	r.logf("cut off %v", side)
-	r.side = side
 	r.split(side...)
 }
 
@@ -173,6 +152,44 @@ func (r *randomRun) endFaults() {
 	r.partition(nil)
 	r.setRoundTrip(r.all, r.all, time.Millisecond)
 	r.startNodes(r.all)
+	r.calls.Wait()
+}
+
+// beginInit starts a call that the next faults meet, or that is interrupted.
+func (r *randomRun) beginInit(nodes []int) {
+	if n, started := r.nodes[nodes[0]]; started {
+		r.logf("init %v", nodes)
+		ctx, cancel := context.WithTimeout(r.t.Context(), time.Millisecond<<r.rng.IntN(15))
+		r.calls.Go(func() {
+			defer cancel()
+			r.logf("init %v returns %v", nodes, n.Init(ctx, nodeIDs(nodes)...))
+		})
+	}
+}
+
+// repeatInit checks that a repeat completes the cluster, if it is the only one, and all its directories exist.
+func (r *randomRun) repeatInit() {
+	r.pause(time.Minute)
+	first := r.nodes[r.founders[0]]
+	if !r.isMember(r.founders[0]) {
+		return
+	}
+	plan, err := first.server.bootstrapPlan()
+	check(r.t, err)
+	isOther := func(cluster gossip.UUID) bool { return cluster != first.server.clusterID() }
+	if plan == nil || plan.Servers[0].ID != uint64(r.founders[0]) ||
+		slices.ContainsFunc(slices.Collect(maps.Values(r.clusters)), isOther) {
+		return
+	}
+	var named []int
+	for _, s := range plan.Servers {
+		if !r.hasDisk(raft.Member{ID: raft.NodeID(s.ID), Instance: raft.InstanceID(s.InstanceID)}) {
+			return
+		}
+		named = append(named, int(s.ID))
+	}
+	r.logf("repeat init %v", named)
+	r.init(named...)
 }
 
 func (r *randomRun) runs(id int) bool {
@@ -182,50 +199,15 @@ func (r *randomRun) runs(id int) bool {
 
 func (r *randomRun) isMember(id int) bool { return r.runs(id) && r.clusterOf(id) != gossip.UUID{} }
 
-// updateContacts records the given time for each contact of a node that is new.
-func (r *randomRun) updateContacts(id int, now time.Time) {
-	for _, member := range r.except(ids(id)) {
-		link := [2]int{id, member}
-		switch since, known := r.contacts[link]; {
-		case !r.runs(id) || !r.isMember(member) || slices.Contains(r.side, id) != slices.Contains(r.side, member):
-			delete(r.contacts, link)
-		case !known:
-			r.contacts[link] = now
-		case time.Since(since) > noticeTime && time.Since(r.nodes[id].server.Gossip.Self().Since) > noticeTime:
-			r.couldKnow[id] = true
-		}
-	}
-}
-
-// observe fails the test if a new cluster has a founder that could have known of an earlier one.
+// observe fails the test if a data directory has changed its cluster.
 func (r *randomRun) observe() {
-	for _, id := range r.all {
-		r.updateContacts(id, time.Now())
+	for _, id := range slices.DeleteFunc(slices.Clone(r.all), func(id int) bool { return !r.isMember(id) }) {
+		dir, cluster := r.nodes[id].log.Identity().InstanceID, r.clusterOf(id)
+		if earlier, known := r.clusters[dir]; known && earlier != cluster {
+			r.t.Fatalf("the directory of node %d belongs to cluster %s, and belonged to %s", id, cluster, earlier)
+		}
+		r.clusters[dir] = cluster
 	}
-	for _, id := range r.all {
-		if !r.isMember(id) || r.clusters[r.clusterOf(id)] {
-			continue
-		}
-		cluster := r.clusterOf(id)
-		configuration, _ := r.nodes[id].server.configuration()
-		if len(configuration.Members) == 0 {
-			continue // another founder has the first entry
-		}
-		r.clusters[cluster] = true
-		r.logf("%v have founded cluster %s", configuration.Voters(), cluster)
-		for _, founder := range configuration.Members {
-			if r.hasDisk(founder) && r.couldReachOther(int(founder.ID), cluster) {
-				r.t.Fatalf("%s could have known of an earlier cluster", founder.ID)
-			}
-		}
-	}
-}
-
-func (r *randomRun) couldReachOther(id int, cluster gossip.UUID) bool {
-	return len(r.clusters) > 1 && r.couldKnow[id] || slices.ContainsFunc(r.all, func(member int) bool {
-		since, known := r.contacts[[2]int{id, member}]
-		return known && since.IsZero() && r.clusterOf(member) != cluster
-	})
 }
 
 // hasDisk reports whether a member runs with the data directory that its configuration lists.
@@ -252,11 +234,9 @@ func (r *randomRun) awaitRest() {
 
 // reasonsToWait may last as long as no cluster serves.
 var reasonsToWait = []string{
-	"has seen cluster",         // all its members have lost their disks
-	notAddedYet,                // the cluster has lost its majority
-	changeInProgress,           // it lost the majority during a membership change
-	"but 3 are expected",       // more than three founders met before there was a cluster
-	"agreed to bootstrap with", // a founder lost its disk after the others had agreed
+	"no seed belongs", // no call of Init has written anything, or all members have lost their disks
+	notAddedYet,       // the cluster has lost its majority
+	changeInProgress,  // it lost the majority during a membership change, or never had one
 }
 
 func (r *randomRun) checkRest() (problems error) {
@@ -345,19 +325,11 @@ func (r *randomRun) replaceLostDisks() {
 	}
 }
 
-// startOver resets all nodes at once, in whatever state the faults have left them. Three of them return. In half
-// of the runs, each of those is set to be the only founder by mistake.
+// startOver resets all nodes at once, in whatever state the faults have left them. Three of them return.
 func (r *randomRun) startOver() {
-	founders := r.pick(3)
-	if r.rng.IntN(2) == 0 {
-		r.logf("reset all nodes, and start %v", founders)
-		r.resetAtOnce(founders...)
-		r.expect("", founders...)
-		return
-	}
-	r.logf("reset all nodes, and start %v as single founders", founders)
-	r.resetAtOnce()
-	r.install(founders, 1, r.all...)
-	r.startAtOnce(founders...)
-	r.expectWaiting(founders, "stop the extra ones")
+	r.logf("reset all nodes, and start %v", r.founders)
+	r.resetAtOnce(r.founders...)
+	r.expectWaiting(r.founders)
+	r.init(r.founders...)
+	r.expect("", r.founders...)
 }

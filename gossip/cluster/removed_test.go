@@ -14,7 +14,7 @@ func TestLearnerThatWasRemovedWhileAwayStops(t *testing.T) {
 		t.Run(away, func(t *testing.T) {
 			onMachines(t, func(t *testing.T, m *machines) {
 				m.found(ids(1, 2, 3), 1)
-				m.install(ids(4), 0, 1)
+				m.install(ids(4), 1)
 				m.start(4)
 				m.expect("data", 4)
 				m.split(4)
@@ -46,7 +46,7 @@ func TestRemovedNodeLeavesGossip(t *testing.T) {
 		t.Run(role, func(t *testing.T) {
 			onMachines(t, func(t *testing.T, m *machines) {
 				m.found(ids(1, 2, 3), 1)
-				m.install(ids(4), 0, 1)
+				m.install(ids(4), 1)
 				m.start(4)
 				m.expect("data", 4)
 				time.Sleep(30 * time.Second)
@@ -71,7 +71,7 @@ func TestRemovedNodeLeavesGossip(t *testing.T) {
 func TestNodeThatWasRemovedBeforeItJoinedLeavesGossip(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.found(ids(1, 2, 3), 1)
-		m.install(ids(4), 0, 1)
+		m.install(ids(4), 1)
 		m.network.Split(ipOf(4) + rpcPort) // the leader adds it, but it does not find out
 		m.start(4)
 		m.expectWaiting(ids(4), "does not respond")
@@ -90,7 +90,7 @@ func TestNodeThatWasRemovedBeforeItJoinedLeavesGossip(t *testing.T) {
 func TestLearnerOutlastsLostMajority(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.found(ids(1, 2, 3), 1)
-		m.install(ids(4), 0, 1)
+		m.install(ids(4), 1)
 		m.start(4)
 		m.expect("data", 4)
 		m.stop(1, 2)

@@ -98,12 +98,27 @@ func startAsGiven(t *testing.T, cfg Config, m *text) testReplica {
 	return testReplica{r, t, m}
 }
 
+// absentSeed keeps the first node from creating a cluster by itself.
+func absentSeed() []string { return []string{"127.0.0.1:1"} }
+
+// initAll creates a cluster from nodes in ascending order of ID.
+func initAll(all ...testReplica) {
+	t := all[0].t
+	t.Helper()
+	var voters []raft.NodeID
+	for _, r := range all {
+		voters = append(voters, r.server.cfg.ID)
+	}
+	check(t, all[0].Init(testContext(t), voters...))
+}
+
 // startCluster returns the leader first.
 func startCluster(t *testing.T, n int, onApply func(string), changes ...func(*Config)) (all []testReplica) {
 	name := rand.Text()
 	for id := 1; id <= n; id++ {
 		cfg := testConfig(t, raft.NodeID(id))
-		cfg.BootstrapExpect, cfg.Gossip.Cluster = n, name
+		cfg.Gossip.Cluster = name
+		cfg.Seeds = absentSeed()
 		for _, change := range changes {
 			change(&cfg)
 		}
@@ -112,6 +127,7 @@ func startCluster(t *testing.T, n int, onApply func(string), changes ...func(*Co
 		}
 		all = append(all, start(t, cfg, &text{onApply: onApply}))
 	}
+	initAll(all...)
 	for _, r := range all {
 		r.expect("")
 	}
@@ -200,7 +216,7 @@ func TestCommandWithUnknownOutcomeIsNotRepeated(t *testing.T) {
 func TestNodeWithoutClusterSaysWhatItWaitsFor(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		cfg := testConfig(t, 1)
-		cfg.BootstrapExpect = 3
+		cfg.Seeds = absentSeed()
 		r := start(t, cfg, new(text))
 		for r.server.NotJoined().Error() == "starting" {
 			<-time.After(time.Millisecond)
@@ -208,7 +224,7 @@ func TestNodeWithoutClusterSaysWhatItWaitsFor(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 		defer cancel()
 		_, err := r.Propose(ctx, nil)
-		wantError(t, err, "nothing was done", "waiting for 3 nodes", "Config.Seeds")
+		wantError(t, err, "nothing was done", "waiting to join a cluster", "Replica.Init", "Config.Seeds")
 		wantError(t, r.Read(ctx, func() { t.Error("f was called") }), "waiting for 3 nodes")
 		check(t, errors.Join(r.Close(), r.Close()))
 		if err := r.Read(t.Context(), nil); !errors.Is(err, node.ErrStopped) {
@@ -233,7 +249,6 @@ func TestWrongSettingsTouchNothing(t *testing.T) {
 		"Config.GossipAddr: listen":              func(c *Config) { c.GossipAddr = taken.Addr().String() },
 		"Config.Seeds: invalid address":          func(c *Config) { c.Seeds = []string{""} },
 		"Config.Gossip.RPCAddr: invalid address": func(c *Config) { c.Gossip.RPCAddr = "127.0.0.1" },
-		"invalid Config.BootstrapExpect":         func(c *Config) { c.BootstrapExpect = -1 },
 		"Config.RPCAddr :0 is reachable":         func(c *Config) { c.RPCAddr = ":0" },
 		"Config.GossipAddr :0 is reachable":      func(c *Config) { c.GossipAddr, c.Gossip.Keys = ":0", [][]byte{make([]byte, 32)} },
 		"set Config.Gossip.RPCAddr":              func(c *Config) { c.RPCAddr, c.Insecure = ":0", true },
@@ -274,7 +289,7 @@ func TestWrongSettingsOfGossipCreateNoCluster(t *testing.T) {
 		_, err := Replicate(t.Context(), wrong, new(text))
 		wantError(t, err, want)
 	}
-	cfg.BootstrapExpect = 3
+	cfg.Seeds = absentSeed()
 	if r := start(t, cfg, new(text)); !r.log.Empty() {
 		t.Error("a failed start has stored a single-node cluster")
 	}

@@ -237,13 +237,14 @@ func TestCloseWarnsIfCallbackDelaysBootstrap(t *testing.T) {
 		g, first, second := newGate(), testConfig(t, 1), testConfig(t, 2)
 		defer g.open()
 		warnings.attach(&first)
-		first.BootstrapExpect, second.BootstrapExpect = 2, 2
+		first.Seeds = absentSeed()
 		r := start(t, first, new(text))
 		g.shut.Store(true)
 		go r.ReadLocal(context.Background(), g.pass)
 		<-g.entered
 		second.Seeds = []string{r.server.Gossip.Self().GossipAddr}
 		start(t, second, new(text))
+		go r.Init(t.Context(), 1, 2)
 		time.Sleep(5 * time.Second) // it is about to save its initial state
 		go r.Close()
 		warnings.await(t, "the replica is stopping, and waits for")
