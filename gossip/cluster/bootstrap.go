@@ -35,8 +35,8 @@ func (s *Server) join() error {
 // joinOnce calls store, unless this server belongs to a cluster or is closing. store may write a cluster's ID to the
 // log, and then calls join. After an error of store, the server stops: only a restart shows what is on its disk.
 func (s *Server) joinOnce(store func() error) error {
-	s.joining.Lock()
-	defer s.joining.Unlock()
+	s.joining <- struct{}{}
+	defer func() { <-s.joining }()
 	if s.joined.Load() || s.running.Err() != nil {
 		return s.running.Err()
 	}
