@@ -211,16 +211,17 @@ func (f *founders) interruptInit(before int) {
 	cfg := inMemory(f.configs[0])
 	cfg.Seeds = f.seeds
 	dial := cfg.RPC.Dial
-	var first atomic.Pointer[Replica]
-	cfg.RPC.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-		if r := first.Load(); r != nil && !r.log.Empty() && addr == f.running[before].server.cfg.Gossip.RPCAddr {
+	var last atomic.Pointer[Replica]
+	next := f.running[before].server.cfg.Gossip.RPCAddr
+	cfg.RPC.Dial = func(dialing context.Context, addr string) (net.Conn, error) {
+		if r := last.Load(); ctx.Err() == nil && addr == next && r != nil && !r.log.Empty() {
 			cancel()
 			return nil, errors.New("cut off")
 		}
-		return dial(ctx, addr)
+		return dial(dialing, addr)
 	}
 	f.running[0] = startAsGiven(f.t, cfg, &text{b: []byte("first")})
-	first.Store(f.running[0].Replica)
+	last.Store(f.running[before-1].Replica)
 	f.seeds = append(f.seeds, f.running[0].server.Gossip.Self().GossipAddr)
 	time.Sleep(10 * time.Second) // so that the first attempt finds all nodes
 	wantError(f.t, f.running[0].Init(ctx, 1, 2, 3), "may be incomplete")

@@ -225,7 +225,7 @@ func TestNodeWithoutClusterSaysWhatItWaitsFor(t *testing.T) {
 		defer cancel()
 		_, err := r.Propose(ctx, nil)
 		wantError(t, err, "nothing was done", "waiting to join a cluster", "Replica.Init", "Config.Seeds")
-		wantError(t, r.Read(ctx, func() { t.Error("f was called") }), "waiting for 3 nodes")
+		wantError(t, r.Read(ctx, func() { t.Error("f was called") }), "waiting to join a cluster")
 		check(t, errors.Join(r.Close(), r.Close()))
 		if err := r.Read(t.Context(), nil); !errors.Is(err, node.ErrStopped) {
 			t.Errorf("after Close: %v", err)
