@@ -78,10 +78,10 @@ func (v *view) seedsAt(addrs []string) (members []Member) {
 	return members
 }
 
-// knowsSeedAt reports whether a call of a seed's address would tell this node nothing new.
+// knowsSeedAt reports whether a call of a seed's address would tell this node nothing new. An address that no
+// node announces may be that of a load balancer, where another node answers the next call.
 func (v *view) knowsSeedAt(addr string) bool {
-	if self := v.self(); self.ClusterID != (UUID{}) || self.GossipAddr == addr {
-		return v.isPresent(addr)
-	}
-	return slices.ContainsFunc(v.seedsAt([]string{addr}), func(m Member) bool { return m.Status == StatusAlive })
+	self := v.self()
+	answered := slices.ContainsFunc(v.seedsAt([]string{addr}), func(m Member) bool { return m.Status == StatusAlive })
+	return v.isPresent(addr) && (answered || self.GossipAddr == addr || self.ClusterID != UUID{})
 }

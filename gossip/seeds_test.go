@@ -2,19 +2,25 @@ package gossip
 
 import (
 	"net"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 )
 
-// behindNAT leads calls of a public address to node 1.
-type behindNAT struct{ memberlist.Transport }
+// behindNAT leads calls of a public address to node 1. Like a load balancer, it leads the first call elsewhere.
+type behindNAT struct {
+	memberlist.Transport
+	called atomic.Bool
+}
 
 const publicAddr = "192.0.2.1:7000"
 
-func (n behindNAT) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
-	if addr == publicAddr {
+func (n *behindNAT) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
+	if addr == publicAddr && !n.called.Swap(true) {
+		addr = "10.0.0.2:7000"
+	} else if addr == publicAddr {
 		addr = "10.0.0.1:7000"
 	}
 	return n.Transport.DialTimeout(addr, timeout)
@@ -30,7 +36,7 @@ func TestSeedsAreTheNodesThatAnswer(t *testing.T) {
 				return c
 			}
 			c := config(2, publicAddr, "10.0.0.9:7000")
-			c.Transport = behindNAT{n.Listen(c.Bind)}
+			c.Transport = &behindNAT{Transport: n.Listen(c.Bind)}
 			g, err := Start(t.Context(), c)
 			if err != nil {
 				t.Fatal(err)
@@ -41,6 +47,9 @@ func TestSeedsAreTheNodesThatAnswer(t *testing.T) {
 			pass(time.Minute)
 			seed.SetClusterID(UUID{7})
 			pass(time.Minute)
+			if seeds := g.Seeds(); len(seeds) != 1 || seeds[0].ID != 1 {
+				t.Errorf("the seeds are %+v", seeds)
+			}
 			answered, unreached := g.CallSeeds(t.Context())
 			if len(answered) != 1 || answered[0].ID != 1 || len(unreached) != 1 {
 				t.Errorf("%+v have answered, and %v have not", answered, unreached)

@@ -35,6 +35,8 @@ func (s inbound) Admission(peer rpc.Identity) rpc.Admission {
 	configuration, committed := s.configuration()
 	member, known := configuration.Member(peer.Node)
 	switch {
+	case !committed && m.node.Leader() == raft.None:
+		return rpc.Admission{Status: rpc.AdmissionPending, Message: noLeaderYet}
 	case !committed:
 		return rpc.Admission{Status: rpc.AdmissionPending, Message: changeInProgress}
 	case configuration.Excludes(peer.Node, peer.Instance):
@@ -63,6 +65,7 @@ func (m *member) autopilotNote(peer rpc.Identity) string {
 const (
 	notAddedYet      = "the leader has not added this node yet"
 	changeInProgress = "another membership change is in progress"
+	noLeaderYet      = "the cluster has no leader: start its voters, or repeat init if that was interrupted"
 )
 
 // askedMembers is how many random members are asked in one round. Any of them can confirm a change.
@@ -122,7 +125,7 @@ func (s *Server) askMembers(ctx context.Context, informant *uint64) bool {
 			s.markRemoved()
 			s.fail(&RemovedError{answer.Message})
 			return false
-		case answer.Message == notAddedYet || answer.Message == changeInProgress:
+		case slices.Contains([]string{notAddedYet, changeInProgress, noLeaderYet}, answer.Message):
 			consider(m.ID, errors.New(answer.Message), generalAnswer)
 		default:
 			consider(m.ID, pendingError(answer.Message), specificAnswer)

@@ -236,7 +236,7 @@ func (r *randomRun) awaitRest() {
 var reasonsToWait = []string{
 	"no seed belongs", // no call of Init has written anything, or all members have lost their disks
 	notAddedYet,       // the cluster has lost its majority
-	changeInProgress,  // it lost the majority during a membership change, or never had one
+	noLeaderYet,       // it lost the majority during a membership change, or never had one
 }
 
 func (r *randomRun) checkRest() (problems error) {
