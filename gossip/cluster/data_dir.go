@@ -79,7 +79,7 @@ type clusterMachine struct {
 	node.Machine
 	log *logstore.Store
 	// marshaled, if set, is the result of MarshalBinary. Then no code of the user runs while files are written.
-	marshaled []byte
+	marshaled atomic.Pointer[[]byte]
 	// hasData is false if the log was empty at the start, and the machine has got no command or snapshot since.
 	hasData atomic.Bool
 }
@@ -93,8 +93,8 @@ func (m *clusterMachine) MarshalBinary() ([]byte, error) { return m.AppendMarsha
 
 // AppendMarshaled lets [node.InMemory] build a snapshot with one copy of the state.
 func (m *clusterMachine) AppendMarshaled(b []byte) ([]byte, error) {
-	if m.marshaled != nil {
-		return append(b, m.marshaled...), nil
+	if marshaled := m.marshaled.Load(); marshaled != nil {
+		return append(b, *marshaled...), nil
 	}
 	id := m.log.Identity().ClusterID
 	state, err := m.Machine.MarshalBinary()

@@ -180,3 +180,18 @@ func TestFoundersWithDifferentStatesAgreeWithoutWarning(t *testing.T) {
 		time.Sleep(30 * time.Second)
 	})
 }
+
+func TestInitDoesNotMarshalDuringRead(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		g, cfg := newGate(), testConfig(t, 1)
+		cfg.Seeds = absentSeed()
+		r := start(t, cfg, new(text))
+		g.shut.Store(true)
+		go r.ReadLocal(context.Background(), g.pass)
+		<-g.entered
+		wantError(t, r.Init(testContext(t), 1), "no cluster was created", "deadline")
+		g.open()
+		initAll(r)
+		r.append("a", "a")
+	})
+}

@@ -234,12 +234,12 @@ func TestRepeatCompletesClusterAtOtherAddresses(t *testing.T) {
 		f.start(2, "third")
 		f.interruptInit(1)
 		cluster := gossip.UUID(f.running[0].server.clusterID())
-		time.Sleep(30 * time.Second)
-		wantError(t, f.running[2].notJoined(), "repeat init")
 		for i, r := range f.running {
 			_ = r.Close()
 			f.start(i, "another")
 		}
+		time.Sleep(30 * time.Second)
+		wantError(t, f.running[2].notJoined(), "repeat init")
 		f.init()
 		f.expect("first")
 		if got := gossip.UUID(f.running[2].server.clusterID()); got != cluster {

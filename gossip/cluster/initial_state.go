@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,10 +30,7 @@ func (r *Replica) marshalInitialState(ctx context.Context) (saveInitialState, er
 	if !r.log.Empty() {
 		return nil, nil
 	}
-	state, err := within(ctx, marshalWork, func() (state []byte, err error) {
-		unreadable := r.state.ViewContext(ctx, func() { state, err = marshal(r.machine.Machine) })
-		return state, cmp.Or(unreadable, err)
-	})
+	_, state, err := r.state.Marshal(ctx) // it begins with the place for the ID of the cluster
 	if err != nil {
 		return nil, fmt.Errorf("no cluster was created, because the initial state cannot be saved: %w", err)
 	}
@@ -42,8 +38,9 @@ func (r *Replica) marshalInitialState(ctx context.Context) (saveInitialState, er
 		if _, err := r.state.Apply([]raft.Entry{first}); err != nil {
 			return err
 		}
-		r.machine.marshaled = append(cluster[:], state...)
-		defer func() { r.machine.marshaled = nil }()
+		copy(state, cluster[:])
+		r.machine.marshaled.Store(&state)
+		defer r.machine.marshaled.Store(nil)
 		return r.disk.changeSnapshot(r.state.Flush)
 	}, nil
 }

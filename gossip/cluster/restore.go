@@ -54,7 +54,7 @@ func Restore(ctx context.Context, cfg Config, m node.Machine, source string) (er
 	if err != nil {
 		return fmt.Errorf("cannot restore from %q: %w", source, ExplainOwner(source, err))
 	}
-	state, err := within(ctx, marshalWork, func() ([]byte, error) { return marshal(m) })
+	state, err := marshalWithin(ctx, m)
 	if err == nil {
 		err = createRestored(cfg, state, from)
 	}
@@ -153,7 +153,9 @@ func beginCluster(dir string, log *logstore.Store, marshaled []byte, from origin
 	last := raft.EntryID{Term: max(from.term, raft.Term(max(time.Now().UnixMicro(), 0))), Index: from.index}
 	self := log.Identity()
 	alone := raft.Configuration{Members: []raft.Member{{ID: self.NodeID, Instance: self.InstanceID, Voter: true}}}
-	state, err := node.OpenInMemory(filepath.Join(dir, "snapshot"), &clusterMachine{marshaled: append(cluster[:], marshaled...)})
+	machine := &clusterMachine{}
+	machine.marshaled.Store(new(append(cluster[:], marshaled...)))
+	state, err := node.OpenInMemory(filepath.Join(dir, "snapshot"), machine)
 	if err != nil {
 		return err
 	}

@@ -40,12 +40,11 @@ func openStateWithin(ctx context.Context, dir string, log *logstore.Store, m nod
 	})
 }
 
-const marshalWork = "MarshalBinary of the state machine"
-
-// marshal returns a panic of MarshalBinary as an error.
-func marshal(m node.Machine) (state []byte, err error) {
-	err = callMachine("MarshalBinary", func() (err error) { state, err = m.MarshalBinary(); return err })
-	return state, err
+func marshalWithin(ctx context.Context, m node.Machine) ([]byte, error) {
+	return within(ctx, "MarshalBinary of the state machine", func() (state []byte, err error) {
+		err = callMachine("MarshalBinary", func() (err error) { state, err = m.MarshalBinary(); return err })
+		return state, err
+	})
 }
 
 const (

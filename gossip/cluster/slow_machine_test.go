@@ -245,7 +245,7 @@ func TestCloseWarnsIfCallbackDelaysBootstrap(t *testing.T) {
 		second.Seeds = []string{r.server.Gossip.Self().GossipAddr}
 		start(t, second, new(text))
 		go r.Init(t.Context(), 1, 2)
-		time.Sleep(5 * time.Second) // it is about to save its initial state
+		time.Sleep(5 * time.Second) // it waits to marshal its initial state
 		go r.Close()
 		warnings.await(t, "the replica is stopping, and waits for")
 	})
