@@ -33,9 +33,12 @@ func (r *Replica) Init(ctx context.Context, ids ...raft.NodeID) error {
 	if lowest := slices.Min(ids); lowest != r.server.cfg.ID {
 		return fmt.Errorf("call Init on node %d: the node with the lowest ID has the cluster's initial state", lowest)
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(r.running, cancel)()
 	save, err := r.marshalInitialState(ctx)
 	if err != nil {
-		return err
+		return cmp.Or(r.checkRunning(), err)
 	}
 	var reason error
 	node.Retry(ctx, func() bool {
@@ -43,7 +46,7 @@ func (r *Replica) Init(ctx context.Context, ids ...raft.NodeID) error {
 		if ctx.Err() == nil || reason == nil { // the end of ctx hides the reason
 			reason = err
 		}
-		return errors.Is(err, bootstrap.ErrUnreachable) && r.running.Err() == nil
+		return errors.Is(err, bootstrap.ErrUnreachable)
 	})
 	if errors.Is(err, bootstrap.ErrUnreachable) {
 		return cmp.Or(r.checkRunning(), fmt.Errorf("%w (%w)", reason, ctx.Err()))

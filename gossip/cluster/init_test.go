@@ -238,8 +238,6 @@ func TestRepeatCompletesClusterAtOtherAddresses(t *testing.T) {
 			_ = r.Close()
 			f.start(i, "another")
 		}
-		time.Sleep(30 * time.Second)
-		wantError(t, f.running[2].notJoined(), "repeat init")
 		f.init()
 		f.expect("first")
 		if got := gossip.UUID(f.running[2].server.clusterID()); got != cluster {

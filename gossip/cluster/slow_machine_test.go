@@ -231,23 +231,17 @@ func TestShutdownGivesUpAndContinues(t *testing.T) {
 	})
 }
 
-func TestCloseWarnsIfCallbackDelaysBootstrap(t *testing.T) {
+func TestCloseEndsInitThatWaitsForCallback(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		var warnings warningLog
-		g, first, second := newGate(), testConfig(t, 1), testConfig(t, 2)
+		g, cfg := newGate(), testConfig(t, 1)
 		defer g.open()
-		warnings.attach(&first)
-		first.Seeds = absentSeed()
-		r := start(t, first, new(text))
+		cfg.Seeds = absentSeed()
+		r := start(t, cfg, new(text))
 		g.shut.Store(true)
 		go r.ReadLocal(context.Background(), g.pass)
 		<-g.entered
-		second.Seeds = []string{r.server.Gossip.Self().GossipAddr}
-		start(t, second, new(text))
-		go r.Init(t.Context(), 1, 2)
-		time.Sleep(5 * time.Second) // it waits to marshal its initial state
-		go r.Close()
-		warnings.await(t, "the replica is stopping, and waits for")
+		time.AfterFunc(time.Second, func() { _ = r.Close() })
+		wantError(t, r.Init(t.Context(), 1), "the replica was closed")
 	})
 }
 
