@@ -3,8 +3,8 @@
 //
 // Reading order: demo.go (starts, watches and stops the cluster), plan.go (ports and
 // command lines), secure.go (the files of a demo with --secure), process.go (the process of
-// a node), output.go (logs and messages), health.go (readiness checks), census.go (which
-// voters run).
+// a node), init.go (creates the cluster), output.go (logs and messages), health.go (readiness
+// checks), census.go (which voters run).
 package demo
 
 import (
@@ -130,7 +130,7 @@ func (d *demo) makeDir() (err error) {
 	return err
 }
 
-// watch prints the banner once the cluster is ready, reports every node that ends, and
+// watch creates the cluster, prints the banner once it is ready, reports every node that ends, and
 // returns when ctx ends.
 func (d *demo) watch(ctx context.Context, began time.Time) error {
 	ctx, cancel := context.WithCancel(ctx)
@@ -139,7 +139,8 @@ func (d *demo) watch(ctx context.Context, began time.Time) error {
 	watching := make(chan struct{})
 	go func() {
 		defer close(watching)
-		if d.api.waitReady(ctx, d.nodes, d.out) {
+		notCreated := d.initCluster(ctx) // a cluster may exist all the same
+		if d.api.waitReady(ctx, d.nodes, d.out, notCreated) {
 			ready <- d.api.firstCensus(ctx, d.nodes)
 		}
 	}()

@@ -39,7 +39,7 @@ func TestPlanAssignsPortsAndSeeds(t *testing.T) {
 		}
 	}
 	args := strings.Join(plans[0].args(Config{Nodes: 3, Args: []string{"--log-level", "debug"}}, "data"), " ")
-	for _, want := range []string{"serve --id 1 ", "--bootstrap-expect 3", "--data-dir data/n1", "--log-level debug"} {
+	for _, want := range []string{"serve --id 1 ", "--seed-gossip-addrs ", "--data-dir data/n1", "--log-level debug"} {
 		if !strings.Contains(args, want) {
 			t.Errorf("%q lacks %q", args, want)
 		}

@@ -2,6 +2,7 @@ package demo
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -22,11 +23,13 @@ const (
 type apiClient struct {
 	http.Client
 	scheme string
-	token  string // empty without --secure
+	tls    *tls.Config // nil without --secure
+	token  string      // empty without --secure
 }
 
-// waitReady waits until every node is ready. It returns false if ctx ends first.
-func (c *apiClient) waitReady(ctx context.Context, nodes []*process, out *output) bool {
+// waitReady waits until every node is ready. It returns false if ctx ends first. It prints notCreated
+// if no node belongs to a cluster.
+func (c *apiClient) waitReady(ctx context.Context, nodes []*process, out *output, notCreated error) bool {
 	lastReport := time.Now()
 	for _, p := range nodes {
 		for {
@@ -36,8 +39,11 @@ func (c *apiClient) waitReady(ctx context.Context, nodes []*process, out *output
 			}
 			if time.Since(lastReport) > progressInterval {
 				out.printf("waiting for node %d: %s", p.id, reason)
-				if advice := c.takeCensus(ctx, nodes).leftOut(len(nodes)); advice != "" {
+				found := c.takeCensus(ctx, nodes)
+				if advice := found.leftOut(len(nodes)); advice != "" {
 					out.printf("%s", advice)
+				} else if len(found.members) == 0 && notCreated != nil {
+					out.printf("the demo has created no cluster: %v", notCreated)
 				}
 				lastReport = time.Now()
 			}

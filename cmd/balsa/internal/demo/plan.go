@@ -64,7 +64,7 @@ func plan(cfg Config, reserved *ports.Set) ([]nodePlan, error) {
 	}
 	for i := range plans {
 		for j := range plans {
-			if i != j {
+			if i != j || len(plans) == 1 { // without a seed, a node creates a cluster whenever it has no data
 				plans[i].seeds = append(plans[i].seeds, plans[j].gossipAddr)
 			}
 		}
@@ -106,11 +106,8 @@ func (p nodePlan) args(cfg Config, dir string) []string {
 	args := []string{
 		"serve", "--id", strconv.Itoa(p.id),
 		"--rpc-addr", p.rpcAddr, "--api-addr", p.apiAddr, "--gossip-addr", p.gossipAddr,
+		"--seed-gossip-addrs", strings.Join(p.seeds, ","),
 	}
-	if len(p.seeds) > 0 {
-		args = append(args, "--seed-gossip-addrs", strings.Join(p.seeds, ","))
-	}
-	args = append(args, "--bootstrap-expect", strconv.Itoa(cfg.Nodes))
 	args = append(args, stabilizationFlags(cfg.Args)...)
 	args = append(args, "--data-dir", nodeDir(dir, p.id))
 	if cfg.Nodes > autopilot.DefaultMaxVoters {
