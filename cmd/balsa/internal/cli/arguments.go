@@ -50,6 +50,8 @@ func flagError(cmd *cobra.Command, err error) error {
 			return usageErrorf(cmd, "%w; to list keys by their prefix, run: balsa list PREFIX", err)
 		case e.GetSpecifiedName() == "token-file" && cmd.Flags().Lookup(clientTokenFileFlag) != nil:
 			return usageErrorf(cmd, "%w; a client reads its token from --%s", err, clientTokenFileFlag)
+		case cmd.Name() == "serve":
+			return usageErrorf(cmd, "%w; %s", err, seeChangelog)
 		case e.GetSpecifiedShortnames() != "" && cmd.GroupID == groupClient:
 			return usageErrorf(cmd, "%w; if that is not meant as a flag, write all flags first, then --, then the rest, as in: balsa put -- n -5", err)
 		}

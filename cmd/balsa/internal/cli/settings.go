@@ -26,6 +26,9 @@ import (
 
 const envPrefix = "BALSA_"
 
+// seeChangelog ends the message about an unknown setting, which an earlier release may have had.
+const seeChangelog = "after an upgrade, check CHANGELOG.md"
+
 // sharedFlags mean the same in every command, so each has a single variable without a
 // scope.
 var sharedFlags = []string{endpointsFlag, clusterIDFlag, timeoutFlag, outputFlag, certsDirFlag, caFileFlag, certFileFlag, keyFileFlag, tokenFlag, clientTokenFileFlag}
@@ -100,8 +103,8 @@ func nameVariables(cmd *cobra.Command, err error) error {
 
 func warnOfUnknownVariables(cmd *cobra.Command) {
 	if unknown := unknownVariables(cmd.Root()); len(unknown) > 0 {
-		message := fmt.Sprintf("no command uses %s (see %s --help for the variables of this command)",
-			strings.Join(unknown, ", "), cmd.CommandPath())
+		message := fmt.Sprintf("no command uses %s; %s (see %s --help for the variables of this command)",
+			strings.Join(unknown, ", "), seeChangelog, cmd.CommandPath())
 		printMessage(cmd.ErrOrStderr(), logFormatOf(cmd, nil), slog.LevelWarn, message)
 	}
 }
@@ -181,7 +184,8 @@ func readFile(flags *pflag.FlagSet, path string, file io.Reader, given map[*pfla
 	for _, key := range slices.Sorted(maps.Keys(keys)) {
 		f := flags.Lookup(strings.ToLower(key))
 		if f == nil || f.Name == configFlag || f.Name == "help" {
-			return fmt.Errorf("--config %s: unknown setting %q: use the names of the flags as keys, without the leading dashes and without [tables]", path, key)
+			return fmt.Errorf("--config %s: unknown setting %q: use the names of the flags as keys, "+
+				"without the leading dashes and without [tables]; %s", path, key, seeChangelog)
 		}
 		other, twice := spelling[f]
 		if twice && !reflect.DeepEqual(keys[key], keys[other]) {
