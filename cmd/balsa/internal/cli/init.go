@@ -3,7 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
-	"io"
+	"slices"
 	"strconv"
 	"text/tabwriter"
 	"time"
@@ -95,27 +95,51 @@ func (o *memberCommand) listWaiting(cmd *cobra.Command) error {
 	}
 	out := cmd.OutOrStdout()
 	switch {
+	case status.ClusterID == "" && len(waiting) == 0: // the node does not even list itself
+		return fmt.Errorf("node %d is still starting, or its version of balsa is too old for init: run %s",
+			status.NodeID, o.command("status"))
 	case o.output == outputJSON:
-		return printJSON(out, waiting)
+		return printJSON(out, waitingNodes{ClusterID: status.ClusterID, Waiting: waiting})
 	case status.ClusterID != "":
 		_, err = fmt.Fprintf(out, "cluster %s exists already; new nodes join it through their seeds: see %s\n",
 			status.ClusterID, o.command("members"))
 		return err
 	}
-	return o.printWaiting(out, waiting)
+	t := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)
+	fmt.Fprintln(t, "ID\tRPC\tAPI\tGOSSIP")
+	for _, m := range waiting {
+		fmt.Fprintf(t, "%d\t%s\t%s\t%s\n", m.ID, m.RPCAddr, m.APIAddr, m.GossipAddr)
+	}
+	fmt.Fprintln(t, "\nThese nodes have no data. If they should have some, do not create a cluster: check --data-dir.")
+	inCluster := func(m wire.Member) bool { return m.Status == wire.StatusAlive && !m.Waiting }
+	if i := slices.IndexFunc(status.Members, inCluster); i >= 0 {
+		fmt.Fprintf(t, "Node %d belongs to a cluster already. If these nodes should join it, see %s\n",
+			status.Members[i].ID, o.command("status"))
+	}
+	fmt.Fprintln(t, o.howToInit(waiting))
+	return t.Flush()
 }
 
-func (o *memberCommand) printWaiting(w io.Writer, waiting []wire.Member) error {
+// waitingNodes is the JSON output of balsa init without IDs.
+type waitingNodes struct {
+	ClusterID string        `json:"cluster_id,omitempty"`
+	Waiting   []wire.Member `json:"waiting"`
+}
+
+// howToInit returns the step that leads to a cluster of these nodes, which are in ascending order of ID.
+func (o *memberCommand) howToInit(waiting []wire.Member) string {
 	words := []string{"init"}
-	t := tabwriter.NewWriter(w, 0, 8, 3, ' ', 0)
-	fmt.Fprintln(t, "ID\tRPC\tAPI\tGOSSIP")
 	for i, m := range waiting {
-		fmt.Fprintf(t, "%d\t%s\t%s\t%s\n", m.ID, m.RPCAddr, m.APIAddr, m.GossipAddr)
-		if i < autopilot.DefaultMaxVoters { // the others join as learners
+		if i > 0 && m.ID == waiting[i-1].ID {
+			return fmt.Sprintf("Two nodes have the ID %d. Stop one of them, or give it another --id and --data-dir.", m.ID)
+		}
+		if i < autopilot.DefaultMaxVoters {
 			words = append(words, strconv.FormatUint(m.ID, 10))
 		}
 	}
-	fmt.Fprintf(t, "\nThese nodes have no data. If they should have some, do not create a cluster: check their --data-dir.\n"+
-		"Otherwise, once all first voters are listed, run:\n  %s\n", o.command(words...))
-	return t.Flush()
+	text := "For a new cluster, wait until all of its first voters are listed, and then run:\n  " + o.command(words...)
+	if len(waiting) > autopilot.DefaultMaxVoters {
+		text += "\nThe other nodes then join as learners, through their seeds."
+	}
+	return text
 }

@@ -68,6 +68,10 @@ func (n *fakeNode) answer(format string, args ...any) error {
 	return nil
 }
 
+func (n *fakeNode) Init(_ context.Context, ids []uint64) (wire.InitResult, error) {
+	return wire.InitResult{ClusterID: "c", Created: true, Message: "created cluster c"}, n.answer("init %v", ids)
+}
+
 func (n *fakeNode) SetMember(_ context.Context, r wire.MemberRequest) (wire.MemberResult, error) {
 	voter := "unsaid"
 	if r.Voter != nil {
