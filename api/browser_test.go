@@ -129,7 +129,7 @@ func TestEveryRouteInBrowser(t *testing.T) {
 	if item, _, _ := store.Get([]byte("hello")); string(item.Value) != "world" {
 		t.Errorf("the store has hello = %q, want what the page sent", item.Value)
 	}
-	want := []string{"transfer 0", `set 4 voter=unsaid existing=false rpc="" instance=""`, "remove 9"}
+	want := []string{"init [1 2 3]", "transfer 0", `set 4 voter=unsaid existing=false rpc="" instance=""`, "remove 9"}
 	if got := cluster.Asked(); !slices.Equal(got, want) {
 		t.Errorf("the page asked for %q, want %q", got, want)
 	}

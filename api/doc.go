@@ -27,6 +27,7 @@
 //	GET    /api/sessions/{id}           the lifetime of a session, and the number of its keys
 //	PUT    /api/sessions/{id}           renew a session
 //	DELETE /api/sessions/{id}           close a session
+//	POST   /api/init                    {"ids"}: create a cluster
 //	GET    /api/members                 list the members and pending changes
 //	POST   /api/members                 {"id","voter"}: add a node, promote or demote a member
 //	DELETE /api/members/{id}            remove a member

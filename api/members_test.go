@@ -79,6 +79,16 @@ func TestMemberChangeIsPassedUnchanged(t *testing.T) {
 	}
 }
 
+func TestInitIsPassedUnchanged(t *testing.T) {
+	cluster := &apitest.Cluster{StatusValue: wire.ClusterStatus{ClusterID: "c"}}
+	url := serve(t, apitest.NewStore(t), cluster).URL + "/api/init"
+	wantProblem(t, send(t, "POST", url, `{"ids":[4]}`, "Origin", "http://evil.example"), wire.CrossOrigin)
+	wantBody(t, send(t, "POST", url, `{"ids":[3,1,2]}`), 200, `{"cluster_id":"c","created":true,"message":""}`)
+	if asked := cluster.Asked(); !slices.Equal(asked, []string{"init [3 1 2]"}) {
+		t.Errorf("the cluster was asked to %q", asked)
+	}
+}
+
 func TestPendingMemberChangeReturnsAccepted(t *testing.T) {
 	server := serve(t, apitest.NewStore(t), &apitest.Cluster{Result: wire.MemberResult{ID: 4, Message: "node 4 votes once it has caught up"}})
 	wantBody(t, send(t, "POST", server.URL+"/api/members", `{"id":4,"voter":true}`), 202,
@@ -127,13 +137,18 @@ func TestInvalidMemberChangesAreRejected(t *testing.T) {
 		{"POST", "/api/leader", `{`, wire.MalformedRequest},
 		{"POST", "/api/leader", strings.Repeat(" ", 5000), wire.TooLarge},
 		{"GET", "/api/leader", ``, wire.MethodNotAllowed},
+		{"POST", "/api/init", ``, wire.MalformedRequest},
+		{"POST", "/api/init", `[1,2,3]`, wire.InvalidRequest},
+		{"POST", "/api/init", `{"ids":[-1]}`, wire.InvalidRequest},
+		{"POST", "/api/init", `{"id":1}`, wire.InvalidRequest},
+		{"GET", "/api/init", ``, wire.MethodNotAllowed},
 	} {
 		problem := wantProblem(t, send(t, test.method, server.URL+test.path, test.body), test.want)
 		if len(problem.Detail) > 300 {
 			t.Errorf("%s %s %.60s: a detail of %d bytes: %s", test.method, test.path, test.body, len(problem.Detail), problem.Detail)
 		}
 	}
-	for _, path := range []string{"/api/members", "/api/leader"} {
+	for _, path := range []string{"/api/members", "/api/leader", "/api/init"} {
 		wantProblem(t, send(t, "POST", server.URL+path, `{"id":4}`, "Content-Type", "text/plain"), wire.UnsupportedMediaType)
 	}
 	for _, c := range changes {

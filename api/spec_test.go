@@ -215,6 +215,8 @@ func TestResponsesMatchSpec(t *testing.T) {
 		{"cluster", "GET", "/api/cluster", "", nil, 200},
 		{"view", "GET", "/api/view", "", nil, 200},
 		{"members", "GET", "/api/members", "", nil, 200},
+		{"init", "POST", "/api/init", `{"ids":[1,2,3]}`, nil, 200},
+		{"init", "POST", "/api/init", `{"ids":"1"}`, nil, 422},
 		{"set-member", "POST", "/api/members", `{"id":4,"voter":true}`, nil, 202},
 		{"set-member", "POST", "/api/members", `{"id":4,"voter":1}`, nil, 422},
 		{"set-member", "POST", "/api/members", `{`, nil, 400},

@@ -108,6 +108,29 @@ func TestPendingChangeIsRetried(t *testing.T) {
 	}
 }
 
+func TestInitWaitsForNodesAndStopsAtRefusal(t *testing.T) {
+	cluster := &apitest.Cluster{StatusValue: wire.ClusterStatus{ClusterID: "c"}}
+	cluster.FailWith(func(context.Context) error {
+		switch len(cluster.Asked()) {
+		case 1:
+			return wire.NewProblem(wire.NotReady, "cannot reach node 3")
+		case 2:
+			return nil
+		}
+		return wire.NewProblem(wire.InvalidChange, "node 1 belongs to cluster c already")
+	})
+	c := newClient(t, startNode(t, apitest.NewStore(t), cluster).URL)
+	if result, err := c.Init(t.Context(), 1, 2, 3); err != nil || result.ClusterID != "c" || !result.Created {
+		t.Errorf("%+v, %v", result, err)
+	}
+	if _, err := c.Init(t.Context(), 1); !errors.Is(err, client.ErrRejected) {
+		t.Errorf("a refusal returns %v", err)
+	}
+	if asked := cluster.Asked(); !slices.Equal(asked, []string{"init [1 2 3]", "init [1 2 3]", "init [1]"}) {
+		t.Errorf("asked %q", asked)
+	}
+}
+
 func TestForeignResponseToChangeIsError(t *testing.T) {
 	for name, body := range map[string]string{"page": "<html>login</html>", "empty": "", "JSON": `{"ok":true}`} {
 		for _, status := range []int{200, 202} {

@@ -18,6 +18,7 @@ var Exceptions = map[string][]string{
 	"these describe or manage nodes, and neither read nor write a key": {
 		"GET /api/cluster", "GET /api/view", "GET /healthz", "GET /readyz", "GET /metrics", "PUT /api/log-level/{level}",
 		"GET /api/members", "POST /api/members", "DELETE /api/members/{id}", "POST /api/leader",
+		"POST /api/init",
 	},
 	"these are static pages and files": {
 		"GET /", "GET /swagger-ui*", "GET /favicon-*", "GET /oauth2-redirect.html", "GET /spec", "GET /spec.json", "GET /spec.yaml",
