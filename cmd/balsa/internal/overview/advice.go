@@ -353,8 +353,8 @@ func (c *cluster) addVoters(voters []*node) []wire.Advice {
 	}}
 }
 
-// separate returns the advice if another cluster has the same name. A node that has lost its data
-// creates a new cluster if it has no seeds. Only there may data be set aside.
+// separate returns the advice if another cluster has the same name. A node on loopback that has lost
+// its data creates a new cluster if it has no seeds. Only there may data be set aside.
 func (c *cluster) separate(others []string) []wire.Advice {
 	steps := []wire.Advice{{
 		Title: "If the other cluster was created by mistake, run balsa status on its node",

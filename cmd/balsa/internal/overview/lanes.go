@@ -142,6 +142,9 @@ func (c *cluster) status(n *node) (status, detail string) {
 		if n == c.self {
 			return c.Self.State, ""
 		}
+		if n.Waiting {
+			return "waiting", ""
+		}
 		return n.Status, ""
 	}
 	last, known := n.lastIndex()

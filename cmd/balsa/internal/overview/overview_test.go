@@ -237,7 +237,8 @@ func situations() []situation {
 		{"a node is cut off and recovers lost entries", threeVoters().isolate(1, minute).reporting(1, recovering), 1},
 
 		{"a node waits to join", waiting(func(r *Report) {
-			r.Message = "waiting to be added to a cluster: no cluster member found yet; check --seed-gossip-addrs"
+			r.Message = "waiting to join a cluster, or for `balsa init` to create one: no seed belongs to a cluster yet"
+			r.Members[1].Waiting = true
 		}), 3},
 		{"a node waits to join with an empty disk", waiting(func(r *Report) {
 			r.Message = "waiting to be added to a cluster: node 3 is already a member with another data directory"
