@@ -15,25 +15,65 @@ import (
 
 	"balsa/api/wire"
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
 
-// startCluster bootstraps a three-node cluster on ports that the kernel selects. The first
-// node's gossip address is the seed of the others.
+// startCluster creates a three-node cluster.
 func startCluster(t *testing.T, args ...string) []*node {
 	t.Helper()
-	dir := t.TempDir()
-	nodes := make([]*node, 3)
-	for i := range nodes {
-		args := append([]string{"--bootstrap-expect", "3"}, args...)
-		if i > 0 {
-			args = append(args, "--seed-gossip-addrs", nodes[0].gossip)
-		}
-		nodes[i] = startNode(t, i+1, filepath.Join(dir, fmt.Sprintf("n%d", i+1)), args...)
+	nodes := startWaiting(t, 3, args...)
+	initCluster(t, nodes)
+	return nodes
+}
+
+// newFounders returns nodes that have each other as seeds. It does not start them.
+func newFounders(t *testing.T, count int, args ...string) (nodes []*node) {
+	t.Helper()
+	dir, seeds := t.TempDir(), testcluster.FreeAddresses(t, count)
+	for i, address := range seeds {
+		n := &node{id: i + 1, dir: filepath.Join(dir, fmt.Sprint("n", i+1)), api: anyPort, rpc: anyPort, gossip: address}
+		n.args = append([]string{"--seed-gossip-addrs", strings.Join(seeds, ",")}, args...)
+		nodes = append(nodes, n)
 	}
+	return nodes
+}
+
+// startWaiting starts the nodes of newFounders.
+func startWaiting(t *testing.T, count int, args ...string) []*node {
+	t.Helper()
+	nodes := newFounders(t, count, args...)
+	for _, n := range nodes {
+		n.restart(t)
+	}
+	return nodes
+}
+
+// startInit sends balsa init for the voters to this node.
+func (n *node) startInit(t *testing.T, voters []*node) *process {
+	t.Helper()
+	args := []string{"init", "--endpoints", n.api, "--timeout", testTimeout.String()}
+	for _, voter := range voters {
+		args = append(args, fmt.Sprint(voter.id))
+	}
+	return start(t, args...)
+}
+
+// wantInit runs balsa init, and checks its exit code and a part of its output.
+func (n *node) wantInit(t *testing.T, voters []*node, wantCode int, want string) {
+	t.Helper()
+	p := n.startInit(t, voters)
+	if code := p.exitCode(); code != wantCode || !strings.Contains(p.out.String(), want) {
+		t.Fatalf("init at node %d ended with %d, want %d and %q: %s", n.id, code, wantCode, want, p.out)
+	}
+}
+
+// initCluster creates a cluster, and waits until its nodes are ready.
+func initCluster(t *testing.T, nodes []*node) {
+	t.Helper()
+	nodes[0].wantInit(t, nodes, exitOK, "cluster ")
 	for _, n := range nodes {
 		n.ready(t)
 	}
-	return nodes
 }
 
 // splitByLeader waits until the nodes agree on a leader. It returns the leader and the others.
@@ -267,7 +307,7 @@ func checkMembers(s wire.ClusterStatus, nodes []*node, leader *node) error {
 }
 
 // A node with an empty directory and no seeds bootstraps a single-node cluster. After a restart
-// it rejoins that cluster and ignores the bootstrap flags.
+// it rejoins that cluster, whatever its seeds are.
 func TestNodeWithoutSeedsBootstraps(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, 1, filepath.Join(t.TempDir(), "n1"))
@@ -282,7 +322,7 @@ func TestNodeWithoutSeedsBootstraps(t *testing.T) {
 	if code := n.exitCode(); code != exitOK {
 		t.Fatalf("exit code %d after SIGTERM", code)
 	}
-	n.args = []string{"--bootstrap-expect", "5", "--seed-gossip-addrs", "127.0.0.1:1"}
+	n.args = []string{"--seed-gossip-addrs", "127.0.0.1:1"}
 	n.restart(t)
 	wantValue(t, c, "hello", "world")
 	after, err := n.status(t.Context())
@@ -291,14 +331,14 @@ func TestNodeWithoutSeedsBootstraps(t *testing.T) {
 	}
 }
 
-// A node with seeds and without --bootstrap-expect waits to join a cluster. Until then it
+// A node with seeds waits to join a cluster. Until then it
 // rejects requests and reports the reason.
 func TestNodeWithSeedsAloneWaits(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	n := startNode(t, 2, filepath.Join(t.TempDir(), "n2"), "--seed-gossip-addrs", "127.0.0.1:1")
 	s, err := n.status(t.Context())
-	if err != nil || s.State != "waiting" || s.ClusterID != "" || !strings.Contains(s.Message, "waiting to be added to a cluster") {
+	if err != nil || s.State != "waiting" || s.ClusterID != "" || !strings.Contains(s.Message, waitingToJoin) {
 		t.Fatalf("status %+v, %v", s, err)
 	}
 	for path, want := range map[string]string{
@@ -309,14 +349,15 @@ func TestNodeWithSeedsAloneWaits(t *testing.T) {
 		var problem wire.Problem
 		code, err := getJSON(t.Context(), "http://"+n.api+path, &problem)
 		if err != nil || code != http.StatusServiceUnavailable || problem.Type != want ||
-			!strings.Contains(problem.Detail, "waiting to be added to a cluster") {
+			!strings.Contains(problem.Detail, waitingToJoin) {
 			t.Errorf("%s: %d %+v %v, want 503 %s", path, code, problem, err, want)
 		}
 	}
 	if out, code := runUntilResponse(t, "put", "hello", "world", "--endpoints", n.api, "--timeout", "2s"); code != exitUnavailable {
 		t.Errorf("put ended with %d: %s", code, out)
 	}
-	if out, code := runBalsa(t, "status", "--endpoints", n.api); code != exitUnavailable || !strings.Contains(out, "Node 2 does not belong to a cluster yet.") {
+	if out, code := runBalsa(t, "status", "--endpoints", n.api); code != exitUnavailable ||
+		!strings.Contains(out, "Node 2 does not belong to a cluster yet.") || !strings.Contains(out, "balsa init") {
 		t.Errorf("status ended with %d: %s", code, out)
 	}
 	n.signal(syscall.SIGTERM)

@@ -237,7 +237,7 @@ func TestRestartIsAdvisedIfVolumeIsMountedLate(t *testing.T) {
 			n.follow(t, "mv n1 hidden && mv volume n1")
 			n.waitUntilExplains(t, "is nothing to rescue")
 			status, _ := runBalsa(t, "status", "--endpoints", n.api)
-			for _, wrong := range []string{"o not stop", "balsa backup", "--bootstrap-expect"} {
+			for _, wrong := range []string{"o not stop", "balsa backup", "balsa init"} {
 				if strings.Contains(status, wrong) || !strings.Contains(status, "1. Restart node 1.") {
 					t.Errorf("the status contains %q, or does not advise a restart: %s", wrong, status)
 				}

@@ -271,6 +271,41 @@ func TestDemoCountsVotersOfEarlierRun(t *testing.T) {
 	run("2", "does not start nodes 3, 4, 5: to start all, run the demo with --nodes 5").interrupt(t)
 }
 
+func TestDemoCompletesInterruptedStart(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	dir := t.TempDir()
+	for id := 1; id <= 3; id++ {
+		startNode(t, id, filepath.Join(dir, fmt.Sprint("n", id)), "--seed-gossip-addrs", "127.0.0.1:1").kill()
+	}
+	put(t, startDemo(t, "--data-dir", dir).client(t), "hello", "world")
+}
+
+// Node 2 has the only data that is left.
+func TestDemoCreatesNoClusterBesideOldData(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	dir := t.TempDir()
+	startNode(t, 2, filepath.Join(dir, "n2")).stopCleanly(t)
+	d := &demoProcess{process: start(t, append([]string{"demo", "--data-dir", dir, "--nodes", "1"}, freePorts...)...)}
+	if said := d.waitFor(t, regexp.MustCompile(`is ready after|created no cluster: .*n2`))[0]; said == "is ready after" {
+		t.Errorf("the demo has created a cluster:\n%s", d.out)
+	}
+}
+
+func TestDemoRestartsEmptiedNodeWithoutCluster(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	dir := t.TempDir()
+	args := append([]string{"demo", "--data-dir", dir, "--nodes", "1", "--restart"}, freePorts...)
+	d := &demoProcess{process: start(t, args...)}
+	banner := d.waitFor(t, bannerNode)
+	noErrors(t, os.Rename(filepath.Join(dir, "n1"), filepath.Join(t.TempDir(), "n1")))
+	killProcess(t, atoi(t, banner[2]))
+	d.waitFor(t, regexp.MustCompile(`(?s)restarting node 1.*`+waitingToJoin))
+	(&node{id: 1, api: banner[1]}).wantWaiting(t)
+}
+
 // A removed node would exit again at every restart.
 func TestDemoDoesNotRestartRemovedNode(t *testing.T) {
 	level.CI(t)

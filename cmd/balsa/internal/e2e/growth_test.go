@@ -78,16 +78,8 @@ func TestNodesJoinAndBecomeVoters(t *testing.T) {
 func TestWipedNodeIsRejectedUntilRemoved(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
-	t.Run("a node that joined", func(t *testing.T) { loseDisk(t) })
-	t.Run("a node with --bootstrap-expect", func(t *testing.T) { loseDisk(t, "--bootstrap-expect", "3") })
-}
-
-func loseDisk(t *testing.T, args ...string) {
-	t.Helper()
-	t.Parallel()
 	nodes := grow(t, 3)
 	lost := nodes[2]
-	lost.args = append(lost.args, args...)
 	lost.kill()
 	if err := os.RemoveAll(lost.dir); err != nil {
 		t.Fatal(err)

@@ -9,33 +9,13 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"balsa/linearizability_test/level"
-	"balsa/linearizability_test/testcluster"
 )
-
-// startFounders starts nodes that all have --bootstrap-expect 3, and each other as seeds. It returns their cluster's ID.
-func startFounders(t *testing.T, count int) (nodes []*node, cluster string) {
-	t.Helper()
-	seeds := testcluster.FreeAddresses(t, count)
-	for i, address := range seeds {
-		n := &node{id: i + 1, dir: t.TempDir(), api: anyPort, rpc: anyPort, gossip: address,
-			args: []string{"--bootstrap-expect", "3", "--stabilization-time", "1s", "--seed-gossip-addrs", strings.Join(seeds, ",")}}
-		if n.restart(t); n.id >= 3 {
-			n.ready(t)
-		}
-		nodes = append(nodes, n)
-	}
-	put(t, clientOf(t, nodes...), "key", "value")
-	for _, n := range nodes {
-		wantValue(t, clientOf(t, n), "key", "value")
-	}
-	status, err := nodes[0].status(t.Context())
-	noErrors(t, err)
-	return nodes, status.ClusterID
-}
 
 // waitUntilExplains waits until both the log and balsa status contain a text.
 func (n *node) waitUntilExplains(t *testing.T, text string) {
@@ -51,21 +31,29 @@ func (n *node) waitUntilExplains(t *testing.T, text string) {
 	})
 }
 
+// empty restarts the nodes with new data directories, after all of them have been killed.
+func empty(t *testing.T, nodes ...*node) {
+	t.Helper()
+	for _, n := range nodes {
+		n.kill()
+	}
+	for _, n := range nodes {
+		n.dir = t.TempDir()
+		n.restart(t)
+	}
+}
+
 func TestEmptiedFoundersWaitForRecovery(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
-	nodes, cluster := startFounders(t, 4)
+	nodes := startWaiting(t, 4)
 	emptied, survivor := nodes[:3], nodes[3]
-	for _, n := range emptied {
-		n.kill()
-		n.dir = t.TempDir()
-		n.restart(t)
-		n.waitUntilExplains(t, "another data directory")
-	}
+	initCluster(t, emptied)
+	put(t, clientOf(t, emptied...), "key", "value")
+	wantValue(t, clientOf(t, survivor), "key", "value")
+	empty(t, emptied...)
+	emptied[0].wantInit(t, emptied, exitError, "has node 4 as a seed")
 	survivor.kill()
-	for _, n := range emptied {
-		n.waitUntilExplains(t, "has seen cluster "+cluster)
-	}
 	if out, code := runBalsa(t, "recover", "--id", "4", "--data-dir", survivor.dir, "--i-know-data-may-be-lost"); code != exitOK {
 		t.Fatalf("recover ended with %d: %s", code, out)
 	}
@@ -74,29 +62,6 @@ func TestEmptiedFoundersWaitForRecovery(t *testing.T) {
 		n.ready(t)
 		wantValue(t, clientOf(t, n), "key", "value")
 	}
-}
-
-func TestAdviceToStartOverWorks(t *testing.T) {
-	level.Night(t) // package cluster tests the same in virtual time
-	t.Parallel()
-	nodes, cluster := startFounders(t, 3)
-	for _, n := range nodes {
-		n.kill()
-		n.dir = t.TempDir()
-		if n.restart(t); n.id < 3 {
-			n.waitUntilExplains(t, "another data directory")
-		}
-	}
-	nodes[0].waitUntilExplains(t, "has seen cluster "+cluster)
-	nodes[0].waitUntilExplains(t, "stop all nodes first, and then start them with new data directories")
-	for _, n := range nodes {
-		n.kill()
-	}
-	for _, n := range nodes {
-		n.dir = t.TempDir()
-		n.restart(t)
-	}
-	put(t, clientOf(t, nodes...), "key", "another value")
 }
 
 // beginWrite sends a write without its body of one byte. The node waits for that, even while it stops.
@@ -141,17 +106,33 @@ func resetAtOnce(t *testing.T, nodes []*node) {
 	}
 }
 
-func TestResetDuringWriteFormsCluster(t *testing.T) {
-	level.CI(t)
-	t.Parallel()
-	nodes, _ := startFounders(t, 3)
-	resetAtOnce(t, nodes)
+// keepWriting writes to each node until the test ends. Unlike a client, it does not care which cluster answers.
+func keepWriting(t *testing.T, nodes []*node) {
+	var writers sync.WaitGroup
+	t.Cleanup(writers.Wait)
 	for _, n := range nodes {
-		n.ready(t)
+		url := "http://" + n.api + "/api/kv/load"
+		writers.Go(func() {
+			for ; t.Context().Err() == nil; time.Sleep(5 * time.Millisecond) {
+				request, _ := http.NewRequestWithContext(t.Context(), http.MethodPut, url, strings.NewReader("x"))
+				if response, err := http.DefaultClient.Do(request); err == nil {
+					response.Body.Close()
+				}
+			}
+		})
 	}
 }
 
-// The old leader still runs when node 1 has created its new cluster.
+func TestResetDuringWriteFormsCluster(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	nodes := startCluster(t)
+	resetAtOnce(t, nodes)
+	initCluster(t, nodes)
+}
+
+// Node 1 has no seeds, and is the seed of the others. The old leader still runs when
+// node 1 has created its new cluster.
 func TestResetDoesNotStopNewFounder(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
@@ -162,8 +143,10 @@ func TestResetDoesNotStopNewFounder(t *testing.T) {
 		}
 		return nil
 	})
+	keepWriting(t, nodes)
 	resetAtOnce(t, nodes)
 	nodes[0].waitForVoters(t, 3)
+	put(t, clientOf(t, nodes...), "key", "value")
 }
 
 // stoppingLearner returns a single founder, and its learner that is stopping. finish sends the rest of a
@@ -192,9 +175,7 @@ func TestStoppingLearnerDoesNotCallNewFounder(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	founder, finishWrite := stoppingLearner(t)
-	founder.kill()
-	founder.dir = t.TempDir()
-	founder.restart(t)
+	empty(t, founder)
 	if status := finishWrite(); status != http.StatusServiceUnavailable {
 		t.Errorf("the write has status %d", status)
 	}

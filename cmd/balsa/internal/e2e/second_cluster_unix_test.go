@@ -11,12 +11,12 @@ import (
 	"balsa/linearizability_test/level"
 )
 
-// The founders list only each other as seeds, and start faster than the survivors look for them in gossip.
+// The founders list only each other as seeds, and the survivors wake up after init.
 // It is the same when a demo starts again, and a node that was added to the last one still runs.
 func TestJointFoundersOnlyLogCallsOfAnotherCluster(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
-	founders, _ := startFounders(t, 3)
+	founders := startCluster(t, "--stabilization-time", "1s")
 	var survivors []*node
 	for id := 4; id <= 5; id++ {
 		survivors = append(survivors,
@@ -26,16 +26,8 @@ func TestJointFoundersOnlyLogCallsOfAnotherCluster(t *testing.T) {
 		n.waitForVoters(t, 5)
 		n.signal(syscall.SIGSTOP)
 	}
-	for _, n := range founders {
-		n.kill()
-	}
-	for _, n := range founders {
-		n.dir = t.TempDir()
-		n.restart(t)
-	}
-	for _, n := range founders {
-		n.ready(t)
-	}
+	empty(t, founders...)
+	initCluster(t, founders)
 	for _, n := range survivors {
 		n.signal(syscall.SIGCONT)
 	}

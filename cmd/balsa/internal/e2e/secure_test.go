@@ -33,6 +33,15 @@ type secureCluster struct {
 
 func startSecureCluster(t *testing.T) *secureCluster {
 	t.Helper()
+	c := startSecureNodes(t)
+	_, err := c.client().Init(t.Context(), 1, 2, 3)
+	noErrors(t, err)
+	return c
+}
+
+// startSecureNodes starts three nodes that wait for init.
+func startSecureNodes(t *testing.T) *secureCluster {
+	t.Helper()
 	dir := t.TempDir()
 	c := &secureCluster{t: t, host: testcluster.Loopback(), dir: filepath.Join(dir, "certs"), tokenFile: filepath.Join(dir, "tokens"), clientsDir: filepath.Join(dir, "clients")}
 	c.balsa("cert", "ca", "--certs-dir", c.dir)
@@ -40,15 +49,12 @@ func startSecureCluster(t *testing.T) *secureCluster {
 	if c.token, err = access.AddToken(c.tokenFile, "tester", access.Admin); err != nil {
 		t.Fatal(err)
 	}
-	for id := 1; id <= 3; id++ {
-		c.balsa("cert", "node", fmt.Sprint(id), c.host, "--certs-dir", c.dir)
-		args := []string{"--bootstrap-expect", "3", "--certs-dir", c.certsOf(id), "--token-file", c.tokenFile}
-		if id > 1 {
-			args = append(args, "--seed-gossip-addrs", c.nodes[0].gossip)
-		}
-		n := &node{id: id, dir: filepath.Join(dir, fmt.Sprint("n", id)), args: args, api: c.host + ":0", rpc: anyPort, gossip: anyPort}
+	c.nodes = newFounders(t, 3, "--token-file", c.tokenFile)
+	for _, n := range c.nodes {
+		c.balsa("cert", "node", fmt.Sprint(n.id), c.host, "--certs-dir", c.dir)
+		n.api = c.host + ":0"
+		n.args = append(n.args, "--certs-dir", c.certsOf(n.id))
 		n.restart(t)
-		c.nodes = append(c.nodes, n)
 	}
 	c.copy(filepath.Join(c.dir, "ca.crt"), c.clientsDir)
 	return c

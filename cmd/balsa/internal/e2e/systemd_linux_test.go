@@ -78,10 +78,10 @@ func TestNodeReportsStartAndStopToSystemd(t *testing.T) {
 func TestNodeThatWaitsForOthersReportsItsStart(t *testing.T) {
 	level.CI(t)
 	receive := expectNotifications(t, socketPath(t))
-	n := startNode(t, 1, t.TempDir(), "--bootstrap-expect", "2")
+	n := startNode(t, 1, t.TempDir(), "--seed-gossip-addrs", "127.0.0.1:1")
 	receive("READY=1\nSTATUS=waiting: .+")
 	t.Setenv("NOTIFY_SOCKET", "")
-	startNode(t, 2, t.TempDir(), "--bootstrap-expect", "2", "--seed-gossip-addrs", n.gossip)
+	initCluster(t, []*node{n, startNode(t, 2, t.TempDir(), "--seed-gossip-addrs", n.gossip)})
 	receive("STATUS=ready: (leading 2 voters.*|following node 2)")
 }
 

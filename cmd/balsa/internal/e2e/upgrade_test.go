@@ -31,22 +31,12 @@ func (n *node) waitForStateVersion(t *testing.T, version uint32, explanation str
 // startPrograms bootstraps a cluster in which node 1 runs the first program, and so on.
 func startPrograms(t *testing.T, programs ...string) []*node {
 	t.Helper()
-	dir := t.TempDir()
-	nodes := make([]*node, len(programs))
-	for i, program := range programs {
-		n := &node{
-			program: program, id: i + 1, dir: filepath.Join(dir, fmt.Sprint(i+1)), api: anyPort, rpc: anyPort, gossip: anyPort,
-			args: []string{"--bootstrap-expect", fmt.Sprint(len(programs))},
-		}
-		if i > 0 {
-			n.args = append(n.args, "--seed-gossip-addrs", nodes[0].gossip)
-		}
+	nodes := newFounders(t, len(programs))
+	for i, n := range nodes {
+		n.program = programs[i]
 		n.restart(t)
-		nodes[i] = n
 	}
-	for _, n := range nodes {
-		n.ready(t)
-	}
+	initCluster(t, nodes)
 	return nodes
 }
 
