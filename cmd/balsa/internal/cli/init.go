@@ -131,7 +131,7 @@ func (o *memberCommand) howToInit(waiting []wire.Member) string {
 	words := []string{"init"}
 	for i, m := range waiting {
 		if i > 0 && m.ID == waiting[i-1].ID {
-			return fmt.Sprintf("Two nodes have the ID %d. Stop one of them, or give it another --id and --data-dir.", m.ID)
+			return fmt.Sprintf("Two nodes have the ID %d. Stop one, or give it another --id and --data-dir.", m.ID)
 		}
 		if i < autopilot.DefaultMaxVoters {
 			words = append(words, strconv.FormatUint(m.ID, 10))

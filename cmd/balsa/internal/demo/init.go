@@ -34,7 +34,8 @@ func (d *demo) initCluster(ctx context.Context) error {
 	for {
 		_, err := c.Init(ctx, ids...)
 		switch {
-		case errors.Is(err, client.ErrUnauthenticated), errors.Is(err, client.ErrForbidden): // the user's own --token-file
+		case errors.Is(err, client.ErrUnauthenticated), errors.Is(err, client.ErrForbidden):
+			// The user has given the nodes a --token-file.
 			return fmt.Errorf("it lacks the right admin; set $BALSA_TOKEN, and run %s", shell.Command(command...))
 		case ctx.Err() != nil, !errors.Is(err, client.ErrUnavailable) && !errors.Is(err, client.ErrOutcomeUnknown):
 			return err
