@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"balsa/gossip"
@@ -117,7 +118,11 @@ func (s *Server) checkOriginalStopped(ctx context.Context, waited <-chan time.Ti
 		return oldNodeRunsError(uint64(caller.Node))
 	}
 	for _, c := range s.Gossip.Conflicts() {
-		if own := s.clusterID(); WithOrigin(own, c.Cluster.String()) == own {
+		// For some seconds, gossip still reports an old node as alive, even if a new one answers at its address.
+		isReplaced := slices.ContainsFunc(s.Gossip.Seeds(), func(m gossip.Member) bool {
+			return m.GossipAddr == c.Addr && m.ClusterID != c.Cluster
+		})
+		if own := s.clusterID(); WithOrigin(own, c.Cluster.String()) == own && !isReplaced {
 			return oldNodeRunsError(c.ID)
 		}
 	}
