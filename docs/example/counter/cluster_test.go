@@ -36,14 +36,17 @@ func TestMain(m *testing.M) {
 
 type process struct {
 	*testcluster.Process
-	args         []string
-	http, gossip string
+	args []string
+	http string
 }
 
-func newProcess(t *testing.T, id int, args ...string) *process {
-	a := testcluster.FreeAddresses(t, 3)
-	p := &process{http: a[0], gossip: a[1]}
-	p.args = append(args, "-id", strconv.Itoa(id), "-dir", t.TempDir(), "-http", p.http, "-gossip", p.gossip, "-rpc", a[2])
+func newProcess(t *testing.T, id int, gossip string, seeds ...string) *process {
+	a := testcluster.FreeAddresses(t, 2)
+	p := &process{http: a[0]}
+	p.args = []string{"-id", strconv.Itoa(id), "-dir", t.TempDir(), "-http", p.http, "-gossip", gossip, "-rpc", a[1]}
+	for _, seed := range seeds {
+		p.args = append(p.args, "-seed", seed)
+	}
 	p.start(t)
 	return p
 }
@@ -81,6 +84,26 @@ func (p *process) read(t *testing.T, path string) (value int64) {
 		return err == nil
 	})
 	return value
+}
+
+// createCluster returns the status and the text of the response, once the node listens.
+func (p *process) createCluster(t *testing.T, voters string) (status int, text string) {
+	t.Helper()
+	request, err := http.NewRequestWithContext(t.Context(), "PUT", "http://"+p.http+"/cluster?voters="+voters, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var response *http.Response
+	eventually(t, "a response", func() bool {
+		response, err = http.DefaultClient.Do(request)
+		return err == nil
+	})
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return response.StatusCode, string(body)
 }
 
 func eventually(t *testing.T, what string, done func() bool) {
@@ -134,7 +157,7 @@ func TestSignalClosesTheReplica(t *testing.T) {
 		t.Skip("needs signals")
 	}
 	t.Parallel()
-	p := newProcess(t, 1)
+	p := newProcess(t, 1, "127.0.0.1:0")
 	p.read(t, "/debug/vars") // a counter like any other
 	p.Signal(syscall.SIGTERM)
 	if code := p.Wait(); code != 0 {
@@ -145,12 +168,35 @@ func TestSignalClosesTheReplica(t *testing.T) {
 	}
 }
 
+func TestClusterIsCreatedOnRequest(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	gossip := testcluster.FreeAddresses(t, 1)[0]
+	p := newProcess(t, 2, gossip, gossip)
+	for voters, want := range map[string]string{"two": "a list of IDs", "": "first voters", "1,2": "call Init on node 1"} {
+		if status, text := p.createCluster(t, voters); status == http.StatusOK || !strings.Contains(text, want) {
+			t.Errorf("voters=%s: %d %s, want an error with %q", voters, status, text, want)
+		}
+	}
+	for range 2 {
+		if status, text := p.createCluster(t, "2"); status != http.StatusOK {
+			t.Fatal(text)
+		}
+	}
+	p.read(t, "/cluster") // a counter like any other
+}
+
 func TestIncrementsSurviveKills(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
-	nodes := []*process{newProcess(t, 1, "-expect", "3")}
-	for id := 2; id <= 3; id++ {
-		nodes = append(nodes, newProcess(t, id, "-expect", "3", "-seed", nodes[0].gossip))
+	gossip := testcluster.FreeAddresses(t, 4)
+	seeds := gossip[:3]
+	var nodes []*process
+	for i := range seeds {
+		nodes = append(nodes, newProcess(t, i+1, gossip[i], seeds...))
+	}
+	if status, text := nodes[0].createCluster(t, "1,2,3"); status != http.StatusOK {
+		t.Fatal(text)
 	}
 	for _, p := range nodes {
 		p.read(t, "/")
@@ -172,7 +218,7 @@ func TestIncrementsSurviveKills(t *testing.T) {
 	}
 
 	awaitIncrements(700) // more than the log keeps
-	fourth := newProcess(t, 4, "-seed", nodes[0].gossip)
+	fourth := newProcess(t, 4, gossip[3], seeds...)
 	if fourth.read(t, "/0") == 0 {
 		t.Fatal("the fourth node lacks the increments")
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"balsa/gossip/cluster"
+	"balsa/raft"
 	"balsa/raft/node"
 )
 
@@ -73,6 +74,21 @@ func (s service) add(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// createCluster takes the IDs of the first voters, as in voters=1,2,3. Only an operator may ask for this: if the
+// program called Init at every start, nodes that have lost their data would become a new, empty cluster.
+func (s service) createCluster(w http.ResponseWriter, r *http.Request) {
+	var voters []raft.NodeID
+	if json.Unmarshal([]byte("["+r.FormValue("voters")+"]"), &voters) != nil {
+		http.Error(w, "the parameter voters must be a list of IDs, such as 1,2,3", http.StatusBadRequest)
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), 20*time.Second) // Init waits for nodes that are still starting
+	defer cancel()
+	if err := s.replica.Init(ctx, voters...); err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+	}
+}
+
 // run serves clients until ctx ends or something fails.
 func run(ctx context.Context, cfg cluster.Config, address string) (err error) {
 	s := service{counters: counters{}}
@@ -82,6 +98,7 @@ func run(ctx context.Context, cfg cluster.Config, address string) (err error) {
 	defer func() { err = errors.Join(err, s.replica.Close()) }()
 
 	mux := http.NewServeMux() // a dependency has added /debug/vars to the default one
+	mux.HandleFunc("PUT /cluster", s.createCluster)
 	mux.HandleFunc("POST /", s.add)
 	mux.HandleFunc("/", s.get)
 	server := &http.Server{Addr: address, Handler: mux, ReadHeaderTimeout: 10 * time.Second}
@@ -111,7 +128,7 @@ func main() {
 	flag.StringVar(&cfg.RPCAddr, "rpc", "", "address for other nodes")
 	flag.StringVar(&cfg.Gossip.RPCAddr, "advertise", "", "address at which they reach -rpc, if it differs")
 	flag.StringVar(&cfg.GossipAddr, "gossip", "", "address for gossip")
-	flag.Func("seed", "gossip address of another node", func(seed string) error {
+	flag.Func("seed", "gossip address of a node; can be repeated", func(seed string) error {
 		cfg.Seeds = append(cfg.Seeds, seed)
 		return nil
 	})
