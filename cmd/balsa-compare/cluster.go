@@ -88,7 +88,10 @@ func startCluster(ctx context.Context, o options, s subject, flags []string, l *
 			return nil, err
 		}
 	}
-	if err := cl.findLeader(ctx); err != nil {
+	if err = cl.initStore(ctx); err == nil {
+		err = cl.findLeader(ctx)
+	}
+	if err != nil {
 		err = fmt.Errorf("%s: %w\n%s", s, err, cl.logs())
 		cl.stop()
 		return nil, err
@@ -154,6 +157,26 @@ func (cl *cluster) startNode(ctx context.Context, n node) error {
 	}
 	cl.processes = append(cl.processes, command)
 	return nil
+}
+
+// initStore does the work of balsa init. The other systems create their clusters when they start.
+func (cl *cluster) initStore(ctx context.Context) error {
+	if cl.system != balsaStore {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	for {
+		err := cl.call(ctx, http.MethodPost, cl.API[0]+"/api/init", `{"ids":[1,2,3]}`, &struct{}{})
+		if err == nil {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("there is no cluster after 30 s: %w", err)
+		case <-time.After(50 * time.Millisecond): // the nodes may still be starting
+		}
+	}
 }
 
 func (cl *cluster) findLeader(ctx context.Context) error {

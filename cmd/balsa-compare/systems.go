@@ -105,13 +105,9 @@ func (s subject) arguments(n node) ([]string, error) {
 }
 
 func storeArguments(n node, mode string) []string {
-	arguments := []string{"serve", "--id", strconv.Itoa(n.ID), "--data-dir", n.Directory,
+	return []string{"serve", "--id", strconv.Itoa(n.ID), "--data-dir", n.Directory,
 		"--api-addr", n.own().API, "--rpc-addr", n.own().Peer, "--gossip-addr", n.own().Gossip,
 		"--seed-gossip-addrs", strings.Join(n.Gossip[:], ","), "--log-level", "warn", "--log-loss-detection", mode}
-	if n.Joins == nil {
-		arguments = append(arguments, "--bootstrap-expect", strconv.Itoa(nodes))
-	}
-	return arguments
 }
 
 // peerURL returns etcd's form of an address for traffic between nodes.

@@ -20,7 +20,7 @@ type node struct {
 
 func run(n server.Node) error {
 	cfg := cluster.Config{
-		ID: raft.NodeID(n.ID), DataDir: n.Directory, BootstrapExpect: server.Nodes,
+		ID: raft.NodeID(n.ID), DataDir: n.Directory,
 		RPCAddr: n.Peer[n.ID-1], GossipAddr: n.Gossip[n.ID-1], Seeds: n.Gossip[:],
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	}
@@ -29,6 +29,12 @@ func run(n server.Node) error {
 	replica, err := cluster.Replicate(context.Background(), cfg, state)
 	if err != nil {
 		return err
+	}
+	// A benchmark always starts with empty disks. A real program must call Init only on an operator's request.
+	if n.ID == 1 {
+		if err := replica.Init(context.Background(), 1, 2, 3); err != nil {
+			return err
+		}
 	}
 	go func() { server.Exit(<-replica.Failed()) }()
 	return server.Serve(n.API[n.ID-1], node{replica, state})
