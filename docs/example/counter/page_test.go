@@ -48,6 +48,9 @@ func torture(t *testing.T, buildFlags, tortureFlags string) (output string, exit
 	if runtime.GOOS == "windows" {
 		t.Skip("needs a Unix system")
 	}
+	if _, err := exec.LookPath("curl"); err != nil {
+		t.Skip("needs curl")
+	}
 	console, dir := blocks(t, "console"), t.TempDir()
 	commands := strings.Split(console[len(console)-1], "$ ")
 	if len(commands) != 3 {
