@@ -276,11 +276,13 @@ func TestPartialPartitionsOfTorture(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("this needs a Unix system")
 	}
+	program := testcluster.Program(t)
 	node := fmt.Sprintf("exec %q serve --id {id} --data-dir {dir} --api-addr {api} --rpc-addr {rpc} --advertise-rpc-addr {proxy}"+
-		" --gossip-addr {gossip} --seed-gossip-addrs {gossip1},{gossip2},{gossip3} --bootstrap-expect 3", testcluster.Program(t))
+		" --gossip-addr {gossip} --seed-gossip-addrs {gossip1},{gossip2},{gossip3}", program)
 	run, err := torture.Start(t.Context(), torture.Config{
 		Nodes: slices.Repeat([]string{node}, 3), Faults: []string{"cut-link", "one-way", "slow-link"},
 		Workload: "mixed", Seed: seed(), Timeout: time.Second, FaultInterval: 3 * time.Second,
+		Setup: fmt.Sprintf("%q init 1 2 3 --endpoints {api1}", program),
 	})
 	if err != nil {
 		t.Fatal(err)

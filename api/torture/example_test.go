@@ -14,11 +14,12 @@ import (
 func Example() {
 	const node = "balsa serve --id {id} --data-dir {dir} --api-addr {api}" +
 		" --rpc-addr {rpc} --advertise-rpc-addr {proxy} --gossip-addr {gossip}" +
-		" --seed-gossip-addrs {gossip1},{gossip2},{gossip3} --bootstrap-expect 3"
+		" --seed-gossip-addrs {gossip1},{gossip2},{gossip3}"
 
 	ctx := context.Background()
 	run, err := torture.Start(ctx, torture.Config{
 		Nodes:    []string{node, node, node},
+		Setup:    "balsa init 1 2 3 --endpoints {api1}",
 		Workload: "registers",
 		Faults:   []string{"kill", "partition"},
 	})

@@ -16,13 +16,16 @@ import (
 
 func TestCounterIsLinearizable(t *testing.T) {
 	level.CI(t)
+	needCurl(t)
 	bin := t.TempDir()
 	if out, err := exec.Command("go", "build", "-buildvcs=false", "-o", bin, "./counter", "./driver").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	node := bin + "/counter -id {id} -dir {dir} -http {api} -rpc {rpc} -advertise {proxy} -gossip {gossip} -expect 3 -seed {gossip1}"
+	node := bin + "/counter -id {id} -dir {dir} -http {api} -rpc {rpc} -advertise {proxy} -gossip {gossip}" +
+		" -seed {gossip1} -seed {gossip2} -seed {gossip3}"
 	run, err := torture.Start(t.Context(), torture.Config{
 		Nodes:         []string{node, node, node},
+		Setup:         "curl -sS --fail-with-body -X PUT {api1}/cluster -d voters=1,2,3",
 		Driver:        bin + "/driver {api1} {api2} {api3}",
 		Workload:      "mixed",
 		Faults:        []string{"kill", "partition"},
@@ -42,6 +45,12 @@ func TestCounterIsLinearizable(t *testing.T) {
 	t.Log(report)
 }
 
+func needCurl(t *testing.T) {
+	if _, err := exec.LookPath("curl"); err != nil {
+		t.Skip("needs curl")
+	}
+}
+
 func TestPageShowsThisTest(t *testing.T) {
 	var texts []string
 	for _, file := range []string{"../check/checking.md", "torture_test.go"} {
@@ -53,7 +62,7 @@ func TestPageShowsThisTest(t *testing.T) {
 	}
 	_, shown, _ := strings.Cut(texts[0], "```go\n")
 	shown, _, _ = strings.Cut(shown, "```")
-	if shown == "" || !strings.Contains(strings.Replace(texts[1], "\tlevel.CI(t)\n", "", 1), shown) {
+	if shown == "" || !strings.Contains(strings.Replace(texts[1], "\tlevel.CI(t)\n\tneedCurl(t)\n", "", 1), shown) {
 		t.Errorf("this block of checking.md is not in torture_test.go:\n%s", shown)
 	}
 }

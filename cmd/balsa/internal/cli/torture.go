@@ -66,7 +66,8 @@ Exit codes:
   balsa torture --driver 'python3 driver.py' --pause '$(cat server.pid)'
   balsa torture --nodes 3 --node 'balsa serve --id {id} --data-dir {dir} --api-addr {api} \
     --rpc-addr {rpc} --advertise-rpc-addr {proxy} --gossip-addr {gossip} \
-    --seed-gossip-addrs {gossip1},{gossip2},{gossip3} --bootstrap-expect 3'`,
+    --seed-gossip-addrs {gossip1},{gossip2},{gossip3}' \
+    --setup 'balsa init 1 2 3 --endpoints {api1}'`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			child.DieWithParent()
