@@ -173,7 +173,8 @@ func TestClusterIsCreatedOnRequest(t *testing.T) {
 	t.Parallel()
 	gossip := testcluster.FreeAddresses(t, 1)[0]
 	p := newProcess(t, 2, gossip, gossip)
-	for voters, want := range map[string]string{"two": "a list of IDs", "": "first voters", "1,2": "call Init on node 1"} {
+	refusals := map[string]string{"two": "a list of IDs", "": "first voters", "1,2": "call Init on node 1"}
+	for voters, want := range refusals {
 		if status, text := p.createCluster(t, voters); status == http.StatusOK || !strings.Contains(text, want) {
 			t.Errorf("voters=%s: %d %s, want an error with %q", voters, status, text, want)
 		}
