@@ -12,7 +12,7 @@ import (
 )
 
 // ofProgram matches a flag or command that does not apply to a replica. It can use balsa cert.
-var ofProgram = regexp.MustCompile("[ `(]--[a-z]|[ `]balsa (status|members|remove|recover|promote|leave|backup|restore|inspect)\\b")
+var ofProgram = regexp.MustCompile("[ `(]--[a-z]|[ `]balsa (init|status|members|remove|recover|promote|leave|backup|restore|inspect)\\b")
 
 func TestNoMessageOfLibraryNamesFlagOrCommand(t *testing.T) {
 	for _, dir := range []string{"gossip", "gossip/autopilot", "gossip/bootstrap", "gossip/cluster", "gossip/internal/disk",
@@ -31,7 +31,7 @@ func TestNoMessageOfLibraryNamesFlagOrCommand(t *testing.T) {
 			s.Init(token.NewFileSet().AddFile(file, -1, len(source)), source, nil, 0)
 			for _, kind, text := s.Scan(); kind != token.EOF; _, kind, text = s.Scan() {
 				if kind == token.STRING && ofProgram.MatchString(text) {
-					t.Errorf("%s: use neutral words, and let withAdvice add the rest: %s", file, text)
+					t.Errorf("%s: use neutral words, and let Wording add the rest: %s", file, text)
 				}
 			}
 		}
@@ -58,7 +58,7 @@ func TestMoreFoundersThanMaxVotersCauseWarning(t *testing.T) {
 			}) {
 				check(t, r.Close())
 			}
-			if strings.Contains(log.String(), "to 7 on all nodes") != want {
+			if strings.Contains(log.String(), "with Config.Autopilot.MaxVoters 7") != want {
 				t.Errorf("with MaxVoters %d, the log is\n%s", maxVoters, &log)
 			}
 		})

@@ -7,11 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
-	"net/netip"
 	"reflect"
-	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -45,6 +41,8 @@ type Config struct {
 	Insecure bool
 	// Logger receives the log of all parts. It must not block. Default [slog.Default].
 	Logger *slog.Logger
+	// Wording names the settings and remedies in messages.
+	Wording Wording
 
 	// Optional settings of the parts. The fields that connect the parts, such as RPC.Handler, must stay
 	// zero. For a [Replica], Gossip.Cluster is "balsa-replica" by default, so that a wrong seed cannot
@@ -64,18 +62,54 @@ type Config struct {
 var filledIn = []struct{ part, fields string }{
 	{"Log", "NodeID Logger ForRecovery"},
 	{"Gossip", "ID InstanceID Bind ClusterID Generation Log Seeds Logger"},
-	{"RPC", "Node Instance Cluster Handler Resolver Admit IsMember IsVoter OnConnectionLost OnRefused OnWrongCluster OnReceiving Logger"},
+	{"RPC", "Node Instance Cluster Handler Resolver Admit IsMember IsVoter OnConnectionLost OnReceiving Logger"},
 	{"Node", "ID Instance Log Transport StateMachine WasApplied Preloaded BusyWith Logger"},
 	{"Autopilot", "Raft View ClusterID Enabled Changed Logger"},
 }
 
-// validate returns an error for the first invalid setting of a replica.
-func (c Config) validate() error {
+// ErrConfig matches an error that means that the settings are invalid. Its text names the setting to change.
+var ErrConfig = errors.New("invalid settings")
+
+// InvalidConfig returns an error with the text of err that also matches [ErrConfig], or nil if err is nil.
+func InvalidConfig(err error) error {
+	if err == nil {
+		return nil
+	}
+	return describedError{errors.Join(ErrConfig, err), err.Error()}
+}
+
+// Validate returns an [ErrConfig] for the first invalid setting. [Prepare] calls it, so only an owner with
+// ports of its own needs to. missing names the security settings that the node lacks. Unless it is empty, or
+// Insecure is set, all ports must be on loopback.
+func (c Config) Validate(ctx context.Context, missing []string, own ...Port) error {
+	err := c.checkSettings()
+	if err == nil && c.rpcPort().Addr == "" {
+		err = fmt.Errorf("%s is required: set it to an address for traffic between nodes, such as 127.0.0.1:21001",
+			c.Wording.setting("RPCAddr"))
+	}
+	if err == nil {
+		err = c.checkPorts(ctx, missing, append([]Port{c.rpcPort(), c.gossipPort()}, own...))
+	}
+	return InvalidConfig(err)
+}
+
+func (c Config) missingSecurity() (missing []string) {
+	if c.RPC.TLS == nil {
+		missing = append(missing, c.Wording.setting("RPC.TLS"))
+	}
+	if len(c.Gossip.Keys) == 0 {
+		missing = append(missing, c.Wording.setting("Gossip.Keys"))
+	}
+	return missing
+}
+
+// checkSettings checks all but the ports, which [Restore] does not need.
+func (c Config) checkSettings() error {
 	switch {
 	case c.ID == raft.None:
-		return errors.New("Config.ID is required: give each node a different number, 1 or higher")
+		return fmt.Errorf("%s is required: give each node a different number, 1 or higher", c.Wording.setting("ID"))
 	case c.DataDir == "":
-		return errors.New("Config.DataDir is required: give each node a directory of its own")
+		return fmt.Errorf("%s is required: give each node a directory of its own", c.Wording.setting("DataDir"))
 	case c.RPC.Listener != nil && c.RPCAddr != "":
 		return errors.New("Config.RPCAddr and Config.RPC.Listener are both set: use one of them")
 	}
@@ -87,7 +121,7 @@ func (c Config) validate() error {
 		}
 	}
 	for _, seed := range c.Seeds {
-		if err := checkReachable("Config.Seeds", seed); err != nil {
+		if err := checkReachable(c.Wording.setting("Seeds"), seed, 1); err != nil {
 			return err
 		}
 	}
@@ -101,8 +135,8 @@ func (c Config) MaxVotersProblem(voters int) string {
 	if c.NoAutopilot || voters <= maxVoters {
 		return ""
 	}
-	return fmt.Sprintf("%d voters exceed Config.Autopilot.MaxVoters %d, so a node that replaces "+
-		"a voter would stay a learner: set it to %d on all nodes", voters, maxVoters, voters|1)
+	return fmt.Sprintf("%d voters exceed %s %d, so a node that replaces a voter would stay a learner: "+
+		"start all nodes with %[2]s %[4]d", voters, c.Wording.setting("Autopilot.MaxVoters"), maxVoters, voters|1)
 }
 
 // checkTLS rejects a configuration with which no other node could connect, or anyone could.
@@ -127,76 +161,4 @@ func (c Config) checkTLS() error {
 		}
 	}
 	return nil
-}
-
-// checkReachable returns an error if no node can connect to an address.
-func checkReachable(field, addr string) error {
-	host, port, _ := net.SplitHostPort(addr)
-	number, _ := strconv.ParseUint(port, 10, 32)
-	if number < 1 || number > 65535 || host == "" || net.ParseIP(host).IsUnspecified() || len(addr) > gossip.MaxAddress {
-		return fmt.Errorf("%s: invalid address %q: want the host:port at which other nodes reach it", field, addr)
-	}
-	return nil
-}
-
-// listen opens the RPC port, and completes the settings that depend on the addresses. It finds
-// mistakes before a cluster ID is stored, which cannot be undone.
-func (c *Config) listen(ctx context.Context) error {
-	if c.RPC.Listener != nil {
-		c.RPCAddr = c.RPC.Listener.Addr().String()
-	}
-	_, rpcErr := c.checkExposure(ctx, "Config.RPCAddr", c.RPCAddr, "Config.Gossip.RPCAddr", c.Gossip.RPCAddr)
-	local, err := c.checkExposure(ctx, "Config.GossipAddr", c.GossipAddr, "Config.Gossip.Advertise", c.Gossip.Advertise)
-	if err = cmp.Or(rpcErr, err); err != nil {
-		return err
-	}
-	if local {
-		c.Gossip.Timing = gossip.TimingLocal
-	}
-	log := cmp.Or(c.Logger, slog.Default())
-	if c.RPC.Listener == nil {
-		if c.RPC.Listener, err = Listen(ctx, c.RPCAddr, rpc.Listen, log); err != nil {
-			return fmt.Errorf("Config.RPCAddr: %w", err)
-		}
-	}
-	host, _, _ := net.SplitHostPort(c.RPCAddr)
-	_, port, _ := net.SplitHostPort(c.RPC.Listener.Addr().String())
-	c.Gossip.RPCAddr = cmp.Or(c.Gossip.RPCAddr, net.JoinHostPort(host, port))
-	if err := checkReachable("Config.Gossip.RPCAddr", c.Gossip.RPCAddr); err != nil {
-		return err
-	}
-	probe, err := Listen(ctx, c.GossipAddr, listenTCP, log)
-	if err != nil {
-		return fmt.Errorf("Config.GossipAddr: %w", err)
-	}
-	return probe.Close()
-}
-
-func listenTCP(ctx context.Context, addr string) (net.Listener, error) {
-	return new(net.ListenConfig).Listen(ctx, "tcp", addr)
-}
-
-// checkExposure checks an address to listen on, and reports whether only this machine reaches it.
-func (c Config) checkExposure(ctx context.Context, field, addr, advertiseField, advertise string) (local bool, err error) {
-	host, _, err := net.SplitHostPort(addr)
-	if err != nil {
-		return false, fmt.Errorf("%s: invalid address %q: want host:port, such as 127.0.0.1:7001", field, addr)
-	}
-	everywhere := host == "" || net.ParseIP(host).IsUnspecified()
-	mayBeExposed := c.Insecure || c.RPC.TLS != nil && len(c.Gossip.Keys) > 0
-	if !everywhere {
-		ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-		if err != nil && (!mayBeExposed || ctx.Err() != nil) { // otherwise the name may resolve later: see Listen
-			return false, fmt.Errorf("%s: %w", field, err)
-		}
-		local = err == nil && !slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !ip.Unmap().IsLoopback() })
-	}
-	switch {
-	case !local && !mayBeExposed:
-		return false, fmt.Errorf("%s %s is reachable from other machines: set Config.RPC.TLS and Config.Gossip.Keys, "+
-			"or use 127.0.0.1, or set Config.Insecure if the network is trusted", field, addr)
-	case everywhere && advertise == "":
-		return false, fmt.Errorf("%s %s listens on every interface: set %s to the address at which other nodes reach it", field, addr, advertiseField)
-	}
-	return local, nil
 }

@@ -14,20 +14,35 @@ import (
 	"balsa/raft/platform"
 )
 
-// claimDataDir creates the data directory of a replica, and rejects that of a store: each would take
-// the other's commands for its own. A replica has the file "state" where a store has a directory, so
-// no version of balsa serve can use its data.
-func claimDataDir(dir string) error {
-	marker := filepath.Join(dir, "state")
-	info, err := os.Stat(marker)
-	if err == nil && !info.IsDir() {
+// isReplicaDir tells the data directory of a replica from that of a store: each would take the other's commands for
+// its own. A replica has the file "state" where a store has a directory, so no version of balsa serve can use its data.
+func isReplicaDir(dir string) bool {
+	info, err := os.Stat(filepath.Join(dir, "state"))
+	return err == nil && !info.IsDir()
+}
+
+// CheckNotReplica returns an error if DataDir belongs to a [Replica]. [Prepare] calls it.
+func (c Config) CheckNotReplica() error {
+	if !isReplicaDir(c.DataDir) {
 		return nil
 	}
-	if _, logErr := os.Stat(filepath.Join(dir, "log")); err == nil || logErr == nil {
-		return fmt.Errorf("Config.DataDir %q has a log or a state, but not the file %q that marks a replica. "+
-			"It probably belongs to balsa serve, or Restore was interrupted: choose another directory", dir, marker)
+	return fmt.Errorf("%s %s: %q is a file, so this directory belongs to a program that embeds balsa, "+
+		"and not to a store: choose another directory",
+		c.Wording.setting("DataDir"), c.DataDir, filepath.Join(c.DataDir, "state"))
+}
+
+// claimDataDir creates the data directory of a replica, and rejects that of a store.
+func (c Config) claimDataDir() error {
+	if isReplicaDir(c.DataDir) {
+		return nil
 	}
-	return markDataDir(dir)
+	marker := filepath.Join(c.DataDir, "state")
+	_, err := os.Stat(marker)
+	if _, logErr := os.Stat(filepath.Join(c.DataDir, "log")); err == nil || logErr == nil {
+		return fmt.Errorf("%s %q has a log or a state, but not the file %q that marks a replica. It probably belongs to "+
+			"balsa serve, or Restore was interrupted: choose another directory", c.Wording.setting("DataDir"), c.DataDir, marker)
+	}
+	return markDataDir(c.DataDir)
 }
 
 // markDataDir creates the directory and the file that marks it as a replica's.
@@ -42,14 +57,14 @@ func markDataDir(dir string) (err error) {
 }
 
 // openState restores the machine from the snapshot in the data directory.
-func openState(dir string, log *logstore.Store, m node.Machine) (*node.InMemory, error) {
+func openState(cfg Config, log *logstore.Store, m node.Machine) (*node.InMemory, error) {
 	_, stored, err := log.State()
 	if err != nil {
 		return nil, err
 	}
-	file := filepath.Join(dir, "snapshot")
+	file := filepath.Join(cfg.DataDir, "snapshot")
 	needed := stored.Start.Index
-	if !log.Empty() && hasSharedState(dir) {
+	if !log.Empty() && hasSharedState(cfg.DataDir) {
 		needed = max(needed, 1) // only a snapshot has the initial state: see sharedFile
 	}
 	state, err := node.OpenInMemory(file, m)
@@ -65,7 +80,7 @@ func openState(dir string, log *logstore.Store, m node.Machine) (*node.InMemory,
 		return nil, fmt.Errorf("%w. %smove the file away, and start the node again with the initial state of the cluster: "+
 			"the log still has every command", err, remedy)
 	}
-	remedy += "keep the directory, call Replica.Remove for this node on another one, and start this node with a new Config.DataDir and Config.Seeds"
+	remedy += "keep the directory, " + cfg.Wording.replace()
 	if stored.Start.Index == 0 && stored.Last > 0 {
 		remedy += ". If no node has its snapshot, this log can rebuild the state, because it begins with entry 1: call Restore with this " +
 			`directory, and a machine that has the cluster's initial state. See "A lost majority" in docs/use/embedding.md`

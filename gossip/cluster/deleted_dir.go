@@ -51,6 +51,12 @@ func describeMissingFile(file string) string {
 		"If the files were moved, move them back, and it continues", file)
 }
 
+// NothingToRescue is the result of [Service].SetMissingFile for a node that has had no data since its start.
+func NothingToRescue(file string) string {
+	return fmt.Sprintf("the file %s was deleted, moved or replaced, perhaps by a volume that was mounted late. "+
+		"This node has had no data since its start, so there is nothing to rescue: restart it", file)
+}
+
 // transferToIntactVoter gives up leadership if a majority of the voters has its files. Otherwise
 // no other node could be elected, and reads and backups need a leader.
 func (s *Server) transferToIntactVoter(ctx context.Context) {

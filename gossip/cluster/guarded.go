@@ -18,8 +18,8 @@ import (
 //   - It ends forwarded requests that wait for a former leader.
 //   - If Config.Log.FS is from [NewFS], it watches the data directory and the free space.
 
-// NewFS returns the file system for the log and other stores in a data directory. Pass it to [Open] as
-// Config.Log.FS, too. It keeps a reserve of space for the time when the disk is full. It is an
+// NewFS returns the file system for the log and other stores in a data directory. [Prepare] calls it
+// for Config.Log.FS. It keeps a reserve of space for the time when the disk is full. It is an
 // [io.Closer]: close it after the stores.
 //
 // After Open, changes and syncs wait while a file of the stores is missing, so that the node

@@ -84,3 +84,24 @@ func TestNodeWaitsForAddressOfItsMachine(t *testing.T) {
 		})
 	}
 }
+
+// With port 0, the advertised address contains the port that the system selected.
+func TestAdvertisedAddress(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	_, port, _ := net.SplitHostPort(l.Addr().String())
+	for _, c := range []struct{ advertise, bind, want string }{
+		{"", "127.0.0.1:7000", "127.0.0.1:7000"},
+		{"", "127.0.0.1:0", "127.0.0.1:" + port},
+		{"db.example:7001", "0.0.0.0:7000", "db.example:7001"},
+		{"db.example:0", "0.0.0.0:0", "db.example:" + port},
+		{"db.example:7001", "0.0.0.0:0", "db.example:" + port},
+	} {
+		if got := (Port{Addr: c.bind, Advertise: c.advertise}).Advertised(l); got != c.want {
+			t.Errorf("advertise %q, bind %q: %s, want %s", c.advertise, c.bind, got, c.want)
+		}
+	}
+}

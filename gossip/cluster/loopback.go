@@ -16,25 +16,25 @@ import (
 // miss, because Debian and Ubuntu resolve a machine's own name to 127.0.1.1. The node still starts,
 // because a tunnel may lead to its ports.
 
-// LoopbackProblem describes why other machines cannot reach a node with these settings, and what to
-// change. It returns "" if they can, or if the cluster seems to be meant for one machine. The text uses
-// the function setting to name the fields "RPCAddr", "GossipAddr" and "Gossip.Advertise".
-func (c Config) LoopbackProblem(ctx context.Context, setting func(field string) string) string {
+// LoopbackProblem describes why other machines cannot reach this node, and what to change. It returns "" if they
+// can, or if the cluster seems to be meant for one machine. [Open] logs it.
+func (s *Server) LoopbackProblem() string { return s.loopbackProblem }
+
+func (c Config) loopbackProblem(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	resolver := cmp.Or[gossip.Resolver](c.Gossip.Resolver, net.DefaultResolver)
 	var mistakes []string
 	var namesMachine, usesNetwork bool
 	check := func(field, addr, advertised string) {
-		host := hostOf(addr)
-		switch ip, onLoopback := resolveLoopback(ctx, resolver, host); {
+		setting, host := c.Wording.setting(field), hostOf(addr)
+		switch ip, onLoopback, _ := c.resolveLoopback(ctx, host); {
 		case !onLoopback:
 			usesNetwork = true
 		case isMachineName(host):
 			namesMachine = true
-			mistakes = append(mistakes, fmt.Sprintf("%s %s (this machine resolves %s to %s)", setting(field), addr, host, ip))
+			mistakes = append(mistakes, fmt.Sprintf("%s %s (this machine resolves %s to %s)", setting, addr, host, ip))
 		case advertised == "" || hostOf(advertised) == host: // otherwise, a proxy forwards to the port
-			mistakes = append(mistakes, setting(field)+" "+addr)
+			mistakes = append(mistakes, setting+" "+addr)
 		}
 	}
 	check("RPCAddr", c.RPCAddr, c.Gossip.RPCAddr)
@@ -47,7 +47,7 @@ func (c Config) LoopbackProblem(ctx context.Context, setting func(field string) 
 	}
 	others := slices.DeleteFunc(slices.Clone(c.Seeds), c.namesOwnGossipPort)
 	hasRemoteSeed := slices.ContainsFunc(others, func(seed string) bool {
-		_, onLoopback := resolveLoopback(ctx, resolver, hostOf(seed))
+		_, onLoopback, _ := c.resolveLoopback(ctx, hostOf(seed))
 		return !onLoopback
 	})
 	// A cluster's first node may have no seed but itself. If it uses the machine's name rather
@@ -66,24 +66,19 @@ func (c Config) namesOwnGossipPort(seed string) bool {
 }
 
 // resolveLoopback returns an address of a host, and whether it has only loopback addresses.
-func resolveLoopback(ctx context.Context, resolver gossip.Resolver, host string) (ip netip.Addr, onLoopback bool) {
-	if ip, err := netip.ParseAddr(host); err == nil {
-		return ip, ip.IsLoopback()
+func (c Config) resolveLoopback(ctx context.Context, host string) (ip netip.Addr, onLoopback bool, err error) {
+	if ip, err := netip.ParseAddr(host); err == nil || host == "" {
+		return ip, ip.IsLoopback(), nil
 	}
-	ips, err := resolver.LookupNetIP(ctx, "ip", host)
+	ips, err := cmp.Or[gossip.Resolver](c.Gossip.Resolver, net.DefaultResolver).LookupNetIP(ctx, "ip", host)
 	if err != nil || len(ips) == 0 {
-		return ip, false
+		return ip, false, err
 	}
-	return ips[0].Unmap(), !slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !ip.IsLoopback() })
+	return ips[0].Unmap(), !slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !ip.IsLoopback() }), nil
 }
 
 // isMachineName reports whether a host is neither an IP address nor localhost.
 func isMachineName(host string) bool {
 	_, notIP := netip.ParseAddr(host)
 	return notIP != nil && !strings.HasSuffix("."+strings.ToLower(host), ".localhost")
-}
-
-func hostOf(addr string) string {
-	host, _, _ := net.SplitHostPort(addr)
-	return host
 }

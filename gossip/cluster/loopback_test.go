@@ -47,9 +47,9 @@ func TestLoopbackProblemNamesItsSettings(t *testing.T) {
 		cfg := Config{RPCAddr: c.rpc, GossipAddr: c.gossip, Seeds: strings.Fields(c.seeds),
 			Gossip: gossip.Config{RPCAddr: c.advertiseRPC, Advertise: c.advertise, Resolver: hostsFile{}}}
 		var named []string
-		problem := cfg.LoopbackProblem(t.Context(), func(field string) string { return "<" + field + ">" })
+		problem := cfg.loopbackProblem(t.Context())
 		for _, field := range []string{"RPCAddr", "GossipAddr", "Gossip.Advertise"} {
-			if strings.Contains(problem, "<"+field+">") {
+			if strings.Contains(problem, "Config."+field+" ") {
 				named = append(named, field)
 			}
 		}
@@ -60,19 +60,17 @@ func TestLoopbackProblemNamesItsSettings(t *testing.T) {
 }
 
 func TestReplicaOnLoopbackDoesNotBlameItsSeeds(t *testing.T) {
-	{
-		inBubble(t, func(t *testing.T) {
-			var log strings.Builder
-			cfg := testConfig(t, 1)
-			cfg.Seeds = []string{"192.0.2.2:20001"}
-			cfg.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
-			r := start(t, cfg, new(text))
-			_, err := r.Propose(testContext(t), []byte("a"))
-			wantError(t, err, "uses loopback for Config.RPCAddr 127.", "Config.GossipAddr 127.0.0.1:0")
-			check(t, r.Close())
-			if strings.Contains(strings.ToLower(err.Error()), "seed") || !strings.Contains(log.String(), "uses loopback") {
-				t.Errorf("the error is %v, and the log is\n%s", err, &log)
-			}
-		})
-	}
+	inBubble(t, func(t *testing.T) {
+		var log strings.Builder
+		cfg := testConfig(t, 1)
+		cfg.Seeds = []string{"192.0.2.2:20001"}
+		cfg.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		r := start(t, cfg, new(text))
+		_, err := r.Propose(testContext(t), []byte("a"))
+		wantError(t, err, "uses loopback for Config.RPCAddr 127.", "Config.GossipAddr 127.0.0.1:0")
+		check(t, r.Close())
+		if strings.Contains(strings.ToLower(err.Error()), "seed") || !strings.Contains(log.String(), "uses loopback") {
+			t.Errorf("the error is %v, and the log is\n%s", err, &log)
+		}
+	})
 }

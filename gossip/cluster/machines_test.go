@@ -162,6 +162,6 @@ func (m *machines) expectWaiting(nodes []int, texts ...string) {
 		if cluster := m.clusterOf(id); cluster != (gossip.UUID{}) {
 			m.t.Fatalf("node %d belongs to cluster %s", id, cluster)
 		}
-		wantError(m.t, m.nodes[id].notJoined(), texts...)
+		wantError(m.t, m.nodes[id].server.NotJoined(), texts...)
 	}
 }

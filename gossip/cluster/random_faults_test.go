@@ -254,7 +254,7 @@ func (r *randomRun) checkRest() (problems error) {
 			err, tried = failures[id]
 			allowed = tried && (err == nil || !serving[r.clusterOf(id)] && !r.hasMajority(r.clusterOf(id)))
 		default:
-			err = n.notJoined()
+			err = n.server.NotJoined()
 			says := func(reason string) bool { return strings.Contains(err.Error(), reason) }
 			allowed = errors.Is(err, ErrIDInUse) || len(serving) > 1 && says("two clusters") ||
 				!slices.Contains(slices.Collect(maps.Values(serving)), true) && slices.ContainsFunc(reasonsToWait, says)

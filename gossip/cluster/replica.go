@@ -4,12 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"log/slog"
-	"path/filepath"
 	"sync"
 
-	"balsa/gossip"
 	"balsa/raft"
 	"balsa/raft/logstore"
 	"balsa/raft/node"
@@ -18,13 +14,12 @@ import (
 // Replica is a node that runs a [node.Machine]. Its methods are safe for concurrent use, and work on
 // any member. Those with a context wait for a leader until it ends.
 type Replica struct {
-	server  *Server
-	log     *logstore.Store
-	state   *node.InMemory
-	machine *clusterMachine
-	disk    replicaDisk
-	// loopbackProblem is the result of [Config.LoopbackProblem] at the start.
-	loopbackProblem string
+	prepared *Prepared
+	server   *Server
+	log      *logstore.Store // that of prepared
+	state    *node.InMemory
+	machine  *clusterMachine
+	disk     replicaDisk
 
 	// started is closed once node is set.
 	started chan struct{}
@@ -59,45 +54,35 @@ var errClosed = errors.New("the replica was closed")
 func Replicate(ctx context.Context, cfg Config, m node.Machine) (*Replica, error) {
 	r := &Replica{started: make(chan struct{}), stopped: make(chan struct{}), failed: make(chan error, 1)}
 	r.running, r.stop = context.WithCancelCause(context.Background())
-	if err := r.start(ctx, &cfg, m); err != nil {
+	if err := r.start(ctx, cfg, m); err != nil {
 		r.stop(err)
 		_ = r.closeParts()
-		if cfg.RPC.Listener != nil {
-			_ = cfg.RPC.Listener.Close()
-		}
-		return nil, ExplainOwner(cfg.DataDir, withAdvice(err))
+		return nil, ExplainOwner(cfg.DataDir, cfg.Wording.WithAdvice(err))
 	}
 	go r.run()
 	return r, nil
 }
 
-func (r *Replica) start(ctx context.Context, cfg *Config, m node.Machine) (err error) {
+func (r *Replica) start(ctx context.Context, cfg Config, m node.Machine) (err error) {
 	if m == nil {
+		if cfg.RPC.Listener != nil {
+			_ = cfg.RPC.Listener.Close() // as after all other errors
+		}
 		return errors.New("the state machine is nil")
 	}
-	if err = cmp.Or(ctx.Err(), cfg.validate()); err != nil {
-		return err
-	}
-	if err = cfg.listen(ctx); err != nil {
-		return err
-	}
-	if err = claimDataDir(cfg.DataDir); err != nil {
-		return err
-	}
-	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
 	cfg.Gossip.Cluster = cmp.Or(cfg.Gossip.Cluster, defaultName)
-	cfg.Log.NodeID, cfg.Log.Logger = cfg.ID, cfg.Logger
-	r.disk.open(cfg)
-	if r.log, err = logstore.Open(filepath.Join(cfg.DataDir, "log"), cfg.Log); err != nil {
+	if r.prepared, err = r.disk.prepare(ctx, cfg); err != nil {
 		return err
 	}
+	cfg = r.prepared.Config
+	r.log = r.prepared.Log
 	if err = discardInitialState(cfg.DataDir, r.log); err != nil {
 		return err
 	}
 	r.disk.requireSnapshot()
 	r.machine = &clusterMachine{Machine: m, log: r.log}
 	r.machine.hasData.Store(!r.log.Empty())
-	if r.state, err = openStateWithin(ctx, cfg.DataDir, r.log, r.machine); err != nil {
+	if r.state, err = openStateWithin(ctx, cfg, r.log, r.machine); err != nil {
 		return err
 	}
 	var save saveInitialState
@@ -110,16 +95,10 @@ func (r *Replica) start(ctx context.Context, cfg *Config, m node.Machine) (err e
 	if cfg.Node.SnapshotSize == nil && cfg.Node.MaxLogEntries == 0 && cfg.Node.MaxLogBytes == 0 {
 		cfg.Node.SnapshotSize = r.state.SnapshotSize // the node sees only the wrappers of the state
 	}
-	if r.server, err = open(ctx, *cfg, r.log, save); err != nil {
-		if e, ok := errors.AsType[*gossip.FieldError](err); ok {
-			return fmt.Errorf("%s: %w", gossipField(e.Field), err)
-		}
+	if r.server, err = open(ctx, cfg, r.log, save); err != nil {
 		return err
 	}
 	cfg.Logger.Info("listening", "rpc", cfg.Gossip.RPCAddr, "gossip", r.server.Gossip.Self().GossipAddr, "data", cfg.DataDir)
-	if r.loopbackProblem = cfg.LoopbackProblem(ctx, func(field string) string { return "Config." + field }); r.loopbackProblem != "" {
-		cfg.Logger.Warn(r.loopbackProblem)
-	}
 	isMember := !r.log.Empty() && !r.server.mayBeSecondRestore()
 	if err = r.server.Start(replicaService{r}); err != nil || !isMember {
 		return err
@@ -145,7 +124,7 @@ func (r *Replica) run() {
 	reason := context.Cause(r.running)
 	r.closeErr = r.shutDownWithin(closeLimit, reason)
 	if reason != errClosed {
-		r.failed <- withAdvice(reason)
+		r.failed <- r.server.cfg.Wording.WithAdvice(reason)
 	}
 	close(r.stopped)
 }
@@ -176,10 +155,10 @@ func (r *Replica) closeParts() (err error) {
 	if r.server != nil {
 		err = r.server.Close()
 	}
-	if r.log != nil {
-		err = errors.Join(err, r.log.Close())
+	if r.prepared != nil {
+		err = errors.Join(err, r.prepared.Close())
 	}
-	return errors.Join(err, r.disk.close())
+	return err
 }
 
 // Failed receives the reason if the replica has stopped by itself: Apply or UnmarshalBinary has failed,

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"balsa/raft"
-	"balsa/raft/logstore"
 	"balsa/raft/node"
 )
 
@@ -20,34 +19,29 @@ type replicaDisk struct {
 	snapshot string
 	// problem describes a missing file, or is "".
 	problem atomic.Value
-	// waiting receives the missing file from an operation that waits for it, if the replica is stopping.
-	waiting chan string
+	// waiting receives an error from an operation that waits for a missing file, if the replica is stopping.
+	waiting chan error
 	// proposed counts the bytes of the commands in progress, and maxProposed limits them unless it is zero.
 	proposed    atomic.Int64
 	maxProposed int64
 }
 
-// open sets the file system of the log. The data directory must exist.
-func (d *replicaDisk) open(cfg *Config) {
-	if cfg.Log.FS != nil {
-		return
-	}
-	d.snapshot, d.waiting = filepath.Join(cfg.DataDir, "snapshot"), make(chan string)
-	cfg.Log.FS = NewFS(cfg.DataDir, 0, func(missing string) { // the state is in memory, so no table is needed
+// prepare is [Prepare] for a replica.
+func (d *replicaDisk) prepare(ctx context.Context, cfg Config) (*Prepared, error) {
+	d.waiting = make(chan error)
+	p, err := prepare(ctx, cfg, 0, func(err error) { // the state is in memory, so no table is needed
 		select {
-		case d.waiting <- missing:
+		case d.waiting <- err:
 		default:
 		}
-	}, cfg.Logger)
-	d.files = cfg.Log.FS.(*guardedFS)
-	if cfg.wrapFS != nil {
-		d.files.FS = cfg.wrapFS(d.files.FS)
+	}, Config.claimDataDir)
+	if err == nil && p.disk != nil {
+		d.files = p.disk
+		d.files.Require(filepath.Join(cfg.DataDir, "state"))
+		d.snapshot = filepath.Join(cfg.DataDir, "snapshot")
+		d.maxProposed = int64(d.files.sizeOfDisk(cfg.DataDir) / 32)
 	}
-	d.files.Require(filepath.Join(cfg.DataDir, "state"))
-	share := d.files.sizeOfDisk(cfg.DataDir) / 32
-	d.maxProposed = int64(share)
-	// Pebble keeps up to six files of this size for good.
-	cfg.Log.MemTableBytes = fitted(cfg.Log.MemTableBytes, logstore.DefaultMemTableBytes, share)
+	return p, err
 }
 
 // requireSnapshot begins to guard the snapshot, if there is one.
@@ -55,13 +49,6 @@ func (d *replicaDisk) requireSnapshot() {
 	if d.files != nil {
 		d.files.Require(d.snapshot)
 	}
-}
-
-func (d *replicaDisk) close() error {
-	if d.files == nil {
-		return nil
-	}
-	return d.files.Close()
 }
 
 // checkWritable returns an error if a command would only wait for missing files.
@@ -108,12 +95,11 @@ func (s guardedState) Install(sink node.SnapshotSink) error {
 
 // closePorts ends a shutdown that waits for a missing file. The log stays open until the file is back,
 // or the process ends.
-func (r *Replica) closePorts(missing string) error {
+func (r *Replica) closePorts(reason error) error {
 	if r.hasStarted() {
 		<-r.node.Done()
 	}
-	return errors.Join(fmt.Errorf("stopped without closing the data directory, because %s was deleted, moved or replaced", missing),
-		r.server.Gossip.Close(), r.server.Transport.Close())
+	return errors.Join(reason, r.server.Gossip.Close(), r.server.Transport.Close())
 }
 
 // beginCommand waits while the commands in progress would take too much of the disk. They have all passed
@@ -151,8 +137,7 @@ func (s replicaService) SetMissingFile(path, problem string) string {
 	switch {
 	case path == "":
 	case !s.machine.hasData.Load():
-		problem = fmt.Sprintf("the file %s was deleted, moved or replaced, perhaps by a volume that was mounted late. "+
-			"This node has had no data since its start, so there is nothing to rescue: restart it", path)
+		problem = NothingToRescue(path)
 	default:
 		problem += `. Otherwise see "Failures" in docs/use/embedding.md`
 	}

@@ -225,7 +225,7 @@ func TestNodeWithoutClusterSaysWhatItWaitsFor(t *testing.T) {
 		defer cancel()
 		_, err := r.Propose(ctx, nil)
 		wantError(t, err, "nothing was done", "waiting to join a cluster", "Replica.Init", "Config.Seeds")
-		wantError(t, r.Read(ctx, func() { t.Error("f was called") }), "waiting to join a cluster")
+		wantError(t, r.Read(ctx, func() { t.Error("f was called") }), "should have data, do not use Replica.Init")
 		check(t, errors.Join(r.Close(), r.Close()))
 		if err := r.Read(t.Context(), nil); !errors.Is(err, node.ErrStopped) {
 			t.Errorf("after Close: %v", err)
@@ -238,28 +238,33 @@ func TestWrongSettingsTouchNothing(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
 	defer taken.Close()
+	inUse := taken.Addr().String() + ": the port is in use"
 	ca := newCA(t)
 	own, other := certificatesOf(t, ca, 1), certificatesOf(t, ca, 2)
 	for want, change := range map[string]func(*Config){
 		"Config.ID is required":                  func(c *Config) { c.ID = 0 },
 		"Config.DataDir is required":             func(c *Config) { c.DataDir = "" },
-		"Config.RPCAddr: invalid address":        func(c *Config) { c.RPCAddr = "" },
+		"Config.RPCAddr is required":             func(c *Config) { c.RPCAddr = "" },
 		"Config.GossipAddr: invalid address":     func(c *Config) { c.GossipAddr = "7001" },
-		"Config.RPCAddr: rpc: cannot listen":     func(c *Config) { c.RPCAddr = taken.Addr().String() },
-		"Config.GossipAddr: listen":              func(c *Config) { c.GossipAddr = taken.Addr().String() },
+		"Config.RPCAddr " + inUse:                func(c *Config) { c.RPCAddr = taken.Addr().String() },
+		"Config.GossipAddr " + inUse:             func(c *Config) { c.GossipAddr = taken.Addr().String() },
 		"Config.Seeds: invalid address":          func(c *Config) { c.Seeds = []string{""} },
 		"Config.Gossip.RPCAddr: invalid address": func(c *Config) { c.Gossip.RPCAddr = "127.0.0.1" },
-		"Config.RPCAddr :0 is reachable":         func(c *Config) { c.RPCAddr = ":0" },
-		"Config.GossipAddr :0 is reachable":      func(c *Config) { c.GossipAddr, c.Gossip.Keys = ":0", [][]byte{make([]byte, 32)} },
-		"set Config.Gossip.RPCAddr":              func(c *Config) { c.RPCAddr, c.Insecure = ":0", true },
-		"Config.RPC.Handler is set":              func(c *Config) { c.RPC.Handler = inbound{} },
-		"Config.Autopilot.Enabled is set":        func(c *Config) { c.Autopilot.Enabled = true },
-		"certificate of node 2, but Config.ID":   func(c *Config) { c.RPC.TLS = other.Peer },
-		"Config.RPC.TLS does not verify":         func(c *Config) { c.RPC.TLS = own.Server },
-		"use the method Peer":                    func(c *Config) { c.RPC.TLS = func() *tls.Config { return nil } },
-		"election timeout":                       func(c *Config) { c.Node.Election = c.Node.Heartbeat },
-		"limit Stall is -1ns":                    func(c *Config) { c.RPC.Limits.Stall = -1 },
-		"MaxVoters is 2":                         func(c *Config) { c.Autopilot.MaxVoters = 2 },
+		"Config.RPCAddr :0 is reachable":         func(c *Config) { c.RPCAddr, c.Gossip.RPCAddr = ":0", "127.0.0.1:0" },
+		"Config.GossipAddr :0 is reachable": func(c *Config) {
+			c.GossipAddr = ":0"
+			c.Gossip.Advertise = "127.0.0.1:0"
+			c.Gossip.Keys = [][]byte{make([]byte, 32)}
+		},
+		"set Config.Gossip.RPCAddr":            func(c *Config) { c.RPCAddr, c.Insecure = ":0", true },
+		"Config.RPC.Handler is set":            func(c *Config) { c.RPC.Handler = inbound{} },
+		"Config.Autopilot.Enabled is set":      func(c *Config) { c.Autopilot.Enabled = true },
+		"certificate of node 2, but Config.ID": func(c *Config) { c.RPC.TLS = other.Peer },
+		"Config.RPC.TLS does not verify":       func(c *Config) { c.RPC.TLS = own.Server },
+		"use the method Peer":                  func(c *Config) { c.RPC.TLS = func() *tls.Config { return nil } },
+		"election timeout":                     func(c *Config) { c.Node.Election = c.Node.Heartbeat },
+		"limit Stall is -1ns":                  func(c *Config) { c.RPC.Limits.Stall = -1 },
+		"MaxVoters is 2":                       func(c *Config) { c.Autopilot.MaxVoters = 2 },
 	} {
 		cfg := testConfig(t, 1)
 		dir := cfg.DataDir
@@ -282,7 +287,7 @@ func TestWrongSettingsOfGossipCreateNoCluster(t *testing.T) {
 		"Config.Gossip.Keys: ":      func(c *Config) { c.Gossip.Keys = [][]byte{[]byte("secret")} },
 		"Config.Gossip.Name: ":      func(c *Config) { c.Gossip.Name = "my node" },
 		"Config.Gossip.Advertise: ": func(c *Config) { c.Gossip.Advertise = "0.0.0.0:1" },
-		"Config.GossipAddr: ":       func(c *Config) { c.GossipAddr = taken.LocalAddr().String() },
+		"the port is in use":        func(c *Config) { c.GossipAddr = taken.LocalAddr().String() },
 	} {
 		wrong := cfg
 		change(&wrong)

@@ -128,7 +128,7 @@ func (r *Replica) hasStarted() bool {
 
 func (r *Replica) checkRunning() error {
 	if reason := context.Cause(r.running); reason != nil {
-		return fmt.Errorf("%w: %v", node.ErrStopped, withAdvice(reason))
+		return fmt.Errorf("%w: %v", node.ErrStopped, r.server.cfg.Wording.WithAdvice(reason))
 	}
 	return nil
 }
@@ -136,7 +136,7 @@ func (r *Replica) checkRunning() error {
 // explainTimeout adds the error of ctx to err and, if this node is no member yet, the reason for that.
 func (r *Replica) explainTimeout(ctx context.Context, err error) error {
 	if !r.hasStarted() {
-		err = fmt.Errorf("%w: %v", err, r.notJoined())
+		err = fmt.Errorf("%w: %v", err, r.server.NotJoined())
 	} else {
 		err = r.explainMissingState(err)
 	}

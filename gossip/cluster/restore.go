@@ -39,7 +39,7 @@ func Restore(ctx context.Context, cfg Config, m node.Machine, source string) (er
 	if m == nil {
 		return errors.New("the state machine is nil")
 	}
-	if err := cmp.Or(ctx.Err(), cfg.validate(), checkEmpty(cfg.DataDir)); err != nil {
+	if err := cmp.Or(ctx.Err(), InvalidConfig(cfg.checkSettings()), checkEmpty(cfg.DataDir)); err != nil {
 		return err
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())

@@ -151,7 +151,7 @@ func TestSurvivorContinuesWithItsWholeLog(t *testing.T) {
 		for _, file := range manifests {
 			check(t, os.Remove(filepath.Join(dir, file)))
 		}
-		wantError(t, refused(t, cfg, new(text), dir), "its log cannot be used", `move the directory "log" away`)
+		wantError(t, refused(t, cfg, new(text), dir), "cannot be used", `move "`+filepath.Join(dir, "log"), `" away`)
 		foreign, err := os.ReadFile(filepath.Join(filled(t).DataDir, "snapshot"))
 		check(t, err)
 		dir = filled(t).DataDir

@@ -34,9 +34,9 @@ func within[T any](ctx context.Context, work string, f func() (T, error)) (T, er
 
 // openStateWithin is openState, but returns when ctx ends. openState writes nothing, so it may outlast the
 // lock of the directory.
-func openStateWithin(ctx context.Context, dir string, log *logstore.Store, m node.Machine) (*node.InMemory, error) {
+func openStateWithin(ctx context.Context, cfg Config, log *logstore.Store, m node.Machine) (*node.InMemory, error) {
 	return within(ctx, "the snapshot to be read, and for UnmarshalBinary of the state machine", func() (*node.InMemory, error) {
-		return openState(dir, log, m)
+		return openState(cfg, log, m)
 	})
 }
 
@@ -64,8 +64,8 @@ func (r *Replica) shutDownWithin(limit time.Duration, reason error) error {
 		select {
 		case err := <-done:
 			return err
-		case missing := <-r.disk.waiting:
-			return r.closePorts(missing)
+		case err := <-r.disk.waiting:
+			return r.closePorts(err)
 		case <-time.After(pause):
 			r.server.log.Warn("the replica is stopping, and waits for "+waitsFor(), "for", time.Since(began).Round(time.Second))
 		case <-timeout:
@@ -95,5 +95,5 @@ func (r *Replica) shutDown(reason error) error {
 	if reason == errClosed && r.hasStarted() {
 		err = errors.Join(err, r.disk.changeSnapshot(r.state.Flush)) // so that the next start applies fewer commands
 	}
-	return errors.Join(err, r.log.Close(), r.disk.close())
+	return errors.Join(err, r.prepared.Close())
 }

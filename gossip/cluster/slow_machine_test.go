@@ -214,7 +214,7 @@ func TestShutdownGivesUpAndContinues(t *testing.T) {
 		// As Replicate, but without run, which has the real limit.
 		r := &Replica{started: make(chan struct{}), running: t.Context()}
 		own := inMemory(cfg)
-		check(t, r.start(t.Context(), &own, new(text)))
+		check(t, r.start(t.Context(), own, new(text)))
 		testReplica{r, t, nil}.append("a", "a")
 		g.blockReader(r)
 		wantError(t, r.shutDownWithin(100*time.Millisecond, errClosed), "a Read callback", "stays locked")

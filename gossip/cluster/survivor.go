@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"balsa/gossip"
 	"balsa/raft"
@@ -19,12 +18,16 @@ import (
 // loadSurvivor gives m the state of a stopped node: its snapshot, and then all entries in its log. The
 // node cannot know which of the last ones were committed, and a client may have been told so.
 func loadSurvivor(ctx context.Context, cfg Config, m node.Machine, dir string) (origin, error) {
-	if info, err := os.Stat(filepath.Join(dir, "state")); err != nil || info.IsDir() {
+	if !isReplicaDir(dir) {
 		return origin{}, errors.New(`it is not the data directory of a replica, which has a file named "state": pass such a directory, or a backup`)
 	}
-	log, err := openSurvivorLog(cfg, filepath.Join(dir, "log"))
+	logDir := filepath.Join(dir, "log")
+	log, err := openSurvivorLog(cfg, logDir)
+	if errors.Is(err, logstore.ErrInUse) {
+		return origin{}, fmt.Errorf("its node is running, so stop it first: %w", logstore.ErrInUse)
+	}
 	if err != nil {
-		return origin{}, explainUnusableLog(err)
+		return origin{}, cfg.Wording.ExplainUnusableLog(logDir, err)
 	}
 	if log != nil {
 		defer log.Close() // no write is pending
@@ -43,7 +46,7 @@ func loadSurvivor(ctx context.Context, cfg Config, m node.Machine, dir string) (
 			return origin{}, errors.New("its snapshot belongs to another cluster than its log: use another node or a backup")
 		}
 		if from.term, err = applyLog(ctx, cfg, log, state); err != nil {
-			return origin{}, explainUnusableLog(err)
+			return origin{}, cfg.Wording.ExplainUnusableLog(logDir, err)
 		}
 	}
 	applied, _, err := state.AppliedState()
@@ -118,25 +121,6 @@ func ReplayLog(ctx context.Context, log *logstore.Store, state node.StateMachine
 		next += raft.Index(len(entries))
 	}
 	return status, ctx.Err()
-}
-
-// explainUnusableLog replaces the remedy of an error that the log has caused, because that remedy is
-// to call Restore.
-func explainUnusableLog(err error) error {
-	if errors.Is(err, logstore.ErrInUse) {
-		return fmt.Errorf("its node is running, so stop it first: %w", logstore.ErrInUse)
-	}
-	if e, ok := errors.AsType[*logstore.MarkerError](err); ok {
-		return damagedError(fmt.Sprintf("the tail marker %q %s. To continue without it, move it away", e.File, e.Problem))
-	}
-	if e, ok := errors.AsType[*logstore.CorruptError](err); ok {
-		err = e.Err
-	} else if !errors.Is(err, raft.ErrStateBeyondLog) {
-		return err
-	}
-	cause, _, _ := strings.Cut(err.Error(), "\n")
-	return damagedError(fmt.Sprintf("its log cannot be used: %s. Use another node or a backup. "+
-		`To continue from the snapshot alone, which lacks the latest commands, move the directory "log" away`, cause))
 }
 
 // survivorMachine reads the snapshot of a [clusterMachine] of any cluster.

@@ -8,15 +8,12 @@ import (
 	"balsa/gossip"
 )
 
-// setWaitingFor records what this server is waiting for, and logs every change.
+// setWaitingFor records what this server is waiting for, and logs every change. Start has logged the first reason.
 func (s *Server) setWaitingFor(what error) {
-	if old := s.waitingFor.Swap(&what); old == nil || (*old).Error() != what.Error() {
-		s.log.Info(s.NotJoined().Error())
+	if old := s.waitingFor.Swap(&what); (*old).Error() != what.Error() && !s.joined.Load() {
+		s.log.Info(s.describeWait(what).Error())
 	}
 }
-
-// emptyDataDir comes before any advice to create a cluster or to remove a member, because a restart is harmless.
-const emptyDataDir = "the data directory is empty, so if this node should have data, mount its volume and restart it"
 
 // Reasons of [Server.NotJoined].
 var (
@@ -26,17 +23,32 @@ var (
 	ErrIDInUse = errors.New("the ID belongs to a member with another data directory")
 )
 
-// NotJoined describes what this server is waiting for before its Raft node can start. It never returns nil.
+// NotJoined describes what this server is waiting for before its Raft node can start, and what its operator can
+// do. It never returns nil.
 func (s *Server) NotJoined() error {
-	reason := ErrNoClusterFound
-	if last := s.waitingFor.Load(); last != nil {
-		reason = *last
-	}
-	switch {
-	case s.joined.Load():
+	if s.joined.Load() {
 		return errors.New("starting")
-	case errors.Is(reason, ErrNoClusterFound):
-		return fmt.Errorf("waiting to join a cluster, or for init to create one: %w", reason)
+	}
+	// This comes before the advice to remove a member, because a restart is harmless.
+	w := s.cfg.Wording
+	return w.WithAdvice(fmt.Errorf("%w. The data directory is empty: if this node should have data, do not use %s, "+
+		"but check %s, or mount its volume and restart it",
+		s.describeWait(*s.waitingFor.Load()), w.init(), w.setting("DataDir")))
+}
+
+func (s *Server) describeWait(reason error) error {
+	w := s.cfg.Wording
+	noCluster := errors.Is(reason, ErrNoClusterFound)
+	switch {
+	case s.loopbackProblem != "" && noCluster: // the seeds are probably right
+		reason = describedError{reason, s.loopbackProblem}
+	case s.loopbackProblem != "" && !errors.Is(reason, ErrIDInUse):
+		reason = fmt.Errorf("%w; %s", reason, s.loopbackProblem)
+	case noCluster:
+		reason = fmt.Errorf("%w (see %s and %s)", reason, w.setting("Seeds"), w.setting("Gossip.Cluster"))
+	}
+	if noCluster {
+		return fmt.Errorf("waiting to join a cluster, or for %s to create one: %w", w.init(), reason)
 	}
 	return fmt.Errorf("waiting to be added to a cluster: %w", reason)
 }

@@ -12,6 +12,7 @@ import (
 // The exit codes of balsa: see docs/reference/commands.md.
 const (
 	exitError       = 1
+	exitUsage       = 2
 	exitNotFound    = 3
 	exitConflict    = 4
 	exitUnavailable = 5

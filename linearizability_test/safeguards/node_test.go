@@ -34,7 +34,7 @@ type node struct {
 	*testcluster.Process // the latest run
 	f                    fixture
 
-	id, expect             int
+	id                     int
 	dir, http, rpc, gossip string
 	seeds, flags           []string
 }
@@ -43,12 +43,15 @@ type node struct {
 func (f fixture) newNodes(count int) (nodes []*node) {
 	dir := f.TempDir()
 	for id := 1; id <= count; id++ {
-		n := &node{f: f, id: id, expect: count, dir: filepath.Join(dir, fmt.Sprint("n", id))}
+		n := &node{f: f, id: id, dir: filepath.Join(dir, fmt.Sprint("n", id))}
 		n.move()
 		for _, other := range nodes {
 			n.seeds = append(n.seeds, other.gossip)
 		}
 		nodes = append(nodes, n)
+	}
+	if count > 1 {
+		nodes[0].seeds = []string{nodes[0].gossip} // without any seed, it would create a cluster alone
 	}
 	return nodes
 }
@@ -57,8 +60,10 @@ func (f fixture) newNodes(count int) (nodes []*node) {
 func (f fixture) cluster(count int) []*node { return startAll(f.newNodes(count)) }
 
 func startAll(nodes []*node) []*node {
-	for _, n := range nodes {
-		n.start()
+	if *older == "" {
+		create(nodes)
+	} else {
+		createWithLastRelease(nodes)
 	}
 	nodes[0].write("first")
 	for _, n := range nodes {
@@ -67,14 +72,42 @@ func startAll(nodes []*node) []*node {
 	return nodes
 }
 
+func create(nodes []*node) {
+	var ids []string
+	for _, n := range nodes {
+		n.start()
+		ids = append(ids, strconv.Itoa(n.id))
+	}
+	first := nodes[0]
+	first.eventually("creates the cluster", func() error { return first.f.program.init(first, strings.Join(ids, ",")) })
+}
+
+// createWithLastRelease then restarts the nodes with their own programs. The two cannot create a cluster together.
+func createWithLastRelease(nodes []*node) {
+	p := nodes[0].f.program
+	for _, n := range nodes {
+		n.startWith(filepath.Join(*older, p.name), p.expect, strconv.Itoa(len(nodes)))
+	}
+	nodes[0].write("created")
+	for _, n := range nodes {
+		n.want("created")
+	}
+	for _, n := range nodes {
+		n.stop()
+		n.start()
+	}
+}
+
 // move gives the node new addresses.
 func (n *node) move() {
 	a := testcluster.FreeAddresses(n.f, 3)
 	n.http, n.rpc, n.gossip = a[0], a[1], a[2]
 }
 
-func (n *node) start() {
-	n.Process = testcluster.Start(n.f.T, exec.Command(n.f.paths[min(n.id, 3)-1], append(n.f.program.args(n), n.flags...)...))
+func (n *node) start() { n.startWith(n.f.paths[min(n.id, 3)-1], n.flags...) }
+
+func (n *node) startWith(path string, flags ...string) {
+	n.Process = testcluster.Start(n.f.T, exec.Command(path, append(n.f.program.args(n), flags...)...))
 }
 
 // stop asks the node to end, and waits for that.

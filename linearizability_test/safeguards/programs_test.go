@@ -25,6 +25,10 @@ type program struct {
 	// build returns the path of the program of this checkout.
 	build func(*testing.T) string
 	args  func(*node) []string
+	// init makes one attempt to create a cluster through its first node. The IDs are separated by commas.
+	init func(first *node, ids string) error
+	// expect is the flag that the last release has instead.
+	expect string
 	// write returns the method and the path of a request that sets a key to 1, if it is sent once.
 	write func(key string) (method, path string)
 	// read returns the path of a linearizable read, and hasOne matches the response for such a key.
@@ -41,10 +45,15 @@ var programs = []*program{
 		build: func(t *testing.T) string { return testcluster.Program(t) },
 		args: func(n *node) []string {
 			// No timeout of the node ends a request before that of the test.
-			flags := []string{"--bootstrap-expect", strconv.Itoa(n.expect), "--request-timeout", "25s"}
+			flags := []string{"--request-timeout", "25s"}
 			settings := testcluster.Node{ID: n.id, Dir: n.dir, API: n.http, RPC: n.rpc, Gossip: n.gossip, Seeds: n.seeds, Flags: flags}
 			return settings.Args()
 		},
+		init: func(first *node, ids string) error {
+			_, err := first.request(first.f.Context(), "POST", "/api/init", `{"ids":[`+ids+`]}`)
+			return err
+		},
+		expect:     "--bootstrap-expect",
 		write:      func(key string) (string, string) { return "PUT", "/api/kv/" + key },
 		read:       func(key string) string { return "/api/consistent_read/" + key },
 		hasOne:     `"value":"1"`,
@@ -55,12 +64,17 @@ var programs = []*program{
 		name:  "counter",
 		build: func(t *testing.T) string { return build(t, "../../docs/example/counter") },
 		args: func(n *node) []string {
-			args := []string{"-id", strconv.Itoa(n.id), "-dir", n.dir, "-http", n.http, "-rpc", n.rpc, "-gossip", n.gossip, "-expect", strconv.Itoa(n.expect)}
+			args := []string{"-id", strconv.Itoa(n.id), "-dir", n.dir, "-http", n.http, "-rpc", n.rpc, "-gossip", n.gossip}
 			for _, seed := range n.seeds {
 				args = append(args, "-seed", seed)
 			}
 			return args
 		},
+		init: func(first *node, ids string) error {
+			_, err := first.request(first.f.Context(), "PUT", "/cluster?voters="+ids, "")
+			return err
+		},
+		expect:     "-expect",
 		write:      func(key string) (string, string) { return "POST", "/" + key + "?add=1" },
 		read:       func(key string) string { return "/" + key },
 		hasOne:     `^[1-9]`, // a write whose outcome is unknown is repeated
@@ -68,11 +82,11 @@ var programs = []*program{
 	},
 }
 
-// forBothPrograms runs a test of routines with the store, and with testdata/replica. That program takes
+// forBothPrograms runs a test with the store, and with testdata/replica. That program takes
 // the place of the counter, which can neither save a backup nor remove a node.
 func forBothPrograms(t *testing.T, test func(t *testing.T, p *program, path string)) {
 	if *older != "" {
-		t.Skip("routines use only the programs of this checkout")
+		t.Skip("these tests use only the programs of this checkout")
 	}
 	store := *programs[0]
 	store.args = func(n *node) []string {

@@ -6,6 +6,7 @@
 //
 //	safeguards_test.go  the table, and the faults
 //	full_disk_test.go   the faults that need a disk of their own
+//	settings_test.go    invalid settings and busy ports
 //	programs_test.go    all that differs between the two programs
 //	node_test.go        starting nodes, and their requests
 //
@@ -86,8 +87,8 @@ func nodesMove(f fixture) {
 		n.Kill()
 	}
 	foreign := *nodes[0]
-	foreign.dir, foreign.expect = filepath.Join(f.TempDir(), "foreign"), 1
-	// Write a key at another address first. If the first cluster contacted the foreign node while its store was empty, the
+	foreign.dir, foreign.seeds = filepath.Join(f.TempDir(), "foreign"), nil
+	// Create the cluster at another address. If the first cluster contacted the foreign node in its first run, the
 	// node would conclude that it had created its cluster by mistake, and exit.
 	foreign.move()
 	foreign.start()

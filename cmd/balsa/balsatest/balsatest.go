@@ -48,10 +48,10 @@ func Start(t testing.TB, nodes int) *Cluster {
 	c, cfg := &Cluster{t: t, network: newNetwork()}, server.DefaultConfig()
 	var reserved ports.Set
 	t.Cleanup(reserved.Release)
-	cfg.MaxVoters = nodes | 1
-	cfg.ClusterName = rand.Text() // another cluster may still send to a port that it has released
-	cfg.HeartbeatInterval, cfg.Election = 30*time.Millisecond, 150*time.Millisecond
-	cfg.Fatal = func(message string) { panic("balsatest: " + message) }
+	cfg.Autopilot.MaxVoters = nodes | 1
+	cfg.Gossip.Cluster = rand.Text() // another cluster may still send to a port that it has released
+	cfg.Node.Heartbeat, cfg.Node.Election = 30*time.Millisecond, 150*time.Millisecond
+	cfg.Log.Fatal = func(message string) { panic("balsatest: " + message) }
 	log := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
 	var ids []uint64
 	for id := 1; id <= nodes; id++ {
@@ -184,6 +184,9 @@ func (c *Cluster) start(n *node) {
 		if other.stop != nil {
 			cfg.Seeds = append(cfg.Seeds, other.cfg.GossipAddr)
 		}
+	}
+	if err := c.network.openGossip(&cfg); err != nil {
+		c.t.Fatalf("balsatest: node %d: %v", cfg.ID, err)
 	}
 	cfg.Listening = func(server.Addresses) { close(listening) }
 	ctx, cancel := context.WithCancel(context.Background())

@@ -14,7 +14,6 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"balsa/cmd/balsa/internal/server"
-	"balsa/gossip/cluster"
 )
 
 // network carries all traffic of the nodes over loopback, and can interrupt it.
@@ -42,15 +41,17 @@ func (n *network) attach(cfg *server.Config) {
 	id := int(cfg.ID)
 	n.owners[cfg.RPCAddr], n.owners[cfg.GossipAddr] = id, id
 	cfg.WrapAPI = func(l net.Listener) net.Listener { return apiListener{l, n, id} }
-	cfg.AdjustCluster = func(c *cluster.Config) error {
-		c.RPC.Dial = func(ctx context.Context, addr string) (net.Conn, error) { return n.dial(ctx, id, addr) }
-		bind := netip.MustParseAddrPort(c.GossipAddr)
-		port, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{
-			BindAddrs: []string{bind.Addr().String()}, BindPort: int(bind.Port()), Logger: log.New(io.Discard, "", 0),
-		})
-		c.Gossip.Transport = gossipPort{port, n, id}
-		return err
-	}
+	cfg.RPC.Dial = func(ctx context.Context, addr string) (net.Conn, error) { return n.dial(ctx, id, addr) }
+}
+
+// openGossip opens the gossip port for one start of a node, which closes it.
+func (n *network) openGossip(cfg *server.Config) error {
+	bind := netip.MustParseAddrPort(cfg.GossipAddr)
+	port, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{
+		BindAddrs: []string{bind.Addr().String()}, BindPort: int(bind.Port()), Logger: log.New(io.Discard, "", 0),
+	})
+	cfg.Gossip.Transport = gossipPort{port, n, int(cfg.ID)}
+	return err
 }
 
 // setIsolated begins or ends the isolation of a node. Its connections to other nodes fall silent, as

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"strconv"
@@ -40,11 +41,13 @@ func newServe() *cobra.Command {
 		cfg       = server.DefaultConfig()
 		id        uint64
 		maxValue  = byteSize(cfg.MaxValue)
-		rate      = byteSize(cfg.SnapshotRate)
+		rate      = byteSize(cfg.RPC.SnapshotRate)
 		memory    byteSize
 		watched   byteSize
 		quota     byteSize
 		detection string
+		autopilot bool
+		failover  bool
 		log       logSettings
 		config    string
 	)
@@ -90,17 +93,20 @@ The examples keep their data in ./balsa-data, so start each new cluster in a new
     balsa init 1 2 3`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			cfg.ID, cfg.MaxValue, cfg.SnapshotRate, cfg.Version = raft.NodeID(id), int(maxValue), int(rate), version()
+			cfg.ID, cfg.MaxValue, cfg.Version = raft.NodeID(id), int(maxValue), version()
+			cfg.RPC.SnapshotRate = cmp.Or(int64(rate), -1) // there, a negative rate means no limit
+			cfg.NoAutopilot = !autopilot
+			cfg.Node.IgnoreConnectionLoss = !failover
 			cfg.StateVersion = StateVersion
 			if cfg.DataDir == "" {
 				cfg.DataDir = filepath.Join("balsa-data", fmt.Sprintf("n%d", id))
 			}
 			cfg.WatchHistory, cfg.StorageQuota = int(watched), uint64(quota)
 			cfg.Memory, cfg.AvailableMemory, cfg.OwnsProcess = int(memory), availableMemory(), true
-			cfg.LazyLossDetection = detection == lossDetectionLazy
+			cfg.Log.LazyMarker = detection == lossDetectionLazy
 			log := log.open(cmd.ErrOrStderr())
 			defer log.lines.Close()
-			cfg.Logger, cfg.LogLevel, cfg.DroppedLogLines, cfg.Fatal = log.Logger, log.level, log.lines.Dropped, log.fatal
+			cfg.Logger, cfg.LogLevel, cfg.DroppedLogLines, cfg.Log.Fatal = log.Logger, log.level, log.lines.Dropped, log.fatal
 			child.DieWithParent()
 			createPrivateFiles()
 			reload := make(chan struct{}, 1)
@@ -122,18 +128,18 @@ The examples keep their data in ./balsa-data, so start each new cluster in a new
 	flags.StringVar(&cfg.GossipAddr, "gossip-addr", cfg.GossipAddr, "`address` for gossip, over TCP and UDP")
 	flags.StringVar(&cfg.HealthAddr, "health-addr", "", "additional `address` for /healthz, /readyz, /metrics and, for debugging, profiles at /debug/pprof/ (default none)")
 	flags.StringSliceVar(&cfg.Seeds, "seed-gossip-addrs", nil, "gossip `addresses` of other nodes, from which this node discovers the cluster; separate them with commas or repeat the flag")
-	flags.StringVar(&cfg.GossipName, "node-name", "", "`name` of this node in gossip (default n1 for node 1)")
+	flags.StringVar(&cfg.Gossip.Name, "node-name", "", "`name` of this node in gossip (default n1 for node 1)")
 	flags.StringVar(&cfg.DataDir, "data-dir", "", "`directory` for persistent data (default balsa-data/n1 for node 1)")
-	flags.BoolVar(&cfg.Autopilot, "autopilot", cfg.Autopilot, "while leading, add discovered nodes to the cluster, promote them to voters, and remove nodes that have left")
-	flags.IntVar(&cfg.MaxVoters, "max-voters", cfg.MaxVoters, "highest `number` of voters to which the autopilot promotes learners, must be odd; further nodes stay learners and serve reads")
-	flags.DurationVar(&cfg.StabilizationTime, "stabilization-time", 0,
+	flags.BoolVar(&autopilot, "autopilot", true, "while leading, add discovered nodes to the cluster, promote them to voters, and remove nodes that have left")
+	flags.IntVar(&cfg.Autopilot.MaxVoters, "max-voters", cfg.Autopilot.MaxVoters, "highest `number` of voters to which the autopilot promotes learners, must be odd; further nodes stay learners and serve reads")
+	flags.DurationVar(&cfg.Autopilot.StabilizationTime, "stabilization-time", 0,
 		"how long a learner must be caught up and healthy before the autopilot promotes it to voter "+
 			"(default 10s, or twice --election-timeout if that is longer)")
-	flags.DurationVar(&cfg.RemoveDeadAfter, "remove-dead-after", 0, "let the autopilot remove members that have been unreachable for this long; 0s means never")
-	flags.StringVar(&cfg.ClusterName, "cluster-name", cfg.ClusterName, "`name` of the cluster in gossip; nodes only discover nodes with the same name")
-	flags.StringVar(&cfg.AdvertiseRPC, "advertise-rpc-addr", "", "`address` at which other nodes reach --rpc-addr, if it differs")
-	flags.StringVar(&cfg.AdvertiseAPI, "advertise-api-addr", "", "`address` at which clients reach --api-addr, if it differs")
-	flags.StringVar(&cfg.AdvertiseGossip, "advertise-gossip-addr", "", "`address` at which other nodes reach --gossip-addr, if it differs")
+	flags.DurationVar(&cfg.Autopilot.RemoveDeadAfter, "remove-dead-after", 0, "let the autopilot remove members that have been unreachable for this long; 0s means never")
+	flags.StringVar(&cfg.Gossip.Cluster, "cluster-name", cfg.Gossip.Cluster, "`name` of the cluster in gossip; nodes only discover nodes with the same name")
+	flags.StringVar(&cfg.Gossip.RPCAddr, "advertise-rpc-addr", "", "`address` at which other nodes reach --rpc-addr, if it differs")
+	flags.StringVar(&cfg.Gossip.APIAddr, "advertise-api-addr", "", "`address` at which clients reach --api-addr, if it differs")
+	flags.StringVar(&cfg.Gossip.Advertise, "advertise-gossip-addr", "", "`address` at which other nodes reach --gossip-addr, if it differs")
 	flags.StringVar(&cfg.CertsDir, certsDirFlag, "", "`directory` with the certificates of this node, which balsa cert node creates; switches on TLS on all ports and encrypts gossip")
 	addCertificateFlags(flags, &cfg.CAFile, &cfg.CertFile, &cfg.KeyFile, "node")
 	flags.StringVar(&cfg.GossipKeyFile, "gossip-key-file", "", "`file` with the keys that encrypt gossip, in place of gossip.key in --certs-dir")
@@ -141,10 +147,10 @@ The examples keep their data in ./balsa-data, so start each new cluster in a new
 	flags.BoolVar(&cfg.Insecure, "insecure", false, "allow non-loopback addresses without --certs-dir and --token-file; anyone on the network can then read and change all data")
 	flags.StringSliceVar(&cfg.AllowedHosts, "allowed-hosts", nil, "host `names`, in addition to localhost and the host in --api-addr, that API requests from this machine may use; others are rejected as DNS rebinding; in a container, add '!*' to check all requests")
 	flags.StringSliceVar(&cfg.AllowedOrigins, "allowed-origins", nil, "`origins`, such as https://app.example.com, whose web pages may use the API; no wildcards")
-	flags.DurationVar(&cfg.HeartbeatInterval, "heartbeat-interval", cfg.HeartbeatInterval, "time between two heartbeats of the leader")
-	flags.DurationVar(&cfg.Election, "election-timeout", cfg.Election, "minimum election timeout; each timeout is random, up to twice this value")
-	flags.BoolVar(&cfg.FastFailover, "fast-failover", cfg.FastFailover, "start an election as soon as the connection to the leader breaks, without waiting for the election timeout")
-	flags.IntVar(&cfg.LogRetention, "log-retention", cfg.LogRetention, "log `entries` to keep for slow followers, at most 64 MiB; a follower that is further behind receives a snapshot")
+	flags.DurationVar(&cfg.Node.Heartbeat, "heartbeat-interval", cfg.Node.Heartbeat, "time between two heartbeats of the leader")
+	flags.DurationVar(&cfg.Node.Election, "election-timeout", cfg.Node.Election, "minimum election timeout; each timeout is random, up to twice this value")
+	flags.BoolVar(&failover, "fast-failover", true, "start an election as soon as the connection to the leader breaks, without waiting for the election timeout")
+	flags.IntVar(&cfg.Node.TailEntries, "log-retention", cfg.Node.TailEntries, "log `entries` to keep for slow followers, at most 64 MiB; a follower that is further behind receives a snapshot")
 	flagvalue.AddChoice(flags, &detection, "log-loss-detection", "how often to sync log.marker, which reveals log entries lost by the disk: strict before each acknowledgement, lazy within about 50 ms", lossDetectionStrict, lossDetectionLazy)
 	flags.Var(&quota, "storage-quota", "size of the store above which the cluster accepts only deletions, as it does when disks are full; 0 means unlimited")
 	flags.Var(&rate, "snapshot-rate", "maximum amount of snapshot data to send per second; 0 means unlimited")
@@ -155,7 +161,7 @@ The examples keep their data in ./balsa-data, so start each new cluster in a new
 	flags.IntVar(&cfg.MaxInFlight, "max-in-flight", cfg.MaxInFlight, "maximum number of pending `requests`; further ones fail with status 429")
 	flags.IntVar(&cfg.MaxConnections, "max-connections", 0, "maximum number of client `connections`; if it is set, watches may use half of them (default 4096, or 9 for each MiB of --memory if that is less)")
 	flags.Var(&watched, "watch-history", "memory for recent changes, from which a watch continues after it has lost its connection (default 1/32 of --memory, and more than the largest write)")
-	for _, name := range []string{"memory", "max-connections", "watch-history"} {
+	for _, name := range []string{"max-voters", "memory", "max-connections", "watch-history"} {
 		flags.Lookup(name).Value = notZero{flags.Lookup(name).Value}
 	}
 	log.addFlags(flags)

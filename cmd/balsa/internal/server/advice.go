@@ -1,63 +1,66 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
 	"time"
 
 	"balsa/cmd/balsa/internal/overview"
 	"balsa/cmd/internal/shell"
 	"balsa/gossip/cluster"
 	"balsa/kv"
-	"balsa/raft"
-	"balsa/raft/logstore"
 	"balsa/rpc/certs"
 )
 
+// wording makes the messages of package cluster name flags and commands.
+func (c Config) wording() cluster.Wording {
+	recoverCommand := shell.Command("balsa", "recover", "--id", fmt.Sprint(uint64(c.ID)), "--data-dir", c.DataDir)
+	return cluster.Wording{
+		Settings: map[string]string{
+			"ID":                  "--id",
+			"DataDir":             "--data-dir",
+			"RPCAddr":             "--rpc-addr",
+			"GossipAddr":          "--gossip-addr",
+			"Seeds":               "--seed-gossip-addrs",
+			"Insecure":            "--insecure",
+			"Gossip.Name":         "--node-name",
+			"Gossip.Cluster":      "--cluster-name",
+			"Gossip.Keys":         "--gossip-key-file",
+			"Gossip.Advertise":    "--advertise-gossip-addr",
+			"Gossip.RPCAddr":      "--advertise-rpc-addr",
+			"Gossip.APIAddr":      "--advertise-api-addr",
+			"Autopilot.MaxVoters": "--max-voters",
+		},
+		Init:     "`balsa init`",
+		Remove:   fmt.Sprintf("run `balsa remove %d`", c.ID),
+		Recover:  fmt.Sprintf("run `%s`, which shows what can be saved", recoverCommand),
+		SetAside: setAside,
+	}
+}
+
+func setAside(paths []string) string {
+	suffix := time.Now().UTC().Format(asideSuffix)
+	var commands []string
+	for _, path := range paths {
+		commands = append(commands, "`"+shell.Command("mv", path, path+suffix)+"`")
+	}
+	return "run " + strings.Join(commands, " and ") + ", and repeat this command"
+}
+
 // withAdvice adds to an error of a library the flags and commands for its remedy.
 func (s *server) withAdvice(err error) error {
-	var advice string
-	switch {
-	case errors.Is(err, logstore.ErrUnusable), errors.Is(err, raft.ErrStateBeyondLog):
-		advice = fmt.Sprintf("To replace this node, run `balsa remove %d` on another one, and start this node with %s. "+
-			"To recover a cluster, run `%s`, which shows what can be saved", s.cfg.ID, newDirectory, s.recoverCommand())
-	case errors.As(err, new(*logstore.WrongNodeError)), errors.Is(err, kv.ErrWrongIdentity):
-		advice = "Correct --id or --data-dir"
-	case errors.As(err, new(*RemovedError)):
-		advice = "For that, start it with " + newDirectory
-	case errors.Is(err, cluster.ErrIDInUse):
-		advice = fmt.Sprintf("Correct --id or --data-dir, or run `balsa remove %d`", s.cfg.ID)
-	case errors.Is(err, cluster.ErrNoClusterFound):
-		advice = "--seed-gossip-addrs must lead to nodes with the same --cluster-name, whose --gossip-addr this machine can reach. " +
-			"For a new cluster, run `balsa init`, but not if this node should have data"
-	default:
-		return err
+	if errors.Is(err, kv.ErrWrongIdentity) {
+		return fmt.Errorf("%w. Correct --id or --data-dir", err)
 	}
-	return fmt.Errorf("%w. %s", err, advice)
+	return s.cfg.Wording.WithAdvice(err)
 }
 
 // describeWaiting describes what this server is waiting for before it becomes a member.
 func (s *server) describeWaiting() string {
-	if problem := s.describeMissingFile(); problem != "" {
-		return problem
-	}
-	err := s.cluster.NotJoined()
-	if s.startedEmpty && !s.hasJoined() {
-		err = fmt.Errorf("%w. The data directory is empty: "+
-			"if this node should have data, check --data-dir, or mount its volume and restart it", err)
-	}
-	if s.loopbackProblem != "" && !errors.Is(err, cluster.ErrIDInUse) {
-		return err.Error() + "; " + s.loopbackProblem
-	}
-	return s.withAdvice(err).Error()
-}
-
-// newDirectory is what a node needs to join again. The old directory stays, in case it is still needed.
-const newDirectory = "a new --data-dir and the gossip address of a member as --seed-gossip-addrs"
-
-func (s *server) recoverCommand() string {
-	return shell.Command("balsa", "recover", "--id", fmt.Sprint(uint64(s.cfg.ID)), "--data-dir", s.cfg.DataDir)
+	return cmp.Or(s.describeMissingFile(), s.cluster.NotJoined().Error())
 }
 
 // ExplainCertificates adds the flags to an error that opening the files has returned.
@@ -86,8 +89,8 @@ func (c Config) timeoutFlags(heartbeat, election time.Duration) string {
 	if failover := min(2*election+5*heartbeat, maxRequestTimeout); c.RequestTimeout < failover {
 		flags += fmt.Sprintf(" --request-timeout %v", failover)
 	}
-	if c.Election = election; c.StabilizationTime != 0 && c.StabilizationTime < c.contactTimeout() {
-		flags += fmt.Sprintf(" --stabilization-time %v", c.contactTimeout())
+	if stable := c.Autopilot.StabilizationTime; stable != 0 && stable < 2*election { // the autopilot's minimum
+		flags += fmt.Sprintf(" --stabilization-time %v", 2*election)
 	}
 	return flags
 }

@@ -111,9 +111,9 @@ func (s clusterView) Status(ctx context.Context) (wire.ClusterStatus, error) {
 	out.Learners = numbers(status.Configuration.Learners())
 	out.Members = mergeMembers(status, m.node.TickInterval(), s.gossip.Members())
 	out.Receiving = addSnapshots(out.Members, m.node.Snapshots())
-	addCatchUp(out.Members, status, s.cfg.Election)
+	addCatchUp(out.Members, status, s.cfg.Node.Election)
 	s.addAutopilotNotes(out.Members)
-	out.State, out.Message = describeState(status, out, s.unreachablePeers(), s.cfg.Election)
+	out.State, out.Message = describeState(status, out, s.unreachablePeers(), s.cfg.Node.Election)
 	if problem := s.describeMissingFile(); problem != "" {
 		out.State, out.Message = stateFilesMissing, problem
 	}

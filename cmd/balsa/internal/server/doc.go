@@ -13,8 +13,9 @@
 // # Start and stop order
 //
 // The ports are opened first: a port in use is the most common mistake, and the server must
-// detect it before it touches the data directory. The log, gossip, the transport and the API
-// follow, and finally, for a member, the state store and the Raft node.
+// detect it before it touches the data directory. The server opens those for HTTP, and [cluster.Prepare]
+// the others and the log. Gossip, the transport and the API follow, and finally, for a member,
+// the state store and the Raft node.
 //
 // No part may be left waiting for one that has already stopped. So the API completes its
 // requests first. Then the Raft node, the transport and the two stores stop. No request needs
@@ -28,11 +29,11 @@
 //	server.go      starting and stopping
 //	raft_node.go   the Raft node and its store, once this server is a member
 //	peers.go       requests from other nodes
-//	listen.go      opening the ports
+//	listen.go      opening the ports for HTTP
 //	descriptors.go dividing the file descriptors among files and connections
 //	memory.go      dividing the memory; garbage.go and malloc.go limit the process
 //	state.go       opening the state store
-//	log.go         opening the log
+//	log.go         a state whose log is gone
 //	init.go        balsa init
 //	members.go     membership changes and leadership transfers
 //	diverged.go    a node whose log conflicts with the leader's

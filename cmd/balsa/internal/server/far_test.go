@@ -11,9 +11,9 @@ import (
 
 	"balsa/api/client"
 	"balsa/api/wire"
-	"balsa/gossip/cluster"
 	"balsa/linearizability_test/level"
 	"balsa/raft"
+	"balsa/rpc"
 )
 
 // farRoundTrip makes a request for a report take longer than a second, even without TLS.
@@ -31,32 +31,36 @@ func TestClusterWithAFarVoter(t *testing.T) {
 	level.CI(t)
 	var farAddrs sync.Map
 	var seeds []string
-	start := func(id raft.NodeID, founders int, far bool) Addresses {
-		cfg := singleNodeConfig(t)
-		cfg.ID, cfg.BootstrapExpect, cfg.Seeds, cfg.StateVersion = id, founders, seeds, DefaultConfig().StateVersion
-		cfg.HeartbeatInterval, cfg.Election = 100*time.Millisecond, time.Second
+	start := func(id raft.NodeID, far bool) Addresses {
+		cfg := waitingNodeConfig(t, id, seeds...)
+		cfg.StateVersion = DefaultConfig().StateVersion
+		cfg.Node.Heartbeat, cfg.Node.Election = 100*time.Millisecond, time.Second
 		if far {
-			cfg.Election, cfg.StabilizationTime = time.Minute, time.Hour // so that a near node leads
+			cfg.Node.Election, cfg.Autopilot.StabilizationTime = time.Minute, time.Hour // so that a near node leads
 		}
-		cfg.AdjustCluster = func(c *cluster.Config) error {
-			farAddrs.Store(c.RPC.Listener.Addr().String(), far)
-			c.RPC.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-				conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
-				if other, _ := farAddrs.Load(addr); err != nil || other == far {
-					return conn, err
-				}
-				time.Sleep(farRoundTrip)
-				return farConn{conn}, nil
+		listener, err := rpc.Listen(t.Context(), cfg.RPCAddr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		farAddrs.Store(listener.Addr().String(), far)
+		cfg.RPCAddr = ""
+		cfg.RPC.Listener = listener
+		cfg.RPC.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+			if other, _ := farAddrs.Load(addr); err != nil || other == far {
+				return conn, err
 			}
-			return nil
+			time.Sleep(farRoundTrip)
+			return farConn{conn}, nil
 		}
 		a, _ := startNode(t, cfg)
 		seeds = append(seeds, a.Gossip)
 		return a
 	}
-	near := start(1, 3, false)
-	start(2, 3, false)
-	start(3, 3, true)
+	near := start(1, false)
+	start(2, false)
+	start(3, true)
+	initCluster(t, near.API, 1, 2, 3)
 	waitReady(t, "http://"+near.API)
 
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -79,7 +83,7 @@ func TestClusterWithAFarVoter(t *testing.T) {
 		t.Error(err)
 	}
 
-	waitReady(t, "http://"+start(4, 0, true).API)
+	waitReady(t, "http://"+start(4, true).API)
 	for {
 		o, err := c.View(ctx)
 		if err != nil {
@@ -104,7 +108,7 @@ func TestAdviceIncludesSettingsThatDependOnTheTimeouts(t *testing.T) {
 		}
 	}
 	cfg := DefaultConfig()
-	cfg.StabilizationTime = 10 * time.Second
+	cfg.Autopilot.StabilizationTime = 10 * time.Second
 	got := cfg.timeoutFlags(600*time.Millisecond, 6*time.Second)
 	if !strings.HasSuffix(got, "--stabilization-time 12s") {
 		t.Errorf("with a stabilization time that is set: %q", got)
@@ -114,14 +118,14 @@ func TestAdviceIncludesSettingsThatDependOnTheTimeouts(t *testing.T) {
 // These are the settings of "Several regions" in the manual, for its longest round trip.
 func TestLongElectionTimeoutNeedsNoOtherSetting(t *testing.T) {
 	cfg := singleNodeConfig(t)
-	cfg.StabilizationTime = DefaultConfig().StabilizationTime
-	cfg.HeartbeatInterval = 610 * time.Millisecond
-	cfg.Election = 6100 * time.Millisecond
+	cfg.Autopilot.StabilizationTime = DefaultConfig().Autopilot.StabilizationTime
+	cfg.Node.Heartbeat = 610 * time.Millisecond
+	cfg.Node.Election = 6100 * time.Millisecond
 	runNode(t, cfg)
 
-	cfg.Election = time.Minute
-	cfg.RemoveDeadAfter = time.Minute
-	if err := cfg.Validate(t.Context()); err == nil || !strings.Contains(err.Error(), "use at least 2m0s") {
+	cfg.Node.Election = time.Minute
+	cfg.Autopilot.RemoveDeadAfter = time.Minute
+	if err := cfg.Validate(t.Context()); err == nil || !strings.Contains(err.Error(), "stabilization time, 2m0s") {
 		t.Errorf("with a removal before the stabilization time: %v", err)
 	}
 }

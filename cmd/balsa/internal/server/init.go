@@ -32,7 +32,7 @@ func (s clusterView) Init(ctx context.Context, ids []uint64) (wire.InitResult, e
 	}
 	voters := bootstrap.Describe(slices.Sorted(slices.Values(ids)))
 	out.Message = fmt.Sprintf("created cluster %s with %s", result.Cluster, voters)
-	if problem := s.cfg.maxVotersProblem(len(ids)); problem != "" {
+	if problem := s.cfg.MaxVotersProblem(len(ids)); problem != "" {
 		out.Message += "; warning: " + problem
 	}
 	if slices.Contains(ids, uint64(s.cfg.ID)) {

@@ -49,7 +49,8 @@ func (s *server) survey(ctx context.Context) (overview.Input, error) {
 		return overview.Input{}, err
 	}
 	return overview.Input{
-		Self: own, Others: others.answers, Removed: others.removed, Election: s.cfg.Election, LoopbackProblem: s.loopbackProblem,
+		Self: own, Others: others.answers, Removed: others.removed, Election: s.cfg.Node.Election,
+		LoopbackProblem: s.cluster.LoopbackProblem(),
 	}, nil
 }
 
@@ -74,9 +75,10 @@ func (s *server) report(ctx context.Context) (overview.Report, error) {
 	}
 	r := overview.Report{
 		ClusterStatus: status, InstanceID: gossip.UUID(s.logStore.Identity().InstanceID).String(),
-		DataDir: s.cfg.DataDir, ClusterName: s.cfg.ClusterName, Time: time.Now().UnixMilli(), Autopilot: s.cfg.Autopilot,
-		Version: s.cfg.Version, KnownVersion: uint32(s.cfg.StateVersion), Timeouts: s.timeoutAdvice(),
-		MaxVoters: s.cfg.MaxVoters,
+		DataDir: s.cfg.DataDir, ClusterName: s.cfg.Gossip.Cluster, Time: time.Now().UnixMilli(),
+		Autopilot: !s.cfg.NoAutopilot,
+		Version:   s.cfg.Version, KnownVersion: uint32(s.cfg.StateVersion), Timeouts: s.timeoutAdvice(),
+		MaxVoters: s.cfg.Autopilot.MaxVoters,
 	}
 	if dir, err := filepath.Abs(r.DataDir); err == nil {
 		r.DataDir = dir

@@ -32,7 +32,7 @@ type readinessLog struct {
 
 // watchReadiness logs the readiness of this server until ctx ends.
 func (s *server) watchReadiness(ctx context.Context) {
-	r := readinessLog{log: s.log, election: s.cfg.Election}
+	r := readinessLog{log: s.log, election: s.cfg.Node.Election}
 	for {
 		if r.ready && s.isInReadyState(ctx) {
 			r.observe(ctx, time.Now(), stateReady, "") // logs nothing
@@ -54,7 +54,8 @@ func (s *server) isInReadyState(ctx context.Context) bool {
 		return false
 	}
 	status, err := m.node.Status(ctx)
-	state, _ := describeState(status, wire.ClusterStatus{Receiving: addSnapshots(nil, m.node.Snapshots())}, nil, s.cfg.Election)
+	snapshots := wire.ClusterStatus{Receiving: addSnapshots(nil, m.node.Snapshots())}
+	state, _ := describeState(status, snapshots, nil, s.cfg.Node.Election)
 	return err == nil && state == stateReady
 }
 

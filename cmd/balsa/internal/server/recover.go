@@ -6,14 +6,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
-	"balsa/cmd/internal/shell"
 	"balsa/gossip"
 	"balsa/gossip/cluster"
 	"balsa/kv"
@@ -29,16 +28,20 @@ type OfflineConfig struct {
 	// MinRevision is lower than all revisions that the new cluster assigns. It must not exceed
 	// [MaxMinRevision].
 	MinRevision raft.Index
-	// Fatal is called when the disk has failed; see [Config].
+	// Fatal is called when the disk has failed. It must end the process and not return.
 	Fatal func(message string)
 }
 
 func (cfg OfflineConfig) server() *server {
-	return &server{
-		cfg: Config{ID: cfg.ID, DataDir: cfg.DataDir, Logger: cfg.Logger, Fatal: cfg.Fatal},
-		log: cfg.Logger, disk: cluster.NewFS(cfg.DataDir, 0, nil, cfg.Logger),
-	}
+	s := &server{log: cfg.Logger, disk: cluster.NewFS(cfg.DataDir, 0, nil, cfg.Logger)}
+	s.cfg.Config = cluster.Config{ID: cfg.ID, DataDir: cfg.DataDir, Logger: cfg.Logger}
+	s.cfg.Log.Fatal = cfg.Fatal
+	s.cfg.Wording = s.cfg.wording()
+	return s
 }
+
+// closeDisk ends the goroutine that watches an offline server for slow operations. The stores must be closed.
+func (s *server) closeDisk() { s.logWarning(s.disk.(io.Closer).Close()) }
 
 // Recovery describes the data that a cluster can be recovered from, and the new cluster.
 type Recovery struct {
@@ -65,7 +68,7 @@ func Recover(cfg OfflineConfig, confirmed bool) (_ Recovery, err error) {
 	defer func() { err = cluster.ExplainOwner(cfg.DataDir, err) }()
 	s := cfg.server()
 	defer s.closeDisk()
-	if err := s.checkNotReplica(); err != nil {
+	if err := s.cfg.CheckNotReplica(); err != nil {
 		return Recovery{}, err
 	}
 	written := s.lastWritten()
@@ -89,7 +92,7 @@ func Recover(cfg OfflineConfig, confirmed bool) (_ Recovery, err error) {
 		NodeID: cfg.ID, ForRecovery: true, Logger: cfg.Logger, Fatal: cfg.Fatal,
 	})
 	if err != nil {
-		return Recovery{}, errors.Join(s.explainUnusableLog(err), giveBack())
+		return Recovery{}, errors.Join(s.cfg.Wording.ExplainUnusableLog(s.logDir(), err), giveBack())
 	}
 	r, err := describeRecovery(s, store)
 	if err == nil {
@@ -102,7 +105,7 @@ func Recover(cfg OfflineConfig, confirmed bool) (_ Recovery, err error) {
 	if confirmed && err == nil && closeErr == nil {
 		err = s.checkLogOpens()
 	}
-	return r, errors.Join(s.explainUnusableLog(err), closeErr, giveBack())
+	return r, errors.Join(s.cfg.Wording.ExplainUnusableLog(s.logDir(), err), closeErr, giveBack())
 }
 
 // checkLogOpens opens the log as a start would. That also finds damage in files that the recovery has not needed,
@@ -111,7 +114,7 @@ func (s *server) checkLogOpens() error {
 	store, err := logstore.Open(s.logDir(), logstore.Options{
 		NodeID: s.cfg.ID,
 		Logger: s.cfg.Logger,
-		Fatal:  s.cfg.Fatal,
+		Fatal:  s.cfg.Log.Fatal,
 	})
 	if err != nil {
 		return err
@@ -127,28 +130,6 @@ func (s *server) lastWritten() (last time.Time) {
 		}
 	}
 	return last
-}
-
-// explainUnusableLog replaces the remedy of an error that is caused by the log or its marker,
-// because that remedy is to run balsa recover.
-func (s *server) explainUnusableLog(err error) error {
-	suffix := time.Now().UTC().Format(asideSuffix)
-	setAside := func(path string) string { return "`" + shell.Command("mv", path, path+suffix) + "`" }
-	if e, ok := errors.AsType[*logstore.MarkerError](err); ok {
-		return fmt.Errorf("the tail marker %q %s. To continue without it, run %s, and repeat this command", e.File, e.Problem, setAside(e.File))
-	}
-	if e, ok := errors.AsType[*logstore.CorruptError](err); ok {
-		err = e.Err
-	} else if !errors.Is(err, raft.ErrStateBeyondLog) {
-		return err
-	}
-	cause, _, _ := strings.Cut(err.Error(), "\n")
-	commands := setAside(s.logDir())
-	if _, err := os.Stat(s.markerFile()); err == nil {
-		commands += " and " + setAside(s.markerFile())
-	}
-	return fmt.Errorf("the log in %q cannot be used: %s. Recover from another node, if there is one. "+
-		"To continue from the state of this node, which may lack the latest writes, run %s, and repeat this command", s.logDir(), cause, commands)
 }
 
 func describeRecovery(s *server, store *logstore.Store) (Recovery, error) {

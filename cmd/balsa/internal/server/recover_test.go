@@ -18,7 +18,7 @@ func offline(t *testing.T, dir string) OfflineConfig {
 
 func openLogStore(t *testing.T, s *server) *logstore.Store {
 	t.Helper()
-	store, err := logstore.Open(s.logDir(), logstore.Options{NodeID: 1, Fatal: s.cfg.Fatal})
+	store, err := logstore.Open(s.logDir(), logstore.Options{NodeID: 1, Fatal: s.cfg.Log.Fatal})
 	if err != nil {
 		t.Fatal(err)
 	}

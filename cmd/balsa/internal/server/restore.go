@@ -62,7 +62,7 @@ func (s *server) checkUnused() error {
 
 // restore writes the state first, and then the log in one atomic operation.
 func (s *server) restore(file io.Reader, contents kv.BackupContents, now time.Time, above raft.Index) (id gossip.UUID, err error) {
-	store, err := logstore.Open(s.logDir(), logstore.Options{NodeID: s.cfg.ID, Logger: s.log, Fatal: s.cfg.Fatal})
+	store, err := logstore.Open(s.logDir(), logstore.Options{NodeID: s.cfg.ID, Logger: s.log, Fatal: s.cfg.Log.Fatal})
 	if err != nil {
 		return id, err
 	}

@@ -5,8 +5,6 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"testing"
-
-	"balsa/gossip/cluster"
 )
 
 // callingHandler logs nothing, and calls a function whenever it is asked for its level.
@@ -28,14 +26,11 @@ func TestQuotaAppliesWhileRaftNodeStarts(t *testing.T) {
 	cfg := singleNodeConfig(t)
 	cfg.StorageQuota = 1 << 30
 	// The Raft node consults its logger during its start, which lets the test look at that moment.
-	cfg.AdjustCluster = func(c *cluster.Config) error {
-		c.Logger = slog.New(callingHandler{slog.DiscardHandler, func() {
-			if size, _ := (inbound{s}).Quota(); size > 0 && s.member.Load() == nil {
-				sizeKnownEarly.Store(true)
-			}
-		}})
-		return nil
-	}
+	cfg.Logger = slog.New(callingHandler{slog.DiscardHandler, func() {
+		if size, _ := (inbound{s}).Quota(); size > 0 && s.member.Load() == nil {
+			sizeKnownEarly.Store(true)
+		}
+	}})
 	s = newServer(t.Context(), cfg)
 	defer s.stop()
 	if err := s.start(t.Context()); err != nil {

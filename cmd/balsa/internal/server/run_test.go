@@ -15,17 +15,48 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
+	"balsa/api/client"
 	"balsa/api/wire"
+	"balsa/linearizability_test/testcluster"
+	"balsa/raft"
 )
 
 func singleNodeConfig(t *testing.T) Config {
 	cfg := DefaultConfig()
 	cfg.ID, cfg.DataDir = 1, t.TempDir()
 	cfg.RPCAddr, cfg.APIAddr, cfg.GossipAddr, cfg.HealthAddr = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
-	cfg.HeartbeatInterval, cfg.Election, cfg.RequestTimeout = 10*time.Millisecond, 50*time.Millisecond, 20*time.Second
+	cfg.Node.Heartbeat, cfg.Node.Election, cfg.RequestTimeout = 10*time.Millisecond, 50*time.Millisecond, 20*time.Second
 	cfg.StateVersion = 0 // so that the node proposes nothing by itself
-	cfg.Fatal = func(message string) { panic(message) }
+	cfg.Log.Fatal = func(message string) { panic(message) }
 	return cfg
+}
+
+// waitingNodeConfig returns the settings of a node that creates no cluster by itself. Without seeds, it is its own.
+func waitingNodeConfig(t *testing.T, id raft.NodeID, seeds ...string) Config {
+	cfg := singleNodeConfig(t)
+	cfg.ID = id
+	if cfg.Seeds = seeds; len(seeds) == 0 {
+		cfg.GossipAddr = testcluster.FreeAddresses(t, 1)[0]
+		cfg.Seeds = []string{cfg.GossipAddr}
+	}
+	return cfg
+}
+
+// initCluster does what balsa init does, and returns its message.
+func initCluster(t *testing.T, api string, ids ...uint64) string {
+	t.Helper()
+	c, err := client.New(client.Config{Addresses: []string{api}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	result, err := c.Init(ctx, ids...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return result.Message
 }
 
 // runSingleNode runs a single-node cluster in this process until the end of the test. It waits
@@ -260,25 +291,48 @@ func TestKeysWithAwkwardSlashesReachTheAPI(t *testing.T) {
 
 func TestMoreFoundersThanMaxVotersCauseWarning(t *testing.T) {
 	for _, tt := range []struct {
-		expect, maxVoters int
-		autopilot         bool
-		want              string
+		maxVoters           int
+		noAutopilot, warned bool
 	}{
-		{7, 5, true, "7"},
-		{4, 3, true, "5"},
-		{7, 7, true, ""},
-		{7, 5, false, ""},
+		{maxVoters: 1, warned: true},
+		{maxVoters: 3},
+		{maxVoters: 1, noAutopilot: true},
 	} {
 		var log bytes.Buffer
-		cfg := singleNodeConfig(t)
-		cfg.BootstrapExpect = tt.expect
-		cfg.MaxVoters = tt.maxVoters
-		cfg.Autopilot = tt.autopilot
+		cfg := waitingNodeConfig(t, 1)
+		cfg.Autopilot.MaxVoters = tt.maxVoters
+		cfg.NoAutopilot = tt.noAutopilot
 		cfg.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
-		_, stop := startNode(t, cfg)
+		a, stop := startNode(t, cfg)
+		startNode(t, waitingNodeConfig(t, 2, a.Gossip))
+		message := initCluster(t, a.API, 1, 2)
 		stop()
-		if warned := strings.Contains(log.String(), "with --max-voters "+tt.want); warned != (tt.want != "") {
-			t.Errorf("%+v: the log is\n%s", tt, &log)
+		for _, text := range []string{message, log.String()} {
+			if strings.Contains(text, "start all nodes with --max-voters 3") != tt.warned {
+				t.Errorf("%+v: %s", tt, text)
+			}
+		}
+	}
+}
+
+func TestNodeWithoutDataSaysWhatItWaitsFor(t *testing.T) {
+	var log bytes.Buffer
+	cfg := waitingNodeConfig(t, 1)
+	cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	a, stop := startNode(t, cfg)
+	texts := []string{
+		string(get(t, "http://"+a.API+"/readyz", http.StatusServiceUnavailable)),
+		string(get(t, "http://"+a.API+"/api/cluster", http.StatusOK)),
+	}
+	stop()
+	for _, text := range append(texts, log.String()) {
+		for _, want := range []string{
+			"waiting to join a cluster, or for `balsa init`", "--seed-gossip-addrs",
+			"if this node should have data, do not use `balsa init`, but check --data-dir, or mount its volume",
+		} {
+			if strings.Count(text, want) != 1 {
+				t.Errorf("want %q once in\n%s", want, text)
+			}
 		}
 	}
 }

@@ -25,7 +25,8 @@ func withCertificate(t *testing.T) *server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &server{cfg: Config{ID: 1, CertsDir: path}}
+	s := &server{cfg: Config{CertsDir: path}}
+	s.cfg.ID = 1
 	if err := s.openSecurityFiles(); err != nil {
 		t.Fatal(err)
 	}

@@ -2,7 +2,6 @@ package server
 
 import (
 	"errors"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -144,35 +143,11 @@ func TestStatusShowsCatchUpProgress(t *testing.T) {
 	}
 }
 
-// With port 0, the advertised address contains the port that the system selected.
-func TestAdvertisedAddress(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	_, port, _ := net.SplitHostPort(l.Addr().String())
-	for _, c := range []struct{ advertise, bind, want string }{
-		{"", "127.0.0.1:7000", "127.0.0.1:7000"},
-		{"", "127.0.0.1:0", "127.0.0.1:" + port},
-		{"db.example:7001", "0.0.0.0:7000", "db.example:7001"},
-		{"db.example:0", "0.0.0.0:0", "db.example:" + port},
-		{"db.example:7001", "0.0.0.0:0", "db.example:" + port},
-	} {
-		if got := advertised(c.advertise, c.bind, l); got != c.want {
-			t.Errorf("advertise %q, bind %q: %s, want %s", c.advertise, c.bind, got, c.want)
-		}
-	}
-}
-
 // The scripts of package e2e test all other settings.
 func TestPublicPortsNeedSecurity(t *testing.T) {
-	cfg := Config{
-		ID: 1, DataDir: "d", RPCAddr: "0.0.0.0:1", APIAddr: "127.0.0.1:2", GossipAddr: "127.0.0.1:3",
-		AdvertiseRPC: "192.0.2.1:1", HeartbeatInterval: 50 * time.Millisecond, Election: 300 * time.Millisecond,
-		MaxVoters: 5, StabilizationTime: 10 * time.Second, LogRetention: 1000,
-		RequestTimeout: time.Second, ShutdownTimeout: time.Second, MaxValue: 1, MaxInFlight: 1, WatchHistory: 1 << 20, MaxConnections: 100,
-	}
+	cfg := singleNodeConfig(t)
+	cfg.RPCAddr = "0.0.0.0:1"
+	cfg.Gossip.RPCAddr = "192.0.2.1:1"
 	if err := cfg.Validate(t.Context()); !errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), "add --insecure") {
 		t.Errorf("without --insecure: %v", err)
 	}

@@ -29,7 +29,7 @@ func (s *server) openState(store *logstore.Store, cluster [16]byte) (*kv.State, 
 			if status == nil || status.FirstIndex == 0 {
 				status = opened
 			}
-			s.cfg.Fatal(s.explainDamage(err, status).Error())
+			s.cfg.Log.Fatal(s.explainDamage(err, status).Error())
 		},
 		OnSnapshotDamage: func(err error) { _ = s.foundDamage(err, store) },
 		CacheBytes:       int64(s.budget.stateCache),
@@ -93,5 +93,5 @@ const asideSuffix = ".20060102-150405.000"
 // succeeds only if they work without this node.
 func (s *server) replaceRemedy() string {
 	return fmt.Sprintf("If a majority of the voters runs without this node, run `balsa remove %d` there, "+
-		"and then start this node with %s", s.cfg.ID, newDirectory)
+		"and then start this node with %s", s.cfg.ID, s.cfg.Wording.NewDirectory())
 }

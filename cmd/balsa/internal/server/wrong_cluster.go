@@ -30,7 +30,7 @@ func (s *server) stopIfWrongCluster(ctx context.Context, m *member) {
 		return
 	}
 	caller, called := s.cluster.CalledByOtherCluster()
-	isNew := time.Since(created) < firstMinute && len(s.configuration().Members) == 1
+	isNew := time.Since(created) < s.firstMinute && len(s.configuration().Members) == 1
 	if !called || m.state.HasChanged() && !isNew {
 		return
 	}
@@ -63,5 +63,6 @@ func (s *server) wrongClusterError(caller string) error {
 		"but %s of another cluster called it as a member. Start it with its old --data-dir. If that is lost, start it with %s. "+
 		"If the new cluster is intended, delete the file %s, "+
 		"and start that cluster again with its own --cluster-name, "+
-		"on addresses that the other cluster and its clients do not use", filepath.Dir(file), caller, newDirectory, file)
+		"on addresses that the other cluster and its clients do not use",
+		filepath.Dir(file), caller, s.cfg.Wording.NewDirectory(), file)
 }

@@ -2,6 +2,8 @@ package server
 
 import (
 	"net/http"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -41,16 +43,89 @@ func TestCallForAnotherIDDoesNotStopNewCluster(t *testing.T) {
 	send(t, http.MethodPut, "http://"+a.API+"/api/kv/a", "1")
 }
 
-func TestOtherClusterCannotStopOneThatHasHeldData(t *testing.T) {
-	cfg := singleNodeConfig(t)
-	a, stop := runNode(t, cfg)
-	send(t, http.MethodPut, "http://"+a.API+"/api/kv/a", "1")
-	send(t, http.MethodDelete, "http://"+a.API+"/api/kv/a", "")
-	callFromOtherCluster(t, a.RPC, cfg.ID)
-	get(t, "http://"+a.API+"/api/kv/a", http.StatusNotFound)
+// startServer starts a node whose first minute takes the given time. It runs until stop, or the end of the test.
+func startServer(t *testing.T, cfg Config, minute time.Duration) (s *server, stop func()) {
+	t.Helper()
+	s = newServer(t.Context(), cfg)
+	s.firstMinute = minute
+	stop = sync.OnceFunc(s.stop)
+	t.Cleanup(stop)
+	if err := s.start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return s, stop
+}
 
-	stop()
-	a, _ = runNode(t, cfg)
-	callFromOtherCluster(t, a.RPC, cfg.ID)
-	get(t, "http://"+a.API+"/api/kv/a", http.StatusNotFound)
+// writeAndDelete leaves a store that is empty, but has held data.
+func writeAndDelete(t *testing.T, s *server) {
+	t.Helper()
+	api := "http://" + s.ports.apiAddr
+	waitReady(t, api)
+	send(t, http.MethodPut, api+"/api/kv/a", "1")
+	send(t, http.MethodDelete, api+"/api/kv/a", "")
+}
+
+func TestCallOfOtherClusterStopsOnlyMistakenCluster(t *testing.T) {
+	const long = time.Hour // the first minute does not end, however slow the machine is
+	for _, tt := range []struct {
+		name  string
+		stops bool
+		start func(*testing.T) *server
+	}{
+		{"first minute, after a write", true, func(t *testing.T) *server {
+			s, _ := startServer(t, singleNodeConfig(t), long)
+			writeAndDelete(t, s)
+			return s
+		}},
+		{"later, without a write", true, func(t *testing.T) *server {
+			s, _ := startServer(t, singleNodeConfig(t), 0)
+			return s
+		}},
+		{"later, after a write", false, func(t *testing.T) *server {
+			s, _ := startServer(t, singleNodeConfig(t), 0)
+			writeAndDelete(t, s)
+			return s
+		}},
+		{"second member", false, func(t *testing.T) *server {
+			s, _ := startServer(t, singleNodeConfig(t), long)
+			writeAndDelete(t, s)
+			runNode(t, waitingNodeConfig(t, 2, s.gossip.Self().GossipAddr))
+			return s
+		}},
+		{"restart", false, func(t *testing.T) *server {
+			cfg := singleNodeConfig(t)
+			_, stop := startServer(t, cfg, long)
+			stop()
+			s, _ := startServer(t, cfg, long)
+			return s
+		}},
+		{"init", false, func(t *testing.T) *server {
+			s, _ := startServer(t, waitingNodeConfig(t, 1), long)
+			initCluster(t, s.ports.apiAddr, 1)
+			return s
+		}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			s := tt.start(t)
+			api := "http://" + s.ports.apiAddr
+			waitReady(t, api)
+			callFromOtherCluster(t, s.prepared.Config.Gossip.RPCAddr, 1)
+			if !tt.stops {
+				s.stopIfWrongCluster(t.Context(), s.member.Load()) // unlike the server's own call, this shows its end
+				get(t, api+"/api/consistent_read/a", http.StatusNotFound)
+				if err := s.checkNotWrongCluster(); err != nil {
+					t.Error(err)
+				}
+				return
+			}
+			select {
+			case err := <-s.failed:
+				if !strings.Contains(err.Error(), "in the wrong cluster") || s.checkNotWrongCluster() == nil {
+					t.Errorf("the node stops with %v, and its next start with %v", err, s.checkNotWrongCluster())
+				}
+			case <-time.After(time.Minute):
+				t.Error("the node has not stopped")
+			}
+		})
+	}
 }

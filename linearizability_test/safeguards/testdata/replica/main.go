@@ -20,7 +20,10 @@ import (
 	"balsa/gossip/cluster"
 )
 
-const exitUnavailable = 5
+const (
+	exitUsage       = 2
+	exitUnavailable = 5
+)
 
 func main() {
 	var cfg cluster.Config
@@ -29,7 +32,10 @@ func main() {
 	flag.StringVar(&cfg.DataDir, "data-dir", "", "")
 	flag.StringVar(&cfg.RPCAddr, "rpc-addr", "127.0.0.1:0", "")
 	flag.StringVar(&cfg.GossipAddr, "gossip-addr", "127.0.0.1:0", "")
-	flag.IntVar(&cfg.BootstrapExpect, "bootstrap-expect", 0, "")
+	flag.StringVar(&cfg.Gossip.RPCAddr, "advertise-rpc-addr", "", "")
+	flag.StringVar(&cfg.Gossip.Advertise, "advertise-gossip-addr", "", "")
+	flag.BoolVar(&cfg.Insecure, "insecure", false, "")
+	flag.IntVar(&cfg.Autopilot.MaxVoters, "max-voters", 0, "")
 	flag.IntVar(&cfg.Node.TailEntries, "log-retention", 0, "")
 	flag.DurationVar(&cfg.Autopilot.StabilizationTime, "stabilization-time", 0, "")
 	flag.Func("seed-gossip-addrs", "", func(seeds string) error {
@@ -57,6 +63,10 @@ func main() {
 			log.Print(err)
 			os.Exit(exitUnavailable)
 		}
+	}
+	if errors.Is(err, cluster.ErrConfig) {
+		log.Print(err)
+		os.Exit(exitUsage)
 	}
 	if err != nil {
 		log.Fatal(err)

@@ -57,6 +57,13 @@ func routes(replica *cluster.Replica, cfg cluster.Config, state keys, timeout ti
 		}, err
 	})
 
+	handle("POST /api/init", func(ctx context.Context, r *http.Request) (object, error) {
+		var request struct{ IDs []raft.NodeID }
+		if err := json.NewDecoder(r.Body).Decode(&request); err != nil {
+			return nil, err
+		}
+		return nil, replica.Init(ctx, request.IDs...)
+	})
 	handle("POST /backup", func(ctx context.Context, r *http.Request) (object, error) {
 		file, err := os.Create(r.FormValue("argument"))
 		if err != nil {
