@@ -36,14 +36,23 @@ func (s clusterView) Init(ctx context.Context, ids []uint64) (wire.InitResult, e
 		out.Message += "; warning: " + problem
 	}
 	if slices.Contains(ids, uint64(s.cfg.ID)) {
-		s.awaitFirstLeader(ctx)
+		s.awaitNewCluster(ctx)
 	}
 	return out, nil
 }
 
-// awaitFirstLeader waits for the first election, so that the caller's next request is not too early.
-func (s *server) awaitFirstLeader(ctx context.Context) {
+// awaitNewCluster waits for the first election, and for the leader to raise the state version, so that the caller's
+// next request is not too early. A write also waits for the version, but too briefly if the leader has not yet
+// measured the distance to a far voter.
+func (s *server) awaitNewCluster(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.RequestTimeout)
 	defer cancel()
-	node.Retry(ctx, func() bool { return s.leader() == 0 })
+	node.Retry(ctx, func() bool {
+		m := s.member.Load()
+		if m == nil || s.leader() == 0 {
+			return true
+		}
+		version, err := m.state.Version()
+		return err == nil && version < s.cfg.StateVersion
+	})
 }
