@@ -101,6 +101,21 @@ type FieldError struct {
 func (e *FieldError) Error() string { return e.Err.Error() }
 func (e *FieldError) Unwrap() error { return e.Err }
 
+// Validate returns a [*FieldError] if Name, Cluster or Keys is invalid. [Start] also checks the addresses.
+func (c Config) Validate() error {
+	if err := checkName(c.Name); err != nil && c.Name != "" {
+		return &FieldError{"Name", fmt.Errorf("gossip: %w", err)}
+	}
+	if n := len(c.Cluster); n > memberlist.LabelMaxSize {
+		err := fmt.Errorf("gossip: the cluster name has %d bytes: use at most %d", n, memberlist.LabelMaxSize)
+		return &FieldError{"Cluster", err}
+	}
+	if _, err := newKeyring(c.Keys); err != nil {
+		return &FieldError{"Keys", fmt.Errorf("gossip: %w", err)}
+	}
+	return nil
+}
+
 // withDefaults fills in default values and rejects an invalid configuration.
 func (c Config) withDefaults() (Config, error) {
 	if c.Name == "" {
@@ -115,11 +130,8 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Logger == nil {
 		return c, errors.New("gossip: Logger is required")
 	}
-	if err := checkName(c.Name); err != nil {
-		return c, &FieldError{"Name", fmt.Errorf("gossip: %w", err)}
-	}
-	if n := len(c.Cluster); n > memberlist.LabelMaxSize {
-		return c, &FieldError{"Cluster", fmt.Errorf("gossip: the cluster name has %d bytes: use at most %d", n, memberlist.LabelMaxSize)}
+	if err := c.Validate(); err != nil {
+		return c, err
 	}
 	if err := c.meta().validate(); err != nil {
 		return c, fmt.Errorf("gossip: invalid node settings: %w", err)

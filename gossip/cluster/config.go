@@ -125,7 +125,8 @@ func (c Config) checkSettings() error {
 			return err
 		}
 	}
-	return cmp.Or(c.Node.Validate(), c.RPC.Limits.Validate(), c.autopilot().Validate(), c.checkTLS())
+	return cmp.Or(c.Node.Validate(), c.RPC.Limits.Validate(), c.autopilot().Validate(), c.checkTLS(),
+		c.nameGossipSetting(c.Gossip.Validate()))
 }
 
 // MaxVotersProblem describes why a cluster that begins with so many voters would lose one with each replacement,

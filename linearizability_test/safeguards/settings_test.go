@@ -41,6 +41,8 @@ func TestWrongSettingsAndBusyPortsLeaveNoFiles(t *testing.T) {
 		{"--rpc-addr :0 --insecure", exitUsage, "listens on every interface"},
 		{"--gossip-addr :0 --advertise-gossip-addr " + twice, exitUsage, "is reachable from other machines"},
 		{"--rpc-addr " + twice + " --gossip-addr " + twice, exitUsage, "use different ports"},
+		{"--node-name a/b", exitUsage, "a/b"},
+		{"--cluster-name " + strings.Repeat("a", 300), exitUsage, "the cluster name has 300 bytes"},
 		{"--max-voters 2", exitUsage, "must be odd"},
 		{"--stabilization-time 1ms", exitUsage, "the stabilization time is 1ms"},
 		{"--rpc-addr " + busyTCP, exitError, busyTCP + ": the port is in use"},

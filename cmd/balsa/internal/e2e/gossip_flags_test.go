@@ -17,6 +17,6 @@ func TestInvalidGossipSettingNamesItsFlag(t *testing.T) {
 		"--advertise-rpc-addr": long + ":1", "--advertise-api-addr": long + ":1", "--advertise-gossip-addr": "0.0.0.0:1",
 	} {
 		n := &node{id: 1, dir: filepath.Join(t.TempDir(), "n1"), api: anyPort, rpc: anyPort, gossip: anyPort}
-		wantRejected(t, append(n.serve(t), flag, value), "balsa: "+flag+": ")
+		wantExit(t, exitUsage, append(n.serve(t), flag, value), "balsa: "+flag+": ")
 	}
 }

@@ -34,6 +34,8 @@ func main() {
 	flag.StringVar(&cfg.GossipAddr, "gossip-addr", "127.0.0.1:0", "")
 	flag.StringVar(&cfg.Gossip.RPCAddr, "advertise-rpc-addr", "", "")
 	flag.StringVar(&cfg.Gossip.Advertise, "advertise-gossip-addr", "", "")
+	flag.StringVar(&cfg.Gossip.Name, "node-name", "", "")
+	flag.StringVar(&cfg.Gossip.Cluster, "cluster-name", "", "")
 	flag.BoolVar(&cfg.Insecure, "insecure", false, "")
 	flag.IntVar(&cfg.Autopilot.MaxVoters, "max-voters", 0, "")
 	flag.IntVar(&cfg.Node.TailEntries, "log-retention", 0, "")
