@@ -53,7 +53,7 @@ func TestFrameBytes(t *testing.T) {
 		{"execute", frameExecute, &command{Timeout: time.Second, Payload: []byte("put")}, "1400000007e0522d03030000000000000000ca9a3b00000000707574"},
 		{"executed", frameExecuted, &result{Status: statusReplyTooLarge, Payload: []byte("ok")}, "0c000000f30e3268040300000000000000016f6b"},
 		{"change", frameChangeMembers, &command{Timeout: time.Second, Payload: []byte("add")}, "1400000040acb0ff0c030000000000000000ca9a3b00000000616464"},
-		{"bootstrap", frameBootstrap, &payload{0x1d}, "1900000087cda1eb0503000000000000001d000000000000000000000000000000"},
+		{"bootstrap", frameBootstrap, &payload{0x1d}, "0a0000006913a5680f03000000000000001d"},
 		{"admission", frameAdmission, &struct{}{}, "09000000260923f20d0300000000000000"},
 		{"answer", frameAnswer, &payload{'!'}, "0a000000a305899806030000000000000021"},
 		{"admitted", frameAnswer, &Admission{AdmissionVoter, "no"}, "0c000000f6fb8691060300000000000000036e6f"},

@@ -57,6 +57,9 @@ func Init(ctx context.Context, ids []uint64, self uint64, members []gossip.Membe
 	empty := slices.DeleteFunc(slices.Clone(nodes), func(n node) bool { return n.Cluster != gossip.UUID{} })
 	// Once a majority has written the plan, the cluster works, and the missing nodes join it by themselves.
 	if missing != nil && len(nodes)-len(empty) <= len(ids)/2 {
+		if cluster != (gossip.UUID{}) {
+			missing = fmt.Errorf("%w; cluster %s exists already, but may be incomplete", missing, cluster)
+		}
 		return Result{}, missing
 	}
 	switch {

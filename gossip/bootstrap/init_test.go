@@ -229,7 +229,8 @@ func TestInitWritesNothingUnlessItMay(t *testing.T) {
 			clear(w.down)
 			forgetPlan(w)
 		},
-		"<nil>": func(w *world) { found(w, 1, 2, 3); w.down[3] = true; forgetPlan(w) },
+		"exists already, but may be incomplete": func(w *world) { found(w, 1, 2, 3); w.down[2] = true; w.down[3] = true },
+		"<nil>":                                 func(w *world) { found(w, 1, 2, 3); w.down[3] = true; forgetPlan(w) },
 	} {
 		w := newWorld(t, 0)
 		prepare(w)
@@ -238,7 +239,7 @@ func TestInitWritesNothingUnlessItMay(t *testing.T) {
 		if !strings.Contains(fmt.Sprint(err), want) || result.Created || len(w.written) != before {
 			t.Errorf("got %+v, %v after %d writes; want %q", result, err, len(w.written)-before, want)
 		}
-		if errors.Is(err, ErrUnreachable) != strings.HasPrefix(want, "cannot reach") {
+		if errors.Is(err, ErrUnreachable) != strings.HasPrefix(fmt.Sprint(err), "cannot reach") {
 			t.Errorf("the wrong kind of error: %v", err)
 		}
 	}
