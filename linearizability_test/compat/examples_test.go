@@ -30,7 +30,10 @@ var examples = []string{
 type step struct{ file, old, new string }
 
 // upgradeSteps are the edits that CHANGELOG.md asks of the authors of Go programs.
-var upgradeSteps []step
+var upgradeSteps = []step{{
+	file: "docs/example/counter/main.go",
+	old:  `flag.IntVar(&cfg.BootstrapExpect, "expect", 0, "number of nodes that create the cluster")`,
+}}
 
 func TestExamplesOfLastReleaseWork(t *testing.T) {
 	level.CI(t)

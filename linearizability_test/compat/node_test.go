@@ -36,9 +36,35 @@ func startCluster(t *testing.T, program string, size int, flags ...string) []*te
 	for _, n := range nodes {
 		n.Program = program
 	}
-	testcluster.Bootstrap(nodes)
+	bootstrap(t, nodes)
 	waitUntilReady(t, nodes...)
 	return nodes
+}
+
+// bootstrap is [testcluster.Bootstrap] for the program of any release. One without balsa init gets --bootstrap-expect
+// for this start only, because CHANGELOG.md says to remove it before the upgrade.
+func bootstrap(t *testing.T, nodes []*testcluster.Node, initFlags ...string) {
+	t.Helper()
+	if program := nodes[0].Program; program == "" || hasCommand(t, program, "init") {
+		testcluster.Bootstrap(nodes, initFlags...)
+		return
+	}
+	for _, n := range nodes[1:] {
+		nodes[0].Seeds = append(nodes[0].Seeds, n.Gossip)
+	}
+	for _, n := range nodes {
+		flags := n.Flags
+		n.Flags = append(flags, "--bootstrap-expect", fmt.Sprint(len(nodes)))
+		n.Start()
+		n.Flags = flags
+	}
+}
+
+// restartWith stops a node, and starts it with another program.
+func restartWith(n *testcluster.Node, program string) {
+	n.Terminate()
+	n.Program = program
+	n.Start()
 }
 
 // startAlone starts today's program with the directory of node 1, the only one of its cluster.

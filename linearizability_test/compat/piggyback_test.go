@@ -21,9 +21,8 @@ import (
 // Without the leader's announcement, a follower would keep node.DefaultTailBytes of its log.
 func TestFollowersOfOtherVersionCompactEarly(t *testing.T) {
 	level.CI(t)
-	nodes := testcluster.New(t, 3)
-	nodes[0].Program = lastRelease().program(t)
-	testcluster.Bootstrap(nodes)
+	nodes := startCluster(t, "", 3)
+	restartWith(nodes[0], lastRelease().program(t))
 	waitUntilReady(t, nodes...)
 	for _, leader := range nodes[:2] {
 		eventually(t, "leadership has moved", func() error {

@@ -36,7 +36,8 @@ const (
 func counter(t *testing.T, module, dir string) (start func() *testcluster.Process, address string) {
 	program, a := buildCounter(t, module), testcluster.FreeAddresses(t, 3)
 	return func() *testcluster.Process {
-		p := testcluster.Start(t, exec.Command(program, "-id", "1", "-expect", "1", "-dir", dir, "-http", a[0], "-rpc", a[1], "-gossip", a[2]))
+		p := testcluster.Start(t, exec.Command(program,
+			"-id", "1", "-dir", dir, "-http", a[0], "-rpc", a[1], "-gossip", a[2]))
 		awaitCounter(t, a[0])
 		return p
 	}, a[0]
@@ -183,28 +184,29 @@ func TestReplicasOfReleaseAreReplaced(t *testing.T) {
 	add(t, web, 5)
 }
 
-func TestReplicasFoundClusterWithThoseOfRelease(t *testing.T) {
+// Only node 1 has the initial state at first, and the old node knows only node 3.
+func TestReplicaOfReleaseJoinsClusterFromInit(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
-	today := buildCounter(t, repository)
-	old := buildCounter(t, lastRelease().source(t))
-	for name, programs := range map[string][]string{
-		"node 1 is new": {today, old, old}, "node 1 is old": {old, today, today},
-		"node 3 is new": {old, old, today}, "node 3 is old": {today, today, old},
-	} {
-		t.Run(name, func(t *testing.T) {
-			a := testcluster.FreeAddresses(t, 9)
-			web, rpc, gossip := a[:3], a[3:6], a[6:]
-			for i, program := range programs {
-				testcluster.Start(t, exec.Command(program, "-id", strconv.Itoa(i+1), "-expect", "3", "-dir", t.TempDir(),
-					"-http", web[i], "-rpc", rpc[i], "-gossip", gossip[i], "-seed", gossip[0]))
-			}
-			for i, address := range web {
-				awaitCounter(t, address)
-				add(t, address, i+1)
-			}
-		})
+	program := buildCounter(t, lastRelease().source(t))
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	configs := []cluster.Config{replicaConfig(t, 1), replicaConfig(t, 2), replicaConfig(t, 3)}
+	var replicas []*cluster.Replica
+	for i, initial := range []sum{{"/a": 100}, {}, {}} {
+		configs[i].Seeds = []string{configs[0].GossipAddr}
+		r, err := cluster.Replicate(ctx, configs[i], initial)
+		check(t, err)
+		t.Cleanup(func() { _ = r.Close() })
+		replicas = append(replicas, r)
 	}
+	check(t, replicas[0].Init(ctx, 1, 2, 3))
+
+	a := testcluster.FreeAddresses(t, 3)
+	testcluster.Start(t, exec.Command(program,
+		"-id", "4", "-dir", t.TempDir(), "-http", a[0], "-rpc", a[1], "-gossip", a[2], "-seed", configs[2].GossipAddr))
+	awaitCounter(t, a[0])
+	add(t, a[0], 101)
 }
 
 // The safeguards ask other nodes for facts. So their tests also run with nodes of the last release.

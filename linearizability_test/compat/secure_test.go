@@ -45,7 +45,7 @@ func recordSecure(t *testing.T, program, archive string) {
 	mustRun(t, dir, program, "token", "blog", "write", "--certificate", "--prefix", "blog/")
 	n.Program, n.Dir = program, filepath.Join(dir, "data")
 	n.Flags = []string{"--certs-dir", filepath.Join(dir, "certs", "node1"), "--token-file", filepath.Join(dir, "tokens")}
-	testcluster.Bootstrap([]*testcluster.Node{n})
+	n.Start()
 	waitUntilWritable(t, connect(t, n, filepath.Join(dir, "certs"), tokenIn(t, dir, "admin")), "prices/a")
 	shop := connect(t, n, filepath.Join(dir, "certs"), tokenIn(t, dir, "shop"))
 	session, err := shop.OpenSession(t.Context(), 720*time.Hour)

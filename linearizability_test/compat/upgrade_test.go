@@ -54,9 +54,7 @@ func TestRollingUpgrade(t *testing.T) {
 	restart(nodes[2], nodes[0], program)
 	for _, n := range nodes[1:] {
 		load.lead(n)
-		n.Terminate()
-		n.Program = ""
-		n.Start()
+		restartWith(n, "")
 		waitUntilReady(t, nodes...)
 		load.compareReplicas()
 	}

@@ -1,0 +1,86 @@
+package compat
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+
+	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
+	"balsa/rpc/certs"
+)
+
+// Today's node joins only the cluster of its seeds, so it must recognize a seed of the last release.
+func TestNodeJoinsClusterOfOtherVersion(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	old := lastRelease().program(t)
+	for name, programs := range map[string][]string{"new node": {old, old, old, ""}, "old node": {"", "", "", old}} {
+		for _, secure := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", TLS ", secure), func(t *testing.T) {
+				nodes := testcluster.New(t, len(programs))
+				for i, n := range nodes {
+					n.Program = programs[i]
+				}
+				var flags []string
+				if secure {
+					flags = []string{"--certs-dir", giveCertificates(t, nodes)}
+				}
+				balsa := func(n *testcluster.Node, words ...string) string {
+					words = slices.Concat(words, flags, []string{"--endpoints", n.API, "--timeout", "1m"})
+					return mustRun(t, "", testcluster.Program(t), words...)
+				}
+				bootstrap(t, nodes[:3], flags...)
+				balsa(nodes[0], "put", "key", "value")
+
+				nodes[3].Seeds = []string{nodes[2].Gossip}
+				nodes[3].Start()
+				if got := balsa(nodes[3], "get", "key"); strings.TrimSpace(got) != "value" {
+					t.Errorf("node 4 reads %q", got)
+				}
+			})
+		}
+	}
+}
+
+// giveCertificates makes nodes use TLS and a gossip key. It returns the directory of their CA.
+func giveCertificates(t *testing.T, nodes []*testcluster.Node) (ca string) {
+	ca = t.TempDir()
+	check(t, certs.CreateCA(ca))
+	for _, n := range nodes {
+		host, _, _ := net.SplitHostPort(n.API)
+		dir, err := certs.CreateNode(ca, uint64(n.ID), []string{host})
+		check(t, err)
+		n.Flags = append(n.Flags, "--certs-dir", dir)
+	}
+	return ca
+}
+
+func TestInitChangesNothingDuringUpgrade(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	nodes := startCluster(t, lastRelease().program(t), 3)
+	id := statusOf(t, nodes[0]).ClusterID
+	var c contents
+	c.write(t, nodes[0], "")
+	for _, n := range nodes {
+		restartWith(n, "")
+		waitUntilReady(t, nodes...)
+		code, text := 0, id+" exists already"
+		if n == nodes[0] { // old nodes do not answer, and init needs the answers of a majority
+			code, text = 5, "cannot reach node 2"
+		}
+		r := run(t, "", testcluster.Program(t), "init", "1", "2", "3", "--endpoints", n.API, "--timeout", "10s")
+		if r.code != code || !strings.Contains(r.stdout+r.stderr, text) {
+			t.Errorf("with %d of 3 nodes upgraded: %+v, want exit code %d and %q", n.ID, r, code, text)
+		}
+	}
+	for _, n := range nodes {
+		if got := statusOf(t, n).ClusterID; got != id {
+			t.Errorf("node %d belongs to cluster %s, want %s", n.ID, got, id)
+		}
+		check(t, c.verify(t, n))
+	}
+}
