@@ -71,7 +71,7 @@ type failover struct {
 func newFailover(b *testing.B, config crowdConfig) *failover {
 	f := &failover{b: b, nodes: testcluster.New(b, 3), config: config}
 	f.config.CertsDir, f.config.Token = secure(b, f.nodes)
-	testcluster.Bootstrap(f.nodes)
+	testcluster.Bootstrap(f.nodes, "--certs-dir", f.config.CertsDir, "--token", f.config.Token)
 	f.awaitReady()
 	leader := int(f.status(f.nodes[0]).LeaderID) - 1
 	f.nodes = slices.Concat(f.nodes[leader:], f.nodes[:leader])
@@ -94,7 +94,7 @@ func secure(b *testing.B, nodes []*node) (ca, token string) {
 	ca = b.TempDir()
 	check(b, certs.CreateCA(ca))
 	tokens := filepath.Join(ca, "tokens")
-	token, err := access.AddToken(tokens, "benchmark", access.Write)
+	token, err := access.AddToken(tokens, "benchmark", access.Admin)
 	check(b, err)
 	for _, n := range nodes {
 		host, _, _ := net.SplitHostPort(n.API)

@@ -55,7 +55,7 @@ const (
 	settleTime = 10 * time.Second
 )
 
-// run starts the nodes in groups, each once the previous one is ready.
+// run starts the seed, and then the other nodes in groups, each once the previous one is ready.
 func run(b *testing.B, nodes []*node, groupSize int) {
 	b.ReportMetric(0, "ns/op") // hides it
 	size := len(nodes)
@@ -64,7 +64,8 @@ func run(b *testing.B, nodes []*node, groupSize int) {
 	}
 	testcluster.Program(b) // builds it
 	began := time.Now()
-	for group := range slices.Chunk(nodes, groupSize) {
+	testcluster.Bootstrap(nodes[:1])
+	for group := range slices.Chunk(nodes[1:], groupSize) {
 		for _, n := range group {
 			n.Start()
 			time.Sleep(startPause)
