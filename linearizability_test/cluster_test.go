@@ -70,7 +70,7 @@ func (c *cluster) bootstrap(n int) {
 	for _, p := range c.nodes[:n] {
 		nodes = append(nodes, p.Node)
 	}
-	testcluster.Bootstrap(nodes)
+	testcluster.Bootstrap(nodes, c.secrets.clientFlags()...)
 	for _, p := range c.nodes[:n] {
 		p.noteStart()
 	}

@@ -4,12 +4,14 @@ import (
 	"context"
 	"crypto/tls"
 	endian "encoding/binary"
+	"encoding/json"
 	"hash/crc32"
 	"math/rand/v2"
 	"net"
 	"slices"
 	"time"
 
+	"balsa/gossip/bootstrap"
 	"balsa/raft"
 	"balsa/raft/node"
 	"balsa/rpc"
@@ -37,7 +39,7 @@ func sendToRPC(f *foreignProcess) {
 	case 1:
 		_, _, _ = peer.ForwardChange(ctx, to, f.bytes(1000))
 	case 2:
-		_, _ = peer.AskBootstrap(ctx, f.to.RPC, f.id())
+		_, _, _ = peer.AskBootstrap(ctx, to, []string{f.to.RPC}, f.bootstrapQuestion())
 	case 3:
 		_, _ = peer.AskReport(ctx, to)
 	case 4:
@@ -104,6 +106,19 @@ func (f *foreignProcess) certificate() *tls.Config {
 func (f *foreignProcess) id() (id [16]byte) {
 	endian.LittleEndian.PutUint64(id[:], f.rng.Uint64())
 	return id
+}
+
+// bootstrapQuestion returns random bytes, the question for a node's state, or the plan of another cluster.
+func (f *foreignProcess) bootstrapQuestion() []byte {
+	if f.coin() {
+		return f.bytes(1000)
+	}
+	var plan *bootstrap.Plan
+	if f.coin() {
+		plan = &bootstrap.Plan{Servers: []bootstrap.Server{{ID: uint64(f.to.ID), InstanceID: f.id(), RPCAddr: f.to.RPC}}}
+	}
+	question, _ := json.Marshal(plan) // it has only numbers and strings
+	return question
 }
 
 func (f *foreignProcess) entryID() raft.EntryID {

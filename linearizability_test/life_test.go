@@ -2,11 +2,13 @@ package linearizability_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"runtime"
 	"slices"
 	"time"
 
+	"balsa/api/client"
 	"balsa/api/load"
 	"balsa/kv/history"
 	"balsa/linearizability_test/internal/routes"
@@ -46,8 +48,7 @@ type life struct {
 	faultsEnd []func()
 }
 
-// lifeOf returns a nemesis that calls live once, however long that takes. The founders are the seeds of all nodes. If
-// there are several founders, new nodes get the same --bootstrap-expect as the founders.
+// lifeOf returns a nemesis that calls live once, however long that takes. The founders are the seeds of all nodes.
 func lifeOf(name string, founders, newcomers int, live func(*life)) nemesis {
 	return nemesis{
 		name: name, nodes: founders, spares: newcomers, stopsMajority: true, maxRate: 800,
@@ -71,9 +72,7 @@ func lifeOf(name string, founders, newcomers int, live func(*life)) nemesis {
 				seeds = append(seeds, p.Gossip)
 			}
 			for _, p := range s.nodes {
-				if p.Seeds = seeds; !p.started && founders > 1 {
-					p.Flags = append(p.Flags, "--bootstrap-expect", fmt.Sprint(founders))
-				}
+				p.Seeds = seeds
 			}
 			if founders == 1 {
 				s.nodes[0].Seeds = nil
@@ -154,16 +153,13 @@ func (l *life) outage(behind *process, first, rest ending) {
 	l.links.heal()
 	l.resume(holder)
 	if rest == diskLost {
-		// If holder voted with its empty disk, it and behind would elect a leader that lacks the writes. holder has just run
-		// with a founder's settings, so now try it with the settings of a joining node.
-		holder.kill()
-		holder.Flags = append(holder.Flags, "--bootstrap-expect", "0")
-		l.resume(holder)
+		// If holder voted with its empty disk, it and behind would elect a leader that lacks the writes.
 		// Meanwhile, the writes that were in flight time out. last may have them, so their outcome is unknown.
 		for end := time.Now().Add(time.Second); time.Now().Before(end) || time.Now().Before(clientsGiveUp); {
 			l.sample.ask(behind)
 		}
 		l.resume(last)
+		l.initByMistake(holder, behind, last)
 		l.remove(holder)
 		l.promote(holder)
 	} else {
@@ -234,8 +230,8 @@ func (l *life) waitFor(goal string, isReached func() bool) {
 	}
 }
 
-// grow starts all new nodes at the same time. At first, only gossip connects them with the members, so they have
-// time to found another cluster. They must wait instead, and join this one.
+// grow starts all new nodes at the same time. At first, only gossip connects them with the members, so they
+// could become another cluster. They must wait instead, and join this one.
 func (l *life) grow() {
 	newcomers := l.others(l.voters...)
 	l.fault("new", newcomers...)()
@@ -244,13 +240,32 @@ func (l *life) grow() {
 		p.start()
 	}
 	l.sample.ask(newcomers...)
-	load.Pause(l.t.Context(), 300*time.Millisecond)
+	l.initByMistake(newcomers...)
 	l.links.heal()
 	for _, p := range newcomers {
 		l.waitUntilAnswers(p)
 		if ours, its := l.voters[0].client.ClusterID(), l.clusterOf(p); its != ours {
 			l.t.Fatalf("n%d belongs to cluster %s, although its seeds belong to %s", p.ID, its, ours)
 		}
+	}
+}
+
+// initByMistake asks the first of the nodes, which has no data, to create a cluster of them. It must refuse.
+func (l *life) initByMistake(nodes ...*process) {
+	var ids []uint64
+	for _, p := range nodes {
+		ids = append(ids, uint64(p.ID))
+	}
+	operator := nodes[0].newClient() // an earlier client would accept only a node of its cluster
+	defer operator.Close()
+	var err error
+	l.waitFor(fmt.Sprintf("n%d to answer init", ids[0]), func() bool {
+		_, err = operator.Init(l.t.Context(), ids...)
+		return err == nil || errors.Is(err, client.ErrRejected)
+	})
+	if err == nil {
+		l.waitUntilAnswers(nodes[0]) // so that the history shows the harm
+		l.t.Fatalf("n%d has accepted init for the nodes %v", ids[0], ids)
 	}
 }
 

@@ -65,8 +65,10 @@ func inNamespaces(c *cluster) {
 		n.in(ns, "ip link set lo up", "ip addr add "+ipOf(p)+"/24 dev eth0", "ip link set eth0 up",
 			"nft add table ip faults", "nft add chain ip faults input { type filter hook input priority 0 ; }")
 		p.API, p.RPC, p.Gossip = fmt.Sprintf("%s:%d", ipOf(p), apiPort), fmt.Sprintf("%s:%d", ipOf(p), rpcPort), fmt.Sprintf("%s:%d", ipOf(p), gossipPort)
-		if *plain {
+		if p.secrets.client == nil {
 			p.Flags = append(p.Flags, "--insecure")
+		} else {
+			p.Flags = append(p.Flags, securityFlags(c.t, p.Node)...) // balsa init calls the new address
 		}
 		p.Spawn = func(cmd *exec.Cmd) error { return ns.do(cmd.Start) }
 		p.proxyAddress = n.forward(c, p.API)

@@ -104,30 +104,31 @@ var plantedForSearch = []plantedBug{
 	return f.synced(f.File.SyncData())
 }`,
 	}},
-	{threeFounders, "not linearizable|belongs to cluster", mutants.Mutant{
-		Name: "new-nodes-found-second-cluster", File: "gossip/bootstrap/assess.go",
-		Old: `	switch {
-	case len(a.bootstrapped) > 0:`,
-		New: `	a = assessment{}
-	switch {
-	case len(a.bootstrapped) > 0:`,
+	{threeFounders, "not linearizable", mutants.Mutant{
+		Name: "init-ignores-cluster-of-seeds", File: "gossip/bootstrap/init.go",
+		Old: `range a.Seeds {`,
+		New: `range a.Seeds[:0] {`,
 	}},
 	{oneFounder, "not linearizable", mutants.Mutant{
 		Name: "founder-restarts-alone", Source: "seaweedfs/seaweedfs#10880", File: "gossip/cluster/bootstrap.go",
-		Old: `	if !alone {
-		return nil
-	}`,
-		New: `	if old, _ := s.configuration(); !alone && len(s.cfg.Seeds) == 0 && len(old.Voters()) > 1 {
+		Old: `	return s.join()
+}
+
+// join marks`,
+		New: `	if err := s.join(); err != nil {
+		return err
+	}
+	if old, _ := s.configuration(); len(s.cfg.Seeds) == 0 && len(old.Voters()) > 1 {
 		self, _ := old.Member(s.cfg.ID)
 		hard, log, _ := s.logStore.State()
 		hard = raft.HardState{CurrentTerm: hard.CurrentTerm + 1}
 		e := raft.NewEntry(raft.EntryID{Term: hard.CurrentTerm, Index: log.Last + 1}, raft.EntryConfiguration, raft.Configuration{Members: []raft.Member{self}}.Encode())
 		_ = s.logStore.Save([]raft.Write{{HardState: hard, Marker: e.ID(), Entries: []raft.Entry{e}}})
-		return s.join()
 	}
-	if !alone {
-		return nil
-	}`,
+	return s.join()
+}
+
+// join marks`,
 	}},
 	{threeFounders, "not linearizable", mutants.Mutant{
 		Name: "reads-own-state-after-restart", File: "cmd/balsa/internal/server/damaged_read.go",

@@ -46,12 +46,18 @@ func (p *process) noteStart() {
 		p.afterStart()
 	}
 	if p.client == nil {
-		var err error
-		p.client, err = client.New(client.Config{Addresses: []string{p.address()}, TLS: p.secrets.client, Token: p.secrets.token})
-		if err != nil {
-			p.t.Fatal(err)
-		}
+		p.client = p.newClient()
 	}
+}
+
+// newClient returns a client that sends requests only to this node.
+func (p *process) newClient() *client.Client {
+	p.t.Helper()
+	c, err := client.New(client.Config{Addresses: []string{p.address()}, TLS: p.secrets.client, Token: p.secrets.token})
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	return c
 }
 
 // address returns the API address for clients.

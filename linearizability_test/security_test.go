@@ -91,6 +91,14 @@ func securityFlags(t *testing.T, n *testcluster.Node) []string {
 	return []string{"--certs-dir", dir, "--token-file", tokenFile()}
 }
 
+// clientFlags returns the flags with which a command of balsa presents the credentials.
+func (c credentials) clientFlags() []string {
+	if c.client == nil {
+		return nil
+	}
+	return []string{"--certs-dir", c.dir, "--token", c.token}
+}
+
 // securityEnvironment returns the variables with which the commands of balsa find theirs.
 func securityEnvironment() []string {
 	if *plain {

@@ -2,15 +2,12 @@
 //
 //	func TestMain(m *testing.M) { os.Exit(testcluster.Main(m)) }
 //
-//	func TestUpgrade(t *testing.T) {
+//	func TestDowngrade(t *testing.T) {
 //		nodes := testcluster.New(t, 3)
-//		for _, n := range nodes {
-//			n.Program = released
-//		}
 //		testcluster.Bootstrap(nodes)
 //		for _, n := range nodes {
 //			n.Terminate()
-//			n.Program = "" // the program of this checkout
+//			n.Program = released
 //			n.Start()
 //			// Wait until the node serves requests.
 //		}

@@ -57,12 +57,12 @@ func New(t testing.TB, n int, flags ...string) []*Node {
 	return nodes
 }
 
-// Bootstrap starts nodes, and makes them the voters of a new cluster. Other nodes of [New] join when they start.
-// The flags are for balsa init.
+// Bootstrap starts nodes, makes them the voters of a new cluster, and waits for its first election. Other nodes of
+// [New] join when they start. The flags are for balsa init, which may need a CA and a token with the right admin.
 func Bootstrap(nodes []*Node, flags ...string) {
 	nodes[0].t.Helper()
 	nodes[0].Seeds = nil
-	for _, n := range nodes {
+	for _, n := range nodes[1:] {
 		nodes[0].Seeds = append(nodes[0].Seeds, n.Gossip)
 	}
 	for _, n := range nodes {
