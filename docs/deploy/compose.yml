@@ -1,5 +1,7 @@
 # Three nodes on one machine, each in a container:
-#   docker compose -f docs/deploy/compose.yml up --build
+#   docker compose -f docs/deploy/compose.yml up --build --detach
+# After the first start, create the cluster. Do not repeat this if the nodes should have data:
+#   docker compose -f docs/deploy/compose.yml exec node1 /balsa init 1 2 3 --endpoints node1:8080
 # Then use localhost:3001 to 3003, as after "balsa demo". The nodes trust their private network, and only
 # this machine reaches their API. For several machines, see docs/run/production.md.
 name: balsa
@@ -21,7 +23,6 @@ services:
       BALSA_RPC_ADDR: node1:21001
       BALSA_API_ADDR: node1:8080
       BALSA_GOSSIP_ADDR: node1:20001
-      BALSA_BOOTSTRAP_EXPECT: 3
       BALSA_SEED_GOSSIP_ADDRS: node1:20001,node2:20001,node3:20001
       BALSA_INSECURE: "true"
       # With !*, the nodes reject all other names except localhost, which stops DNS rebinding by web pages.
