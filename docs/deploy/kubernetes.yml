@@ -1,6 +1,7 @@
 # A cluster of three nodes on Kubernetes: see docs/run/kubernetes.md. It needs cert-manager with its
 # csi-driver, the Secret "balsa", kubernetes-backups.yml, and the address of your image in place of
-# the placeholder.
+# the placeholder. Do not add a hook or a job that runs "balsa init": it would turn pods that have
+# lost their volumes into a new, empty cluster.
 
 # The CA of this cluster. Any account that may request its certificates can run a node.
 apiVersion: cert-manager.io/v1
@@ -120,7 +121,6 @@ spec:
             - serve
             - --id=$(POD_NAME)
             - --data-dir=/data/balsa
-            - --bootstrap-expect=3
             - --seed-gossip-addrs=balsa.$(POD_NAMESPACE).svc:9000
             - --rpc-addr=[$(POD_IP)]:21001
             - --gossip-addr=[$(POD_IP)]:9000
@@ -148,7 +148,7 @@ spec:
           lifecycle:
             preStop: # the port must stay open until no machine sends new connections to it
               sleep: {seconds: 10}
-          # /healthz needs no leader and no data. A restart would not help a node that lacks them.
+          # /healthz needs no cluster, no leader and no data. A restart would not help a node that lacks them.
           startupProbe:
             httpGet: {path: /healthz, port: health, scheme: HTTPS}
             periodSeconds: 2

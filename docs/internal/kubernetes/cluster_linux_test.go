@@ -39,9 +39,18 @@ func TestLifeOfACluster(t *testing.T) {
 	}
 
 	t.Log("first start")
-	pods[0] = c.start(0, 1)
-	pods[0].wantAliveButNotReady()
-	pods[1], pods[2] = c.start(1, 2), c.start(2, 3)
+	startWithoutData := func(firstHost int) {
+		t.Helper()
+		for i := range 3 {
+			pods[i] = c.start(i, firstHost+i)
+		}
+		for _, p := range pods[:3] {
+			p.wantAliveButNotReady()
+			p.await("it lists three waiting nodes", func() bool { return strings.Contains(p.exec("init"), "init 1 2 3") })
+		}
+	}
+	startWithoutData(1)
+	pods[0].exec("init", "1", "2", "3", "--timeout=2m")
 	pods[0].exec("status", "--wait=2m")
 	pods[0].exec("put", "hello", "world", "--retry", "--timeout=1m")
 	wantData()
@@ -80,9 +89,17 @@ func TestLifeOfACluster(t *testing.T) {
 	pods[1], pods[2] = c.start(1, 11), c.start(2, 23)
 	wantData()
 
-	t.Log("all pods fail, and get new addresses")
+	t.Log("all pods start without their volumes")
 	for _, p := range pods[:3] {
 		p.delete(syscall.SIGKILL)
+		check(t, os.Rename(c.disk("data-"+p.name), c.disk("detached-"+p.name)))
+	}
+	startWithoutData(26)
+
+	t.Log("all pods fail, and get their volumes and new addresses")
+	for _, p := range pods[:3] {
+		p.delete(syscall.SIGKILL)
+		check(t, os.RemoveAll(c.disk("data-"+p.name)), os.Rename(c.disk("detached-"+p.name), c.disk("data-"+p.name)))
 	}
 	for i := range 3 {
 		pods[i] = c.start(i, 31+i)

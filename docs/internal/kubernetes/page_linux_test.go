@@ -133,6 +133,7 @@ func (o *operator) install() {
 	if out, err := o.try("kubectl run unrestricted --image none"); err == nil || !strings.Contains(out, "violates PodSecurity") {
 		o.t.Fatalf("Pod Security is not enforced: %s", out)
 	}
+	o.run(o.block("Create the cluster"))
 	o.run("kubectl exec balsa-0 -- /balsa put hello world --retry --timeout 1m")
 }
 
@@ -186,7 +187,7 @@ func (o *operator) leaveRollingUpdate() {
 	o.awaitAvailable()
 	o.switchOff("balsa-0")
 	o.run(`kubectl wait statefulset balsa --for 'jsonpath={.status.readyReplicas}=2' --timeout 5m
-		sed '/updateStrategy:/,+2d' balsa.yml | kubectl apply -f -`)
+		sed '/updateStrategy:/,+2d; s/balsa:1/balsa:2/' balsa.yml | kubectl apply -f -`)
 	o.await("the controller deletes balsa-2", func() bool { return o.terminating("balsa-2") })
 	o.run("kubectl apply -f balsa.yml")
 	delete(o.down, "balsa-0")
