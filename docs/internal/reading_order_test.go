@@ -13,7 +13,7 @@ func TestReadmeHasTheOnlyReadingOrder(t *testing.T) {
 	second := regexp.MustCompile(`(?m)^// (# )?(Reading order|How to read it)`)
 	for _, dir := range []string{
 		"raft", "raft/logstore", "raft/modelcheck", "raft/node", "raft/sim", "kv", "kv/history",
-		"api", "api/client", "api/torture", "rpc", "gossip", "gossip/autopilot", "gossip/bootstrap", "gossip/cluster",
+		"api", "api/client", "api/torture", "rpc", "gossip", "gossip/autopilot", "gossip/cluster",
 	} {
 		_, order, _ := strings.Cut(readText(t, filepath.Join("..", dir, "README.md")), "## Reading order")
 		files, _ := filepath.Glob(filepath.Join("..", dir, "[^.]*.go"))

@@ -38,7 +38,11 @@ func startCluster(t *testing.T, flags ...string) *cluster {
 	if c.token, err = access.AddToken(tokens, "app", access.Write); err != nil {
 		t.Fatal(err)
 	}
-	testcluster.Bootstrap(c.nodes)
+	admin, err := access.AddToken(tokens, "operator", access.Admin)
+	if err != nil {
+		t.Fatal(err)
+	}
+	testcluster.Bootstrap(c.nodes, "--token", admin)
 	for _, n := range c.nodes {
 		c.urls = append(c.urls, "http://"+n.API)
 	}
