@@ -64,9 +64,11 @@ func TestThreeMachinesOnTrustedNetwork(t *testing.T) {
 	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, 2)
 	// The reader comes from the README, whose nodes have left their data in the folder on db1.
 	script := debianHosts + "ssh root@db1 'cd /var/lib; ln -s /usr/local/bin/balsa .; zsh -ef' <<'END'\n"
-	for _, s := range consoleBlocks(t, "../README.md", "Run it")[2] {
+	readme := consoleBlocks(t, "../README.md", "Run it")[2]
+	for _, s := range readme[:3] {
 		script += s.command + " &\nnodes+=($!)\n"
 	}
+	script += readme[3].command + "\n"
 	script += "./balsa put readme done --retry --timeout 1m\nkill $nodes\nwait\nEND\n"
 	for _, id := range []string{"1", "2", "3"} {
 		serve := strings.Replace(blocks[0][1], "ID=1 IP=10.0.0.1\n", "ID="+id+" IP=10.0.0."+id+"\n", 1)
@@ -93,14 +95,15 @@ names() {
   ssh root@db$1 balsa status --endpoints db$1:8080 2>&1 | tr -s ' \n' ' ' | tee status || true
   grep -F -e "$2" status
   grep -F -e "$2" log$1
-  if grep -i 'seed\|cluster-name' status; then exit 1; fi
+  if grep -e --seed -e --cluster-name status; then exit 1; fi
 }
-founder=(--bootstrap-expect 3 --seed-gossip-addrs db1:9000,db2:9000,db3:9000)
+founder=(--seed-gossip-addrs db1:9000,db2:9000,db3:9000)
 serve 1 --rpc-addr db1:21001 --gossip-addr db1:9000 "${founder[@]}"
 names 1 '--rpc-addr db1:21001 (this machine resolves db1 to 127.0.1.1) and for --gossip-addr db1:9000'
 serve 2 --rpc-addr 10.0.0.2:21001 "${founder[@]}"
 names 2 'uses loopback for --gossip-addr 127.0.0.1:9000.'
 serve 3 --rpc-addr 10.0.0.3:21001
+ssh root@db3 balsa init 3 --endpoints db3:8080
 ssh root@db3 balsa status --endpoints db3:8080 --wait 1m
 names 3 'uses loopback for --gossip-addr 127.0.0.1:9000.'
 

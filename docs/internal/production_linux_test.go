@@ -60,7 +60,6 @@ func testProductionCommands(t *testing.T, shell string) {
 	// The nodes on the new machines must be able to answer, too.
 	script += "until balsa get hello --endpoints 10.0.0.3:8080 && balsa get hello --endpoints 10.0.0.5:8080; do sleep 0.2; done\n"
 	script += "[ \"$(balsa get late || echo $?)\" = 3 ]\n" // it was written after the backup that was restored
-	script += "for host in db1 db2 db3 db5; do ssh root@$host '! grep bootstrap-expect /etc/balsa/balsa.toml'; done\n"
 	script += "for host in db1 db2 db3 db5; do ssh root@$host grep election-timeout /etc/balsa/balsa.toml; done\n"
 	script += checkFirewalls + moveNode
 

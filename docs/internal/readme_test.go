@@ -211,11 +211,12 @@ func TestNodesStartByHand(t *testing.T) {
 			}
 		}
 	}
-	for _, s := range commands {
+	for _, s := range commands[:3] {
 		args := strings.Fields(strings.NewReplacer(replace...).Replace(s.command))
 		start(t, dir, args[1:]...)
 	}
 	env := []string{"BALSA_ENDPOINTS=" + strings.Join(api, ",")}
+	commands[3].runOnCluster(t, dir, strings.NewReplacer(), env)
 	shown{command: "./balsa put --timeout 20s key value"}.runOnCluster(t, dir, strings.NewReplacer(), env)
 	shown{command: "./balsa get key", output: "value"}.runOnCluster(t, dir, strings.NewReplacer(), env)
 	waitForVoters(t, dir, env, 3)
