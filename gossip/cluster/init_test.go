@@ -13,6 +13,7 @@ import (
 	"balsa/raft"
 )
 
+// Pitfall 52.
 func TestNodesWithoutTheirDisksCreateNothing(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		all, disks := ids(1, 2, 3), map[int]string{}
