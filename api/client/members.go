@@ -22,7 +22,8 @@ func (c *Client) Members(ctx context.Context) (wire.Membership, error) {
 // It is safe to repeat: it then completes the same cluster, or reports that it exists. It fails with ErrRejected
 // if a node or one of its seeds belongs to another cluster.
 func (c *Client) Init(ctx context.Context, ids ...uint64) (wire.InitResult, error) {
-	r := request{method: http.MethodPost, path: "/api/init", writes: true, idempotent: true}
+	// As with a read, a lost response does not matter, and must not hide the reason that a node has given.
+	r := request{method: http.MethodPost, path: "/api/init"}
 	r.staysAtNode = true // another node would answer that the cluster exists
 	r = r.withJSON(wire.InitRequest{IDs: ids})
 	return requestJSON(ctx, c, r, func(result wire.InitResult) bool { return result.ClusterID != "" })

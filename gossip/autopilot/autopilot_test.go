@@ -349,7 +349,7 @@ func TestInvalidSettingsAreRejected(t *testing.T) {
 	for want, alter := range map[string]func(c *Config){
 		"required":                           func(c *Config) { c.ClusterID = gossip.UUID{} },
 		"negative":                           func(c *Config) { c.Interval = -1 },
-		"must be odd, such as 3":             func(c *Config) { c.MaxVoters = 4 },
+		"is 4, but must be odd":              func(c *Config) { c.MaxVoters = 4 },
 		"cannot remove dead nodes after 9s":  func(c *Config) { c.RemoveDeadAfter = 9 * time.Second },
 		"a healthy member may be silent":     func(c *Config) { c.StabilizationTime = 500 * time.Millisecond },
 		"cannot remove dead nodes after -1s": func(c *Config) { c.RemoveDeadAfter = -time.Second },

@@ -91,7 +91,8 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// Validate returns the error that [Start] returns for an invalid optional setting.
+// Validate returns the error that [Start] returns for an invalid optional setting. A [*gossip.FieldError]
+// names the field.
 func (c Config) Validate() error {
 	_, err := c.completeOptions()
 	return err
@@ -111,17 +112,21 @@ func (c Config) completeOptions() (Config, error) {
 	c.StabilizationTime = cmp.Or(c.StabilizationTime, DefaultStabilizationTime)
 	c.Silence = cmp.Or(c.Silence, 2*node.DefaultElection)
 	c.Interval = cmp.Or(c.Interval, time.Second)
+	invalid := func(field, format string, args ...any) (Config, error) {
+		return c, &gossip.FieldError{Field: field, Err: fmt.Errorf(format, args...)}
+	}
 	switch {
-	case c.MaxVoters < 0 || c.MinVoters < 0 || c.MaxLag < 0 || c.StabilizationTime < 0 || c.Silence < 0 || c.Interval < 0:
+	case c.MinVoters < 0 || c.MaxLag < 0 || c.Silence < 0 || c.Interval < 0:
 		return c, errors.New("autopilot: a setting is negative; use 0 for the default")
-	case c.MaxVoters%2 == 0:
-		return c, fmt.Errorf("autopilot: MaxVoters is %d: the number must be odd, such as %d, because one voter more makes the majority larger "+
-			"and survives no more failures", c.MaxVoters, c.MaxVoters-1)
+	case c.MaxVoters < 0 || c.MaxVoters%2 == 0:
+		return invalid("MaxVoters", "the maximum number of voters is %d, but must be odd and positive: "+
+			"an even number tolerates no more failures than one fewer", c.MaxVoters)
 	case c.StabilizationTime < c.Silence:
-		return c, fmt.Errorf("autopilot: the stabilization time is %v; it must be at least %v, which is how long a healthy member may be silent", c.StabilizationTime, c.Silence)
+		return invalid("StabilizationTime", "the stabilization time is %v; it must be at least %v, "+
+			"which is how long a healthy member may be silent", c.StabilizationTime, c.Silence)
 	case c.RemoveDeadAfter < 0, c.RemoveDeadAfter > 0 && c.RemoveDeadAfter < c.StabilizationTime:
-		return c, fmt.Errorf("autopilot: cannot remove dead nodes after %v: use at least the stabilization time, %v, or 0 for never",
-			c.RemoveDeadAfter, c.StabilizationTime)
+		return invalid("RemoveDeadAfter", "cannot remove dead nodes after %v: use at least the stabilization time, "+
+			"%v, or 0 for never", c.RemoveDeadAfter, c.StabilizationTime)
 	}
 	return c, nil
 }

@@ -48,20 +48,18 @@ func Init(ctx context.Context, ids []uint64, self uint64, members []gossip.Membe
 	if err := CheckIDs(ids); err != nil {
 		return Result{}, err
 	}
-	nodes, missing := survey(ctx, ids, self, members, ask)
+	nodes, failed := survey(ctx, ids, self, members, ask)
 	cluster, plan, err := findCluster(nodes, ids)
 	if err != nil {
 		return Result{}, err
 	}
+	for _, id := range ids {
+		if err := checkReached(id, nodes, failed[id], members, cluster); err != nil {
+			return Result{}, err
+		}
+	}
 	nodes = slices.DeleteFunc(nodes, func(n node) bool { return !slices.Contains(ids, n.ID) })
 	empty := slices.DeleteFunc(slices.Clone(nodes), func(n node) bool { return n.Cluster != gossip.UUID{} })
-	// Once a majority has written the plan, the cluster works, and the missing nodes join it by themselves.
-	if missing != nil && len(nodes)-len(empty) <= len(ids)/2 {
-		if cluster != (gossip.UUID{}) {
-			missing = fmt.Errorf("%w; cluster %s exists already, but may be incomplete", missing, cluster)
-		}
-		return Result{}, missing
-	}
 	switch {
 	case cluster == gossip.UUID{}:
 		plan = new(Plan)
@@ -93,8 +91,10 @@ type node struct {
 }
 
 // survey asks the named nodes and the calling one, all at the same time. It returns those that have answered, in
-// ascending order of ID, and the reason why the first of the others has not.
-func survey(ctx context.Context, ids []uint64, self uint64, members []gossip.Member, ask Ask) ([]node, error) {
+// ascending order of ID, and the errors of the others.
+func survey(
+	ctx context.Context, ids []uint64, self uint64, members []gossip.Member, ask Ask,
+) ([]node, map[uint64]error) {
 	members = slices.DeleteFunc(slices.Clone(members), func(m gossip.Member) bool {
 		return m.Status != gossip.StatusAlive || m.ID != self && !slices.Contains(ids, m.ID)
 	})
@@ -112,12 +112,21 @@ func survey(ctx context.Context, ids []uint64, self uint64, members []gossip.Mem
 		}
 	}
 	slices.SortStableFunc(nodes, func(a, b node) int { return cmp.Compare(a.ID, b.ID) })
-	for _, id := range ids {
-		if !slices.ContainsFunc(nodes, func(n node) bool { return n.ID == id }) {
-			return nodes, fmt.Errorf("%w %d: %v", ErrUnreachable, id, cmp.Or(failed[id], errNotInGossip))
-		}
+	return nodes, failed
+}
+
+// checkReached returns an error if a named node has not answered, unless gossip has seen it in the cluster.
+func checkReached(id uint64, nodes []node, failure error, members []gossip.Member, cluster gossip.UUID) error {
+	err := fmt.Errorf("%w %d: %v", ErrUnreachable, id, cmp.Or(failure, errNotInGossip))
+	switch {
+	case slices.ContainsFunc(nodes, func(n node) bool { return n.ID == id }):
+		return nil
+	case cluster == gossip.UUID{}:
+		return err
+	case slices.ContainsFunc(members, func(m gossip.Member) bool { return m.ID == id && m.ClusterID == cluster }):
+		return nil
 	}
-	return nodes, nil
+	return fmt.Errorf("%w; cluster %s exists already, but may be incomplete", err, cluster)
 }
 
 var errNotInGossip = errors.New("gossip has not found it; check that it runs, " +

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -53,9 +54,11 @@ func (w *world) table() []gossip.Member {
 	defer w.mu.Unlock()
 	var table []gossip.Member
 	for id := uint64(1); id <= 5; id++ {
+		m := gossip.Member{ID: id, InstanceID: w.nodes[id].InstanceID, ClusterID: w.nodes[id].Cluster}
 		if !w.down[id] {
-			table = append(table, gossip.Member{ID: id, InstanceID: w.nodes[id].InstanceID, Status: gossip.StatusAlive})
+			m.Status = gossip.StatusAlive
 		}
+		table = append(table, m)
 	}
 	if w.tables = append(w.tables, table); w.lossy && w.rng.IntN(4) == 0 {
 		return w.tables[w.rng.IntN(len(w.tables))]
@@ -143,13 +146,26 @@ func (w *world) injectFault(mayWipe bool) {
 	}
 }
 
+// checkWritten fails the test unless as many directories as there are named nodes belong to a cluster.
+func (w *world) checkWritten(cluster gossip.UUID, named []uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	others := func(c gossip.UUID) bool { return c != cluster }
+	if written := slices.DeleteFunc(slices.Collect(maps.Values(w.written)), others); len(written) != len(named) {
+		w.t.Errorf("init %v has succeeded, but %d nodes have written the plan", named, len(written))
+	}
+}
+
 // simulate runs the calls at random times, during faults, and then ends the faults.
 func (w *world) simulate(mayWipe bool, calls ...[]uint64) {
 	w.lossy = true
 	for i := range 6 {
 		w.tasks.Go(func() {
 			w.travel(time.Second)
-			_, _ = w.init(calls[i%len(calls)]...)
+			named := calls[i%len(calls)]
+			if result, err := w.init(named...); err == nil {
+				w.checkWritten(result.Cluster, named)
+			}
 		})
 	}
 	for range 12 {
@@ -231,7 +247,7 @@ func TestInitWritesNothingUnlessItMay(t *testing.T) {
 			clear(w.down)
 			forgetPlan(w)
 		},
-		"exists already, but may be incomplete": func(w *world) { found(w, 1, 2, 3); w.down[2] = true; w.down[3] = true },
+		"exists already, but may be incomplete": func(w *world) { found(w, 1, 2, 3); w.wipe(3); w.down[3] = true },
 		"<nil>":                                 func(w *world) { found(w, 1, 2, 3); w.down[3] = true; forgetPlan(w) },
 	} {
 		w := newWorld(t, 0)

@@ -125,7 +125,11 @@ func (c Config) checkSettings() error {
 			return err
 		}
 	}
-	return cmp.Or(c.Node.Validate(), c.RPC.Limits.Validate(), c.autopilot().Validate(), c.checkTLS(),
+	pilot := c.autopilot().Validate()
+	if e, ok := errors.AsType[*gossip.FieldError](pilot); ok {
+		pilot = fmt.Errorf("%s: %w", c.Wording.setting("Autopilot."+e.Field), pilot)
+	}
+	return cmp.Or(c.Node.Validate(), c.RPC.Limits.Validate(), pilot, c.checkTLS(),
 		c.nameGossipSetting(c.Gossip.Validate()))
 }
 

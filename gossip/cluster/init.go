@@ -13,6 +13,7 @@ import (
 	"balsa/gossip/bootstrap"
 	"balsa/raft"
 	"balsa/raft/node"
+	"balsa/rpc"
 )
 
 // Init creates a cluster whose first voters have the given IDs, and waits for nodes that are still starting. Call
@@ -84,10 +85,13 @@ func (s *Server) askInit(ctx context.Context, m gossip.Member, plan *bootstrap.P
 	defer cancel()
 	question, _ := json.Marshal(plan) // it has only numbers and strings
 	answer, peer, err := s.Transport.AskBootstrap(ctx, raft.NodeID(m.ID), s.addressesInGossip(m), question)
+	isNamed := gossip.UUID(peer.Instance) == m.InstanceID
 	switch {
+	case isNamed && errors.Is(err, rpc.WrongCluster): // it accepts no question from another cluster's node
+		return bootstrap.Answer{Server: bootstrap.Server{ID: m.ID}, Cluster: peer.Cluster}, nil
 	case err != nil:
 		return a, err
-	case gossip.UUID(peer.Instance) != m.InstanceID:
+	case !isNamed:
 		return a, errors.New("it has another data directory than gossip reports")
 	case len(answer) == 0:
 		return a, errors.New("it is starting or stopping")

@@ -119,10 +119,22 @@ func TestClusterDoesNotAbsorbNodeAtAddressOfItsSeed(t *testing.T) {
 		m.install(ids(3, 4), 3, 4)
 		m.start(3)
 		m.expectWaiting(ids(3), "no seed belongs to a cluster", "as a seed")
+		m.nodes[1].awaitStatus(func(s raft.Status) bool { return len(s.Configuration.Members) == 2 })
 		m.start(4)
 		m.init(3, 4)
 		m.expect("", 3, 4)
 		m.expect("data", 1, 2)
+	})
+}
+
+func TestOperatorCanAddNodeWithWrongSeeds(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.found(ids(1))
+		m.install(ids(2), 9)
+		m.start(2)
+		added := raft.Member{ID: 2, Instance: m.nodes[2].log.Identity().InstanceID, Address: ipOf(2) + rpcPort}
+		check(t, m.nodes[1].node.ChangeMembers(testContext(t), raft.Change{Set: []raft.Member{added}}))
+		m.expect("data", 2)
 	})
 }
 
@@ -260,6 +272,29 @@ func TestRepeatDoesNotAdmitWipedDisk(t *testing.T) {
 		if !f.running[2].log.Empty() {
 			t.Error("the wiped disk belongs to the cluster")
 		}
+	})
+}
+
+// Node 3 creates a cluster of its own between the survey and its turn.
+func TestInitStopsAtNodeThatAnotherCallHasTaken(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		f := newFounders(t)
+		f.start(2, "third")
+		f.start(1, "second")
+		cfg := inMemory(f.configs[0])
+		cfg.Seeds = f.seeds
+		dial := cfg.RPC.Dial
+		var first atomic.Pointer[Replica]
+		cfg.RPC.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			if r := first.Load(); r != nil && !r.log.Empty() {
+				_ = f.running[2].Init(t.Context(), 3)
+			}
+			return dial(ctx, addr)
+		}
+		first.Store(startAsGiven(t, cfg, new(text)).Replica)
+		time.Sleep(10 * time.Second)
+		wantError(t, first.Load().Init(testContext(t), 1, 2, 3), "node 3 belongs to cluster")
+		wantError(t, first.Load().Init(testContext(t), 1, 2, 3), "node 3")
 	})
 }
 

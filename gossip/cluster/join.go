@@ -22,9 +22,27 @@ import (
 // Gossip also contains the cluster ID, but it is not reliable enough: a stored cluster ID can
 // never be changed, and an error in gossip must not bind an empty data directory to a cluster
 // that has not added it.
-//
-// The server asks only the cluster that one of its seeds belongs to. Members keep calling the
-// addresses that they know, so any other cluster may have found it by accident.
+
+// admitCandidate lets the autopilot add a server only if one of that server's seeds belongs to this cluster. Members
+// keep calling the addresses that they know, so gossip may have found the first node of an unrelated cluster.
+func (s *Server) admitCandidate(ctx context.Context, candidate raft.Member) error {
+	if admit := s.cfg.Autopilot.Admit; admit != nil {
+		if err := admit(ctx, candidate); err != nil {
+			return err
+		}
+	}
+	// The candidate may be farther away than any node whose round trip is known.
+	ctx, cancel := context.WithTimeout(ctx, 2*reportTimeout+4*s.Transport.RoundTrip())
+	defer cancel()
+	r, err := decodeReport(s.Transport.AskReport(ctx, candidate.ID, s.AddressesOf(candidate)...))
+	if err != nil {
+		return fmt.Errorf("the leader gets no answer: check that it can reach %s (%w)", candidate.Address, err)
+	}
+	if r.SeedClusters != nil && !slices.Contains(r.SeedClusters, gossip.UUID(s.clusterID()).String()) {
+		return errors.New("none of its seeds belongs to this cluster; if it should join, give it a member as a seed")
+	}
+	return nil
+}
 
 // Admission answers a server that asks whether this cluster has added it.
 func (s inbound) Admission(peer rpc.Identity) rpc.Admission {
@@ -100,8 +118,7 @@ func (s *Server) waitToJoin(ctx context.Context) {
 // so that the reason does not change with the random choice of the others.
 func (s *Server) askMembers(ctx context.Context, informant *uint64) bool {
 	previous := *informant
-	members, waiting := s.membersToAsk()
-	best := noReason
+	members, best, waiting := s.membersToAsk()
 	consider := func(from uint64, reason error, u usefulness) {
 		if u > best || u == best && from == previous {
 			waiting, best, *informant = reason, u, from
@@ -143,6 +160,8 @@ const (
 	connectionFailure
 	generalAnswer
 	specificAnswer
+	// ownReason is one that this server has found itself.
+	ownReason
 )
 
 // liveMembers returns the other live nodes in gossip that belong to a cluster. Once this server
@@ -153,25 +172,33 @@ func (s *Server) liveMembers() []gossip.Member {
 	})
 }
 
-// membersToAsk returns the live members of the cluster that the seeds belong to, or the reason why there are none.
-func (s *Server) membersToAsk() ([]gossip.Member, error) {
-	var cluster gossip.UUID
-	members := s.liveMembers()
+// seedClusters returns the clusters that the seeds belong to.
+func (s *Server) seedClusters() (clusters []gossip.UUID) {
 	for _, seed := range s.Gossip.Seeds() {
-		isLive := slices.ContainsFunc(members, func(m gossip.Member) bool { return m.ClusterID == seed.ClusterID })
-		if !isLive {
-			continue
+		if seed.ClusterID != (gossip.UUID{}) && !slices.Contains(clusters, seed.ClusterID) {
+			clusters = append(clusters, seed.ClusterID)
 		}
-		if cluster != (gossip.UUID{}) && cluster != seed.ClusterID {
-			return nil, errors.New("the seeds belong to two clusters, and this node cannot choose: list only one's nodes")
-		}
-		cluster = seed.ClusterID
 	}
-	if cluster == (gossip.UUID{}) {
-		return nil, s.noMemberFound()
-	}
-	return slices.DeleteFunc(members, func(m gossip.Member) bool { return m.ClusterID != cluster }), errNoAnswer
+	return clusters
 }
+
+// membersToAsk returns the live members of the seeds' cluster, and the reason to wait unless they give a better
+// one. If there are none, it returns those of any cluster, because an operator may have added this server.
+func (s *Server) membersToAsk() ([]gossip.Member, usefulness, error) {
+	all, clusters := s.liveMembers(), s.seedClusters()
+	members := slices.DeleteFunc(slices.Clone(all), func(m gossip.Member) bool {
+		return !slices.Contains(clusters, m.ClusterID)
+	})
+	switch {
+	case len(members) == 0:
+		return all, ownReason, noMemberFound(clusters, all)
+	case slices.ContainsFunc(members, func(m gossip.Member) bool { return m.ClusterID != members[0].ClusterID }):
+		return nil, ownReason, errTwoClusters
+	}
+	return members, noReason, errNoAnswer
+}
+
+var errTwoClusters = errors.New("the seeds belong to two clusters, and this node cannot choose: list only one's nodes")
 
 // admissionTimeout is how long a member may take to answer.
 const admissionTimeout = 5 * time.Second

@@ -39,6 +39,7 @@ func (s *Server) StartNode(state node.StateMachine, wasApplied raft.EntryID) (*n
 	}
 	a, changed := s.cfg.autopilot(), make(chan struct{}, 1)
 	a.Raft, a.View, a.ClusterID, a.Changed, a.Logger = n, s.Gossip, identity.ClusterID, changed, s.log
+	a.Admit = s.admitCandidate
 	pilot, err := autopilot.Start(a)
 	if err != nil {
 		s.divergence.StopNode()

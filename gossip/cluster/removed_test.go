@@ -72,8 +72,11 @@ func TestNodeThatWasRemovedBeforeItJoinedLeavesGossip(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.found(ids(1, 2, 3), 1)
 		m.install(ids(4), 1)
-		m.network.Split(ipOf(4) + rpcPort) // the leader adds it, but it does not find out
+		m.network.Split(ipOf(4) + rpcPort) // so it does not find out that it is added
 		m.start(4)
+		added := raft.Member{ID: 4, Instance: m.nodes[4].log.Identity().InstanceID, Address: ipOf(4) + rpcPort}
+		leader := m.nodes[int(m.nodes[1].node.Leader())]
+		check(t, leader.node.ChangeMembers(testContext(t), raft.Change{Set: []raft.Member{added}}))
 		m.expectWaiting(ids(4), "does not respond")
 		check(t, m.nodes[1].Remove(testContext(t), 4))
 		m.split()

@@ -264,7 +264,7 @@ func TestWrongSettingsTouchNothing(t *testing.T) {
 		"use the method Peer":                  func(c *Config) { c.RPC.TLS = func() *tls.Config { return nil } },
 		"election timeout":                     func(c *Config) { c.Node.Election = c.Node.Heartbeat },
 		"limit Stall is -1ns":                  func(c *Config) { c.RPC.Limits.Stall = -1 },
-		"MaxVoters is 2":                       func(c *Config) { c.Autopilot.MaxVoters = 2 },
+		"Config.Autopilot.MaxVoters: ":         func(c *Config) { c.Autopilot.MaxVoters = 2 },
 	} {
 		cfg := testConfig(t, 1)
 		dir := cfg.DataDir

@@ -16,6 +16,8 @@ import (
 type report struct {
 	GossipAddr  string `json:"gossip_addr,omitempty"`
 	MissingFile string `json:"missing_file,omitempty"`
+	// SeedClusters are the clusters of the seeds of a node that has none itself. Other nodes send nil.
+	SeedClusters []string `json:"seed_clusters,omitzero"`
 }
 
 // reportTimeout is how long a node may take to answer, in addition to the round trips.
@@ -28,6 +30,12 @@ func (s *Server) completeReport(ctx context.Context, ofService []byte) []byte {
 	}
 	own := report{GossipAddr: s.Gossip.Self().GossipAddr}
 	own.MissingFile, _ = s.missingFile.Load().(string)
+	if !s.joined.Load() {
+		own.SeedClusters = []string{}
+		for _, cluster := range s.seedClusters() {
+			own.SeedClusters = append(own.SeedClusters, cluster.String())
+		}
+	}
 	encoded, _ := json.Marshal(own) // it has only strings
 	facts := mergeObjects(encoded, s.divergence.Report(ctx))
 	if all := mergeObjects(ofService, facts); len(all) <= rpc.MaxReport {
@@ -48,10 +56,13 @@ func mergeObjects(a, b []byte) []byte {
 }
 
 // askReport asks another member for its report.
-func (s *Server) askReport(ctx context.Context, id raft.NodeID) (r report, err error) {
+func (s *Server) askReport(ctx context.Context, id raft.NodeID) (report, error) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout+4*s.Transport.RoundTrip())
 	defer cancel()
-	encoded, err := s.Transport.AskReport(ctx, id)
+	return decodeReport(s.Transport.AskReport(ctx, id))
+}
+
+func decodeReport(encoded []byte, err error) (r report, _ error) {
 	if err != nil || len(encoded) == 0 {
 		return r, err
 	}

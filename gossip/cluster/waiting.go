@@ -62,17 +62,15 @@ func pendingError(message string) error {
 }
 
 // noMemberFound returns the reason to wait if the seeds lead to no live member of a cluster.
-func (s *Server) noMemberFound() error {
-	for _, seed := range s.Gossip.Seeds() {
-		if seed.ClusterID != (gossip.UUID{}) {
-			// This is not an ErrNoClusterFound, because the advice for that error leads to a new cluster.
-			return fmt.Errorf("a seed belongs to cluster %s, but this node reaches none of its members now: "+
-				"start, recover or restore that cluster", seed.ClusterID)
-		}
+func noMemberFound(seedClusters []gossip.UUID, others []gossip.Member) error {
+	if len(seedClusters) > 0 {
+		// This is not an ErrNoClusterFound, because the advice for that error leads to a new cluster.
+		return fmt.Errorf("a seed belongs to cluster %s, but this node reaches none of its members now: "+
+			"start, recover or restore that cluster", seedClusters[0])
 	}
-	if others := s.liveMembers(); len(others) > 0 {
-		return fmt.Errorf("%w; node %d at %s does, but this node joins that cluster only if it is given such an address "+
-			"as a seed", ErrNoClusterFound, others[0].ID, others[0].GossipAddr)
+	if len(others) > 0 {
+		return fmt.Errorf("%w; node %d at %s does, so to join that cluster, give this node that address as a seed",
+			ErrNoClusterFound, others[0].ID, others[0].GossipAddr)
 	}
 	return ErrNoClusterFound
 }

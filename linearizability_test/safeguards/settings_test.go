@@ -44,7 +44,7 @@ func TestWrongSettingsAndBusyPortsLeaveNoFiles(t *testing.T) {
 		{"--node-name a/b", exitUsage, "a/b"},
 		{"--cluster-name " + strings.Repeat("a", 300), exitUsage, "the cluster name has 300 bytes"},
 		{"--max-voters 2", exitUsage, "must be odd"},
-		{"--stabilization-time 1ms", exitUsage, "the stabilization time is 1ms"},
+		{"--stabilization-time 1ms", exitUsage, ": the stabilization time is 1ms"},
 		{"--rpc-addr " + busyTCP, exitError, busyTCP + ": the port is in use"},
 		{"--gossip-addr " + busyTCP, exitError, busyTCP + ": the port is in use"},
 		{"--gossip-addr " + busyUDP, exitError, busyUDP + ": the port is in use"},

@@ -103,6 +103,9 @@ func (o *memberCommand) listWaiting(cmd *cobra.Command) error {
 	case status.ClusterID != "":
 		_, err = fmt.Fprintf(out, "cluster %s exists already; new nodes join it through their seeds: see %s\n",
 			status.ClusterID, o.command("members"))
+		if status.LastIndex == 1 && status.LeaderID == 0 {
+			_, err = fmt.Fprintln(out, "It has had no leader yet. "+repeatInit)
+		}
 		return err
 	}
 	t := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)
@@ -113,12 +116,16 @@ func (o *memberCommand) listWaiting(cmd *cobra.Command) error {
 	fmt.Fprintln(t, "\nThese nodes have no data. If they should have some, do not create a cluster: check --data-dir.")
 	inCluster := func(m wire.Member) bool { return m.Status == wire.StatusAlive && !m.Waiting }
 	if i := slices.IndexFunc(status.Members, inCluster); i >= 0 {
-		fmt.Fprintf(t, "Node %d belongs to a cluster already. If these nodes should join it, see %s\n",
-			status.Members[i].ID, o.command("status"))
+		fmt.Fprintf(t, "Node %d belongs to a cluster already. If these nodes should join it, see %s\n%s\n",
+			status.Members[i].ID, o.command("status"), repeatInit)
+		fmt.Fprintln(t, "For a separate cluster, add the IDs of its first voters to this command.")
+	} else {
+		fmt.Fprintln(t, o.howToInit(waiting))
 	}
-	fmt.Fprintln(t, o.howToInit(waiting))
 	return t.Flush()
 }
+
+const repeatInit = "If balsa init was interrupted, repeat it with the same IDs."
 
 // waitingNodes is the JSON output of balsa init without IDs.
 type waitingNodes struct {

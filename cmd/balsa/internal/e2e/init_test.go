@@ -199,8 +199,14 @@ func TestClusterDoesNotAbsorbNodeAtOldAddress(t *testing.T) {
 	first.args = []string{"--seed-gossip-addrs", first.gossip + "," + second.gossip}
 	second.args = first.args
 	first.restart(t)
-	first.waitUntilExplains(t, "this node joins that cluster only if") // so the old cluster has found it
+	first.waitUntilExplains(t, "so to join that cluster") // so the old cluster has found it
 	first.wantWaiting(t)
+	eventually(t, "the old cluster refuses node 7", func(context.Context) error {
+		if out, _ := runBalsa(t, "members", "--endpoints", old[0].api); !strings.Contains(out, "none of its seeds") {
+			return errors.New(out)
+		}
+		return nil
+	})
 	second.restart(t)
 	initCluster(t, []*node{first, second})
 	if first.cluster(t) == old[0].cluster(t) {

@@ -33,6 +33,9 @@ func (c Config) wording() cluster.Wording {
 			"Gossip.RPCAddr":      "--advertise-rpc-addr",
 			"Gossip.APIAddr":      "--advertise-api-addr",
 			"Autopilot.MaxVoters": "--max-voters",
+
+			"Autopilot.StabilizationTime": "--stabilization-time",
+			"Autopilot.RemoveDeadAfter":   "--remove-dead-after",
 		},
 		Init:     "`balsa init`",
 		Remove:   fmt.Sprintf("run `balsa remove %d`", c.ID),

@@ -229,8 +229,12 @@ func describeState(status raft.Status, cluster wire.ClusterStatus, unreachable m
 	case !status.Configuration.IsVoter(status.ID):
 		return stateElecting, "no leader; this node does not vote" + deadVoters(voters, members, unreachable)
 	}
-	return stateElecting, fmt.Sprintf("no leader: an election needs %d of %s%s",
+	message = fmt.Sprintf("no leader: an election needs %d of %s%s",
 		len(voters)/2+1, english.Count(len(voters), "voter"), deadVoters(voters, members, unreachable))
+	if status.LastIndex == 1 {
+		message += "; if balsa init was interrupted, repeat it"
+	}
+	return stateElecting, message
 }
 
 // recovering describes which log entries the disk has lost, and which node resends them.
