@@ -76,8 +76,10 @@ func Init(ctx context.Context, ids []uint64, self uint64, members []gossip.Membe
 			return Result{}, err
 		}
 	}
-	for _, n := range empty {
-		if err := write(ctx, n.member, *plan, ask); err != nil {
+	for i, n := range empty {
+		if err := write(ctx, n.member, *plan, ask); err != nil && i > 0 {
+			return Result{}, fmt.Errorf("%w; the nodes before node %d belong to cluster %s now", err, n.ID, cluster)
+		} else if err != nil {
 			return Result{}, err
 		}
 	}

@@ -293,7 +293,7 @@ func TestInitStopsAtNodeThatAnotherCallHasTaken(t *testing.T) {
 		}
 		first.Store(startAsGiven(t, cfg, new(text)).Replica)
 		time.Sleep(10 * time.Second)
-		wantError(t, first.Load().Init(testContext(t), 1, 2, 3), "node 3 belongs to cluster")
+		wantError(t, first.Load().Init(testContext(t), 1, 2, 3), "node 3 belongs to cluster", "nodes before node 3")
 		wantError(t, first.Load().Init(testContext(t), 1, 2, 3), "node 3")
 	})
 }

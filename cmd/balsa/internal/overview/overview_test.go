@@ -227,6 +227,8 @@ func situations() []situation {
 
 		{"an election", leaderless(threeVoters(), second), 1},
 		{"voters do not reach each other", leaderless(threeVoters(), minute).reporting(1, func(r *Report) { r.Unreachable = []uint64{2, 3} }), 2},
+		{"init was interrupted", leaderless(threeVoters(), minute).reporting(1, func(r *Report) { r.LastIndex = 1 }).
+			reporting(2, func(r *Report) { r.ClusterID = "" }).reporting(3, func(r *Report) { r.ClusterID = "" }), 1},
 		{"an election without a reason", leaderless(threeVoters(), minute), 2},
 		{"the timeouts are too short for an election", leaderless(threeVoters(), minute).reporting(2, farFrom(3, 600)), 2},
 		{"an election needs lost entries", blocked, 2},

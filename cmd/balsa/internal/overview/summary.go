@@ -8,6 +8,7 @@ import (
 
 	"balsa/api/wire"
 	"balsa/cmd/internal/english"
+	"balsa/cmd/internal/shell"
 )
 
 // Build returns the overview of the cluster that results from the input.
@@ -217,6 +218,20 @@ func (c *cluster) noLeader() conclusion {
 		}
 	}
 	r := conclusion{severity: wire.SeverityOutage, heading: "Writes fail: the voters cannot elect a leader.", writes: "failing", since: lost}
+	waiting := c.filter(func(n *node) bool { return n.votes() && n.responds && n.report.ClusterID == "" })
+	if c.Self.LastIndex == 1 && len(waiting) > 0 {
+		r.reasons = []string{"the cluster is incomplete: balsa init has not reached " + and(waiting)}
+		command := []string{"balsa", "init"}
+		for _, n := range c.voters() {
+			command = append(command, fmt.Sprint(n.ID))
+		}
+		r.advice = []wire.Advice{{
+			Title:   "Repeat balsa init, if it was interrupted",
+			Text:    "It completes this cluster.",
+			Command: shell.Command(append(command, "--endpoints", addresses(c.self))...),
+		}}
+		return r
+	}
 	if len(c.recoveringVoters()) == len(c.voters()) {
 		r.reasons = []string{"every voter has lost the end of its log, so none can lead and send the missing entries to the others"}
 		if len(c.voters()) == 1 {
