@@ -115,7 +115,8 @@ func (f *foreignProcess) bootstrapQuestion() []byte {
 	}
 	var plan *bootstrap.Plan
 	if f.coin() {
-		plan = &bootstrap.Plan{Servers: []bootstrap.Server{{ID: uint64(f.to.ID), InstanceID: f.id(), RPCAddr: f.to.RPC}}}
+		plan = &bootstrap.Plan{Servers: []bootstrap.Server{{ID: uint64(f.to.ID), InstanceID: f.id(),
+			RPCAddr: f.to.RPC}}}
 	}
 	question, _ := json.Marshal(plan) // it has only numbers and strings
 	return question

@@ -233,12 +233,16 @@ func TestInitWritesNothingUnlessItMay(t *testing.T) {
 		}
 	}
 	for want, prepare := range map[string]func(w *world){
-		"cannot reach node 3: gossip has not found it":   func(w *world) { w.down[3] = true },
-		"has node 5 as a seed, which belongs to":         func(w *world) { found(w, 5) },
-		"node 3 belongs to cluster":                      func(w *world) { found(w, 3) },
-		"which began with the voters 1, 2, 3, 4":         func(w *world) { found(w, 1, 2, 3, 4) },
-		"with another data directory for node 1":         func(w *world) { found(w, 1, 2, 3); w.wipe(1) },
-		"already, but node 2 has none of its data":       func(w *world) { found(w, 1, 2, 3); w.wipe(2); forgetPlan(w) },
+		"cannot reach node 3: gossip has not found it": func(w *world) { w.down[3] = true },
+		"has node 5 as a seed, which belongs to":       func(w *world) { found(w, 5) },
+		"node 3 belongs to cluster":                    func(w *world) { found(w, 3) },
+		"which began with the voters 1, 2, 3, 4":       func(w *world) { found(w, 1, 2, 3, 4) },
+		"with another data directory for node 1":       func(w *world) { found(w, 1, 2, 3); w.wipe(1) },
+		"already, but node 2 has none of its data": func(w *world) {
+			found(w, 1, 2, 3)
+			w.wipe(2)
+			forgetPlan(w)
+		},
 		"exists already, but node 1 has none of its dat": func(w *world) { found(w, 3); forgetPlan(w) },
 		", and node 3 to cluster": func(w *world) {
 			found(w, 2)

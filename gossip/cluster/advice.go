@@ -88,5 +88,6 @@ func (w Wording) ExplainUnusableLog(dir string, err error) error {
 		files = append(files, dir+".marker")
 	}
 	return damagedError(fmt.Sprintf("the log in %q cannot be used: %s. Recover from another node, if there is one. "+
-		"To continue from the state of this node, which may lack the latest writes, %s", dir, cause, w.setAside(files...)))
+		"To continue from the state of this node, which may lack the latest writes, %s", dir, cause,
+		w.setAside(files...)))
 }

@@ -12,7 +12,8 @@ import (
 )
 
 // ofProgram matches a flag or command that does not apply to a replica. It can use balsa cert.
-var ofProgram = regexp.MustCompile("[ `(]--[a-z]|[ `]balsa (init|status|members|remove|recover|promote|leave|backup|restore|inspect)\\b")
+var ofProgram = regexp.MustCompile("[ `(]--[a-z]|[ `]balsa " +
+	"(init|status|members|remove|recover|promote|leave|backup|restore|inspect)\\b")
 
 func TestNoMessageOfLibraryNamesFlagOrCommand(t *testing.T) {
 	for _, dir := range []string{"gossip", "gossip/autopilot", "gossip/bootstrap", "gossip/cluster", "gossip/internal/disk",

@@ -26,7 +26,8 @@ func TestNodeWarnsIfItsTimeoutsAreTooShort(t *testing.T) {
 			c.network.Split(other.RPCAddr) // an outage does not end the problem
 			time.Sleep(30 * time.Second)
 			problem, heartbeat, election := r.server.TimeoutAdvice()
-			check(t, Config{ID: 1, DataDir: "data", Node: node.Config{Heartbeat: heartbeat, Election: election}}.checkSettings())
+			check(t, Config{ID: 1, DataDir: "data", Node: node.Config{Heartbeat: heartbeat,
+				Election: election}}.checkSettings())
 			warnings := strings.Count(log.String(), "too long for the election timeout of 300ms")
 			if (problem == "") != (want == "") || warnings != min(len(want), 1) || !strings.Contains(log.String(), want) {
 				t.Errorf("at %v, the problem is %q; want one warning with %q, if any, in:\n%s", roundTrip, problem, want, &log)

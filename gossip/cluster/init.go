@@ -115,7 +115,9 @@ func (s inbound) Bootstrap(ctx context.Context, question []byte) []byte {
 }
 
 // answerInit implements [bootstrap.Ask] for this node.
-func (s *Server) answerInit(ctx context.Context, plan *bootstrap.Plan, save saveInitialState) (bootstrap.Answer, error) {
+func (s *Server) answerInit(
+	ctx context.Context, plan *bootstrap.Plan, save saveInitialState,
+) (bootstrap.Answer, error) {
 	if plan != nil {
 		if err := plan.Validate(); err != nil {
 			return bootstrap.Answer{}, err

@@ -223,7 +223,8 @@ func (s *Server) requestJoin(ctx context.Context, m gossip.Member) (rpc.Admissio
 
 // addressesInGossip returns the RPC addresses of a node that gossip has found.
 func (s *Server) addressesInGossip(m gossip.Member) []string {
-	return s.AddressesOf(raft.Member{ID: raft.NodeID(m.ID), Instance: raft.InstanceID(m.InstanceID), Address: m.RPCAddr})
+	member := raft.Member{ID: raft.NodeID(m.ID), Instance: raft.InstanceID(m.InstanceID), Address: m.RPCAddr}
+	return s.AddressesOf(member)
 }
 
 // joinCluster stores the ID of the cluster that has added this server.

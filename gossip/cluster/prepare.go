@@ -56,14 +56,16 @@ func prepare(
 	}
 	if c.Log.FS == nil {
 		c.Log.FS = NewFS(c.DataDir, keptTables, func(missing string) {
-			stuck(fmt.Errorf("stopped without closing the data directory, because %s was deleted, moved or replaced", missing))
+			stuck(fmt.Errorf("stopped without closing the data directory, because %s was deleted, moved or replaced",
+				missing))
 		}, c.Logger)
 		p.disk = c.Log.FS.(*guardedFS)
 		if c.wrapFS != nil {
 			p.disk.FS = c.wrapFS(p.disk.FS)
 		}
 		// Pebble keeps up to six files of this size for good.
-		c.Log.MemTableBytes = fitted(c.Log.MemTableBytes, logstore.DefaultMemTableBytes, p.disk.sizeOfDisk(c.DataDir)/32)
+		c.Log.MemTableBytes = fitted(c.Log.MemTableBytes, logstore.DefaultMemTableBytes,
+			p.disk.sizeOfDisk(c.DataDir)/32)
 	}
 	c.Log.NodeID = c.ID
 	c.Log.Logger = c.Logger

@@ -64,7 +64,8 @@ var programs = []*program{
 		name:  "counter",
 		build: func(t *testing.T) string { return build(t, "../../docs/example/counter") },
 		args: func(n *node) []string {
-			args := []string{"-id", strconv.Itoa(n.id), "-dir", n.dir, "-http", n.http, "-rpc", n.rpc, "-gossip", n.gossip}
+			args := []string{"-id", strconv.Itoa(n.id), "-dir", n.dir, "-http", n.http, "-rpc", n.rpc, "-gossip",
+				n.gossip}
 			for _, seed := range n.seeds {
 				args = append(args, "-seed", seed)
 			}

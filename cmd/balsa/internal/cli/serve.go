@@ -106,7 +106,10 @@ The examples keep their data in ./balsa-data, so start each new cluster in a new
 			cfg.Log.LazyMarker = detection == lossDetectionLazy
 			log := log.open(cmd.ErrOrStderr())
 			defer log.lines.Close()
-			cfg.Logger, cfg.LogLevel, cfg.DroppedLogLines, cfg.Log.Fatal = log.Logger, log.level, log.lines.Dropped, log.fatal
+			cfg.Logger = log.Logger
+			cfg.LogLevel = log.level
+			cfg.DroppedLogLines = log.lines.Dropped
+			cfg.Log.Fatal = log.fatal
 			child.DieWithParent()
 			createPrivateFiles()
 			reload := make(chan struct{}, 1)
@@ -130,16 +133,23 @@ The examples keep their data in ./balsa-data, so start each new cluster in a new
 	flags.StringSliceVar(&cfg.Seeds, "seed-gossip-addrs", nil, "gossip `addresses` of other nodes, from which this node discovers the cluster; separate them with commas or repeat the flag")
 	flags.StringVar(&cfg.Gossip.Name, "node-name", "", "`name` of this node in gossip (default n1 for node 1)")
 	flags.StringVar(&cfg.DataDir, "data-dir", "", "`directory` for persistent data (default balsa-data/n1 for node 1)")
-	flags.BoolVar(&autopilot, "autopilot", true, "while leading, add discovered nodes to the cluster, promote them to voters, and remove nodes that have left")
-	flags.IntVar(&cfg.Autopilot.MaxVoters, "max-voters", cfg.Autopilot.MaxVoters, "highest `number` of voters to which the autopilot promotes learners, must be odd; further nodes stay learners and serve reads")
+	flags.BoolVar(&autopilot, "autopilot", true,
+		"while leading, add discovered nodes to the cluster, promote them to voters, and remove nodes that have left")
+	flags.IntVar(&cfg.Autopilot.MaxVoters, "max-voters", cfg.Autopilot.MaxVoters, "highest `number` of voters to "+
+		"which the autopilot promotes learners, must be odd; further nodes stay learners and serve reads")
 	flags.DurationVar(&cfg.Autopilot.StabilizationTime, "stabilization-time", 0,
 		"how long a learner must be caught up and healthy before the autopilot promotes it to voter "+
 			"(default 10s, or twice --election-timeout if that is longer)")
-	flags.DurationVar(&cfg.Autopilot.RemoveDeadAfter, "remove-dead-after", 0, "let the autopilot remove members that have been unreachable for this long; 0s means never")
-	flags.StringVar(&cfg.Gossip.Cluster, "cluster-name", cfg.Gossip.Cluster, "`name` of the cluster in gossip; nodes only discover nodes with the same name")
-	flags.StringVar(&cfg.Gossip.RPCAddr, "advertise-rpc-addr", "", "`address` at which other nodes reach --rpc-addr, if it differs")
-	flags.StringVar(&cfg.Gossip.APIAddr, "advertise-api-addr", "", "`address` at which clients reach --api-addr, if it differs")
-	flags.StringVar(&cfg.Gossip.Advertise, "advertise-gossip-addr", "", "`address` at which other nodes reach --gossip-addr, if it differs")
+	flags.DurationVar(&cfg.Autopilot.RemoveDeadAfter, "remove-dead-after", 0,
+		"let the autopilot remove members that have been unreachable for this long; 0s means never")
+	flags.StringVar(&cfg.Gossip.Cluster, "cluster-name", cfg.Gossip.Cluster,
+		"`name` of the cluster in gossip; nodes only discover nodes with the same name")
+	flags.StringVar(&cfg.Gossip.RPCAddr, "advertise-rpc-addr", "",
+		"`address` at which other nodes reach --rpc-addr, if it differs")
+	flags.StringVar(&cfg.Gossip.APIAddr, "advertise-api-addr", "",
+		"`address` at which clients reach --api-addr, if it differs")
+	flags.StringVar(&cfg.Gossip.Advertise, "advertise-gossip-addr", "",
+		"`address` at which other nodes reach --gossip-addr, if it differs")
 	flags.StringVar(&cfg.CertsDir, certsDirFlag, "", "`directory` with the certificates of this node, which balsa cert node creates; switches on TLS on all ports and encrypts gossip")
 	addCertificateFlags(flags, &cfg.CAFile, &cfg.CertFile, &cfg.KeyFile, "node")
 	flags.StringVar(&cfg.GossipKeyFile, "gossip-key-file", "", "`file` with the keys that encrypt gossip, in place of gossip.key in --certs-dir")
@@ -147,10 +157,14 @@ The examples keep their data in ./balsa-data, so start each new cluster in a new
 	flags.BoolVar(&cfg.Insecure, "insecure", false, "allow non-loopback addresses without --certs-dir and --token-file; anyone on the network can then read and change all data")
 	flags.StringSliceVar(&cfg.AllowedHosts, "allowed-hosts", nil, "host `names`, in addition to localhost and the host in --api-addr, that API requests from this machine may use; others are rejected as DNS rebinding; in a container, add '!*' to check all requests")
 	flags.StringSliceVar(&cfg.AllowedOrigins, "allowed-origins", nil, "`origins`, such as https://app.example.com, whose web pages may use the API; no wildcards")
-	flags.DurationVar(&cfg.Node.Heartbeat, "heartbeat-interval", cfg.Node.Heartbeat, "time between two heartbeats of the leader")
-	flags.DurationVar(&cfg.Node.Election, "election-timeout", cfg.Node.Election, "minimum election timeout; each timeout is random, up to twice this value")
-	flags.BoolVar(&failover, "fast-failover", true, "start an election as soon as the connection to the leader breaks, without waiting for the election timeout")
-	flags.IntVar(&cfg.Node.TailEntries, "log-retention", cfg.Node.TailEntries, "log `entries` to keep for slow followers, at most 64 MiB; a follower that is further behind receives a snapshot")
+	flags.DurationVar(&cfg.Node.Heartbeat, "heartbeat-interval", cfg.Node.Heartbeat,
+		"time between two heartbeats of the leader")
+	flags.DurationVar(&cfg.Node.Election, "election-timeout", cfg.Node.Election,
+		"minimum election timeout; each timeout is random, up to twice this value")
+	flags.BoolVar(&failover, "fast-failover", true,
+		"start an election as soon as the connection to the leader breaks, without waiting for the election timeout")
+	flags.IntVar(&cfg.Node.TailEntries, "log-retention", cfg.Node.TailEntries, "log `entries` to keep for slow "+
+		"followers, at most 64 MiB; a follower that is further behind receives a snapshot")
 	flagvalue.AddChoice(flags, &detection, "log-loss-detection", "how often to sync log.marker, which reveals log entries lost by the disk: strict before each acknowledgement, lazy within about 50 ms", lossDetectionStrict, lossDetectionLazy)
 	flags.Var(&quota, "storage-quota", "size of the store above which the cluster accepts only deletions, as it does when disks are full; 0 means unlimited")
 	flags.Var(&rate, "snapshot-rate", "maximum amount of snapshot data to send per second; 0 means unlimited")

@@ -31,7 +31,8 @@ func newFounders(t *testing.T, count int, args ...string) (nodes []*node) {
 	t.Helper()
 	dir, seeds := t.TempDir(), testcluster.FreeAddresses(t, count)
 	for i, address := range seeds {
-		n := &node{id: i + 1, dir: filepath.Join(dir, fmt.Sprint("n", i+1)), api: anyPort, rpc: anyPort, gossip: address}
+		n := &node{id: i + 1, dir: filepath.Join(dir, fmt.Sprint("n", i+1)), api: anyPort, rpc: anyPort,
+			gossip: address}
 		n.args = append([]string{"--seed-gossip-addrs", strings.Join(seeds, ",")}, args...)
 		nodes = append(nodes, n)
 	}

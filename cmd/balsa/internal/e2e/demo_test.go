@@ -288,7 +288,8 @@ func TestDemoCreatesNoClusterBesideOldData(t *testing.T) {
 	dir := t.TempDir()
 	startNode(t, 2, filepath.Join(dir, "n2")).stopCleanly(t)
 	d := &demoProcess{process: start(t, append([]string{"demo", "--data-dir", dir, "--nodes", "1"}, freePorts...)...)}
-	if said := d.waitFor(t, regexp.MustCompile(`is ready after|created no cluster: .*n2`))[0]; said == "is ready after" {
+	said := d.waitFor(t, regexp.MustCompile(`is ready after|created no cluster: .*n2`))[0]
+	if said == "is ready after" {
 		t.Errorf("the demo has created a cluster:\n%s", d.out)
 	}
 }
