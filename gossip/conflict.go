@@ -103,8 +103,8 @@ func (v *view) dropIDConflicts(gone *record) {
 		}
 	}
 	maps.DeleteFunc(v.conflicts, func(_ conflictKey, c *Conflict) bool {
-		return claims < 2 && c.ID == gone.id && (c.Kind == ConflictID || c.Kind == ConflictInstance &&
-			gone.cluster == UUID{})
+		return claims < 2 && c.ID == gone.id &&
+			(c.Kind == ConflictID || c.Kind == ConflictInstance && gone.cluster == UUID{})
 	})
 }
 

@@ -172,8 +172,8 @@ func (a Answer) Check(plan Plan) error {
 	}
 	if !slices.ContainsFunc(plan.Servers, func(s Server) bool { return s.ID == a.ID && s.InstanceID == a.InstanceID }) {
 		return fmt.Errorf("cluster %s exists already, with another data directory for node %d: "+
-			"start the node with that directory. If it is lost, remove node %[2]d from the cluster, and it joins "+
-			"again. "+
+			"start the node with that directory. "+
+			"If it is lost, remove node %[2]d from the cluster, and it joins again. "+
 			"If the cluster has never worked, start all nodes with new data directories instead", cluster, a.ID)
 	}
 	for _, seed := range a.Seeds {

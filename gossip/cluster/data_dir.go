@@ -39,10 +39,9 @@ func (c Config) claimDataDir() error {
 	marker := filepath.Join(c.DataDir, "state")
 	_, err := os.Stat(marker)
 	if _, logErr := os.Stat(filepath.Join(c.DataDir, "log")); err == nil || logErr == nil {
-		return fmt.Errorf("%s %q has a log or a state, but not the file %q that marks a replica. It probably "+
-			"belongs to "+
-			"balsa serve, or Restore was interrupted: choose another directory", c.Wording.setting("DataDir"),
-			c.DataDir, marker)
+		return fmt.Errorf("%s %q has a log or a state, but not the file %q that marks a replica. "+
+			"It probably belongs to balsa serve, or Restore was interrupted: choose another directory",
+			c.Wording.setting("DataDir"), c.DataDir, marker)
 	}
 	return markDataDir(c.DataDir)
 }

@@ -61,8 +61,8 @@ func (p Port) check() error {
 	case p.Advertise != "":
 		return checkReachable(p.AdvertiseSetting, p.Advertise, 0)
 	case p.AdvertiseSetting != "" && isWildcard(hostOf(p.Addr)):
-		return fmt.Errorf("%s %s listens on every interface, so other nodes cannot derive the address of this node "+
-			"from it: "+
+		return fmt.Errorf("%s %s listens on every interface, "+
+			"so other nodes cannot derive the address of this node from it: "+
 			"set %s to the address at which they reach it", p.Setting, p.Addr, p.AdvertiseSetting)
 	}
 	return nil

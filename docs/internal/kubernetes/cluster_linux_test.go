@@ -47,8 +47,7 @@ func TestLifeOfACluster(t *testing.T) {
 		for _, p := range pods[:3] {
 			p.wantAliveButNotReady()
 			p.await("it lists three waiting nodes", func() bool {
-				return strings.Contains(p.exec("init"),
-					"init 1 2 3")
+				return strings.Contains(p.exec("init"), "init 1 2 3")
 			})
 		}
 	}

@@ -135,8 +135,9 @@ The examples keep their data in ./balsa-data, so start each new cluster in a new
 	flags.StringVar(&cfg.DataDir, "data-dir", "", "`directory` for persistent data (default balsa-data/n1 for node 1)")
 	flags.BoolVar(&autopilot, "autopilot", true,
 		"while leading, add discovered nodes to the cluster, promote them to voters, and remove nodes that have left")
-	flags.IntVar(&cfg.Autopilot.MaxVoters, "max-voters", cfg.Autopilot.MaxVoters, "highest `number` of voters to "+
-		"which the autopilot promotes learners, must be odd; further nodes stay learners and serve reads")
+	flags.IntVar(&cfg.Autopilot.MaxVoters, "max-voters", cfg.Autopilot.MaxVoters,
+		"highest `number` of voters to which the autopilot promotes learners, must be odd; "+
+			"further nodes stay learners and serve reads")
 	flags.DurationVar(&cfg.Autopilot.StabilizationTime, "stabilization-time", 0,
 		"how long a learner must be caught up and healthy before the autopilot promotes it to voter "+
 			"(default 10s, or twice --election-timeout if that is longer)")
@@ -163,8 +164,9 @@ The examples keep their data in ./balsa-data, so start each new cluster in a new
 		"minimum election timeout; each timeout is random, up to twice this value")
 	flags.BoolVar(&failover, "fast-failover", true,
 		"start an election as soon as the connection to the leader breaks, without waiting for the election timeout")
-	flags.IntVar(&cfg.Node.TailEntries, "log-retention", cfg.Node.TailEntries, "log `entries` to keep for slow "+
-		"followers, at most 64 MiB; a follower that is further behind receives a snapshot")
+	flags.IntVar(&cfg.Node.TailEntries, "log-retention", cfg.Node.TailEntries,
+		"log `entries` to keep for slow followers, at most 64 MiB; "+
+			"a follower that is further behind receives a snapshot")
 	flagvalue.AddChoice(flags, &detection, "log-loss-detection", "how often to sync log.marker, which reveals log entries lost by the disk: strict before each acknowledgement, lazy within about 50 ms", lossDetectionStrict, lossDetectionLazy)
 	flags.Var(&quota, "storage-quota", "size of the store above which the cluster accepts only deletions, as it does when disks are full; 0 means unlimited")
 	flags.Var(&rate, "snapshot-rate", "maximum amount of snapshot data to send per second; 0 means unlimited")
