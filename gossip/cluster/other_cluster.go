@@ -2,14 +2,14 @@ package cluster
 
 import "balsa/rpc"
 
-// A node without seeds and data bootstraps a cluster. If it was only started with the wrong directory,
+// A node on loopback without seeds and data bootstraps a cluster. If it was only started with the wrong directory,
 // the members of its real cluster still call it.
 
 // CalledByOtherCluster returns a node of another cluster that takes this server for one of its members. It
-// returns none unless this server has bootstrapped its cluster alone, since Open.
+// returns none unless Open has bootstrapped the cluster.
 //
-// That cluster is then probably a mistake. But any process can make such a call, so it must not stop a
-// cluster that has data. To learn when to call this method, pass a Config.RPC.OnWrongCluster to [Open].
+// That cluster is then probably a mistake. But any process can make such a call, so it must not stop a cluster
+// that clients have come to depend on. To learn when to call this method, pass a Config.RPC.OnWrongCluster to [Open].
 func (s *Server) CalledByOtherCluster() (caller rpc.Identity, called bool) {
 	if c := s.otherCluster.Load(); c != nil && s.bootstrappedAlone {
 		return *c, true
