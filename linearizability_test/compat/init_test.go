@@ -68,13 +68,10 @@ func TestInitChangesNothingDuringUpgrade(t *testing.T) {
 	for _, n := range nodes {
 		restartWith(n, "")
 		waitUntilReady(t, nodes...)
-		code, text := 0, id+" exists already"
-		if n == nodes[0] { // old nodes do not answer, and init needs the answers of a majority
-			code, text = 5, "cannot reach node 2"
-		}
+		// Old nodes do not answer init, but gossip shows that they belong to the cluster.
 		r := run(t, "", testcluster.Program(t), "init", "1", "2", "3", "--endpoints", n.API, "--timeout", "10s")
-		if r.code != code || !strings.Contains(r.stdout+r.stderr, text) {
-			t.Errorf("with %d of 3 nodes upgraded: %+v, want exit code %d and %q", n.ID, r, code, text)
+		if r.code != 0 || !strings.Contains(r.stdout, id+" exists already") {
+			t.Errorf("with %d of 3 nodes upgraded: %+v, want success with cluster %s", n.ID, r, id)
 		}
 	}
 	for _, n := range nodes {
