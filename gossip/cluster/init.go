@@ -41,9 +41,13 @@ func (r *Replica) Init(ctx context.Context, ids ...raft.NodeID) error {
 	if err != nil {
 		return cmp.Or(r.checkRunning(), err)
 	}
+	// Attempts do not see the deadline. Just before it, they would give up on a healthy node, and blame that.
+	attempts, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	defer context.AfterFunc(ctx, stop)()
 	var reason error
 	node.Retry(ctx, func() bool {
-		_, err = r.server.init(ctx, numbers, save)
+		_, err = r.server.init(attempts, numbers, save)
 		if ctx.Err() == nil || reason == nil { // the end of ctx hides the reason
 			reason = err
 		}

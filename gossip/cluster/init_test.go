@@ -209,6 +209,11 @@ func TestInitRejectsMistakes(t *testing.T) {
 		wantError(t, m.tryInit(1, 2), "two nodes have the ID 2")
 		m.loseDisk(3)
 		wantError(t, m.tryInit(1, 2, 3), "cannot reach node 3", "deadline")
+		for i := range 100 { // the deadline also falls into an attempt, which then fails at a healthy node
+			ctx, cancel := context.WithTimeout(t.Context(), time.Duration(100+i)*time.Millisecond)
+			wantError(t, m.nodes[1].Init(ctx, 1, 2, 3), "cannot reach node 3")
+			cancel()
+		}
 		m.expectWaiting(ids(1, 2))
 		m.configs[3].ID = 3
 		m.start(3)
