@@ -33,6 +33,9 @@ jobs:
         with:
           go-version-file: .ci/.go-version
           check-latest: true
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       # The scripts in .ci use micromamba to install the linters and Kubernetes.
       - uses: mamba-org/setup-micromamba@v3
         with:

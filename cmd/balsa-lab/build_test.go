@@ -68,7 +68,7 @@ func testFiles(t *testing.T, dir string) {
 	}
 	node, err := exec.LookPath("node")
 	if err != nil {
-		t.Skip("install Node.js (apt-get install nodejs) to test lab.wasm")
+		t.Skip("install Node.js 26 to test lab.wasm")
 	}
 	out, err := exec.Command(node, "testdata/simulate.mjs", dir, "figure-8", "figure-8").CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "Leader Completeness") {

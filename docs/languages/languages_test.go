@@ -40,7 +40,7 @@ func python(t *testing.T) language {
 	}
 }
 
-// typeScript generates the client from the OpenAPI document, and compiles the programs with it.
+// typeScript generates the client from the OpenAPI document, and checks the types of the programs.
 func typeScript(t *testing.T) language {
 	if _, err := exec.LookPath("node"); err != nil {
 		t.Skip("this test needs node")
@@ -52,8 +52,8 @@ func typeScript(t *testing.T) language {
 	spec := httptest.NewRecorder()
 	api.New(api.Config{}).ServeHTTP(spec, httptest.NewRequest(http.MethodGet, "/spec", nil))
 	dir := t.TempDir()
-	const config = `{"compilerOptions": {"strict": true, "target": "es2022", "module": "nodenext", "types": ["node"],
-		"skipLibCheck": true, "erasableSyntaxOnly": true, "rewriteRelativeImportExtensions": true}}`
+	const config = `{"compilerOptions": {"strict": true, "target": "esnext", "module": "nodenext", "types": ["node"],
+		"skipLibCheck": true, "erasableSyntaxOnly": true, "allowImportingTsExtensions": true, "noEmit": true}}`
 	if err := errors.Join(
 		os.CopyFS(dir, os.DirFS(".")),
 		os.Symlink(modules, filepath.Join(dir, "node_modules")),
@@ -63,17 +63,20 @@ func typeScript(t *testing.T) language {
 	); err != nil {
 		t.Fatal(err)
 	}
-	node := func(program string, args ...string) *exec.Cmd {
-		cmd := exec.Command("node", append([]string{program + ".js"}, args...)...)
+	node := func(file string, args ...string) *exec.Cmd {
+		cmd := exec.Command("node", append([]string{file}, args...)...)
 		cmd.Dir = dir
 		return cmd
 	}
-	for _, cmd := range []*exec.Cmd{node("node_modules/openapi-typescript/bin/cli", "spec.json", "-o", "api.d.ts"), node("node_modules/typescript/lib/tsc")} {
+	for _, cmd := range []*exec.Cmd{
+		node("node_modules/.bin/openapi-typescript", "spec.json", "-o", "api.d.ts"),
+		node("node_modules/.bin/tsc"),
+	} {
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", cmd, err, out)
 		}
 	}
-	return node
+	return func(program string, args ...string) *exec.Cmd { return node(program+".ts", args...) }
 }
 
 func output(t *testing.T, cmd *exec.Cmd) string {

@@ -21,18 +21,13 @@ export async function send(request: Request, skip = 0): Promise<Response> {
     warnAt = 0;
   };
   for (let node = (current + skip) % nodes.length, compacted = 0; ; await sleep(100)) {
-    // Within AbortSignal.any, Node.js 20 can collect an AbortSignal.timeout before it fires.
-    const attempt = new AbortController();
-    const timer = setTimeout(() => {
-      attempt.abort(new DOMException("the node does not respond", "TimeoutError"));
-      timeout *= 2; // the node or the network may only be slow, and the next attempt would then fail, too
-    }, timeout);
+    const attempt = AbortSignal.timeout(timeout);
     try {
       const response = await fetch(nodes[node] + pathname + search, {
         method: request.method,
         headers: { ...headers, ...Object.fromEntries(request.headers) },
         body,
-        signal: AbortSignal.any([request.signal, attempt.signal]),
+        signal: AbortSignal.any([request.signal, attempt]),
       });
       await response.clone().arrayBuffer(); // the connection can also break in the body
       // A proxy's status says nothing about the key, or about whether a write has happened.
@@ -53,11 +48,10 @@ export async function send(request: Request, skip = 0): Promise<Response> {
       if (!mayRetry()) return response;
     } catch (error) {
       if (request.signal.aborted) throw error;
+      if (attempt.aborted) timeout *= 2; // if the node or the network is only slow, the next attempt needs longer
       failed(node, (error as Error).cause ?? error);
       current = node = (node + 1) % nodes.length;
       if (!mayRetry()) throw error;
-    } finally {
-      clearTimeout(timer);
     }
   }
 }

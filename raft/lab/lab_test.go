@@ -282,7 +282,7 @@ func TestDiagramsAreValid(t *testing.T) {
 	level.CI(t)
 	node, err := exec.LookPath("node")
 	if err != nil {
-		t.Skip("install Node.js (apt-get install nodejs) to test the renderer")
+		t.Skip("install Node.js 26 to test the renderer")
 	}
 	var runs bytes.Buffer
 	images := 0

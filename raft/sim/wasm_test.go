@@ -49,7 +49,7 @@ func TestBrowserRunIsIdentical(t *testing.T) {
 	level.CI(t)
 	node, err := exec.LookPath("node")
 	if err != nil {
-		t.Skip("Node.js is missing, which runs the js/wasm program: install nodejs")
+		t.Skip("Node.js is missing, which runs the js/wasm program: install Node.js 26")
 	}
 	goroot, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {

@@ -42,16 +42,16 @@ func runScript(t *testing.T, command string) (output string, err error) {
 }
 
 func TestPackagesAreInstalledOnlyWithConsent(t *testing.T) {
-	for _, command := range []string{"bash .ci/run raft", "bash .ci/run", "bash .ci/run night docs"} {
+	for _, command := range []string{"bash .ci/run compat", "bash .ci/run", "bash .ci/run night docs"} {
 		out, err := runScript(t, command)
 		if err == nil || strings.Contains(out, "ran sudo") || strings.Contains(out, "ran apt-get") || !strings.Contains(out, "bash .ci/run tools") {
 			t.Errorf("%s: %v, want a failure with advice, and nothing installed:\n%s", command, err, out)
 		}
 	}
 	for command, want := range map[string]string{
-		"USER_ID=0 bash .ci/run raft": "ran apt-get install -y -qq --no-install-recommends nodejs\n",
-		"CI=true bash .ci/run raft":   "apt-get install -y -qq --no-install-recommends nodejs\n",
-		"bash .ci/run tools":          "ran sudo env DEBIAN_FRONTEND=noninteractive apt-get install",
+		"USER_ID=0 bash .ci/run compat": "ran apt-get install -y -qq --no-install-recommends python3\n",
+		"CI=true bash .ci/run compat":   "apt-get install -y -qq --no-install-recommends python3\n",
+		"bash .ci/run tools":            "ran sudo env DEBIAN_FRONTEND=noninteractive apt-get install",
 	} {
 		if out, _ := runScript(t, command); !strings.Contains(out, want) { // the steps fail later, without a real go
 			t.Errorf("%s: want %q:\n%s", command, want, out)

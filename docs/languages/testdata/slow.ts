@@ -1,13 +1,14 @@
 // Checks that a call succeeds if each node needs 15 s for its response. No real time passes.
 import assert from "node:assert/strict";
 
-let timers: { fire: () => void; delay: number }[] = [];
-Object.assign(globalThis, { setTimeout: (fire: () => void, delay: number) => void timers.push({ fire, delay }) });
+let timeouts: number[] = [];
+AbortSignal.timeout = (delay) => {
+  timeouts.push(delay);
+  return delay < 15_000 ? AbortSignal.abort() : new AbortController().signal;
+};
 
 globalThis.fetch = async (_, options) => {
-  const timer = timers.at(-1)!;
-  if (timers.length > 2) process.exit(1);
-  if (timer.delay < 15_000) timer.fire();
+  if (timeouts.length > 2) process.exit(1);
   options?.signal?.throwIfAborted();
   return new Response("", { headers: { "Balsa-Node": "1" } });
 };
@@ -15,7 +16,7 @@ globalThis.fetch = async (_, options) => {
 process.env.NODES = "http://node.invalid";
 const { send } = await import("../retry.ts");
 for (let call = 0; call < 2; call++) {
-  timers = [];
+  timeouts = [];
   await send(new Request("http://node.invalid/api/kv/key"));
-  assert.equal(timers[0].delay, 10_000, "a silent node must be left as quickly in the next call");
+  assert.equal(timeouts[0], 10_000, "a silent node must be left as quickly in the next call");
 }

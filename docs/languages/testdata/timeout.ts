@@ -2,11 +2,9 @@
 import assert from "node:assert/strict";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 
-// Both kinds of timer get a short delay, so that the test does not take ten seconds.
+// The timer gets a short delay, so that the test does not take ten seconds.
 const delay = 100;
-const realSetTimeout = setTimeout;
 const realTimeout = AbortSignal.timeout;
-Object.assign(globalThis, { setTimeout: (callback: () => void) => realSetTimeout(callback, delay) });
 AbortSignal.timeout = () => realTimeout(delay);
 
 // This node responds too late. Timers fire in the order of their deadlines, however slow the machine is.
