@@ -1,6 +1,8 @@
 package api
 
 import (
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"io"
 	"mime"
@@ -9,9 +11,6 @@ import (
 
 	"balsa/api/wire"
 	"balsa/kv"
-
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // acceptsAsJSON reports whether a body with this Content-Type is parsed as JSON. It

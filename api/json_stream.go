@@ -3,12 +3,11 @@ package api
 import (
 	"bytes"
 	"encoding/base64"
+	"encoding/json/jsontext"
 	"io"
 	"strconv"
 	"time"
 	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 const (

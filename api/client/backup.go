@@ -2,13 +2,12 @@ package client
 
 import (
 	"context"
+	"encoding/json/v2"
 	"errors"
 	"io"
 	"net/http"
 
 	"balsa/api/wire"
-
-	"github.com/go-json-experiment/json"
 )
 
 // Backup downloads a backup of the whole state, which contains every write that was

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"encoding/json/v2"
 	"errors"
 	"net/http"
 	"runtime"
@@ -12,8 +13,6 @@ import (
 	"time"
 
 	"balsa/api/wire"
-
-	"github.com/go-json-experiment/json"
 )
 
 // maxBatched is the length of the longest key and value that are sent in a batch. Other

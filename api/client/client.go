@@ -103,6 +103,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"math"
@@ -117,8 +118,6 @@ import (
 	"time"
 
 	"balsa/api/wire"
-
-	"github.com/go-json-experiment/json"
 )
 
 // Config configures a [Client].

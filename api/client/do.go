@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	jsonv1 "encoding/json"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -15,8 +16,6 @@ import (
 	"time"
 
 	"balsa/api/wire"
-
-	"github.com/go-json-experiment/json"
 )
 
 // request is one operation. It may be sent several times.

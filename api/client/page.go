@@ -2,15 +2,14 @@ package client
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"net/url"
 	"strconv"
 	"time"
 
 	"balsa/api/wire"
-
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // decodePage parses a [wire.Page]. With that type, it would take twice as long: package json

@@ -2,14 +2,13 @@ package client
 
 import (
 	"bytes"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"reflect"
 	"testing"
 
 	"balsa/api/wire"
-
-	"github.com/go-json-experiment/json"
 )
 
 // decodeByReflection is what decodePage must agree with.

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"encoding/json/v2"
 	"fmt"
 	"net/http"
 	"runtime"
@@ -9,8 +10,6 @@ import (
 	"time"
 
 	"balsa/api/wire"
-
-	"github.com/go-json-experiment/json"
 )
 
 // A node that does not respond is suspended, cut off, or waits for its disk. Or the whole cluster is

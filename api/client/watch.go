@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json/v2"
 	"errors"
 	"io"
 	"iter"
@@ -15,8 +16,6 @@ import (
 	"time"
 
 	"balsa/api/wire"
-
-	"github.com/go-json-experiment/json"
 )
 
 // Update is a step of a watch: all changes of one revision. An update without changes only

@@ -2,8 +2,7 @@ package wire
 
 import (
 	"encoding/base64"
-
-	"github.com/go-json-experiment/json/jsontext"
+	"encoding/json/jsontext"
 )
 
 // AppendBytes appends a field of a JSON object with a key or a value. As in [KeyValue], it is a

@@ -58,7 +58,7 @@ func copyExamples(t *testing.T, steps []step) string {
 	today := modulePath(t, repository)
 	imports := strings.NewReplacer(`"`+modulePath(t, source)+"/", `"`+today+"/")
 	// The module's path lets the client's examples import the server that stands in for the reader's cluster.
-	files := fstest.MapFS{"go.mod": {Data: []byte("module " + today + "/api/examples\n\ngo 1.26.0\n")}}
+	files := fstest.MapFS{"go.mod": {Data: []byte("module " + today + "/api/examples\n\ngo 1.27.0\n")}}
 	for _, pattern := range examples {
 		names, err := fs.Glob(os.DirFS(source), pattern)
 		if err != nil || len(names) == 0 {

@@ -3,34 +3,24 @@ package book
 import (
 	"fmt"
 	"html/template"
+	"io"
 	"io/fs"
 	"path"
 	"regexp"
 	"strconv"
 	"strings"
 
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/renderer"
-	"github.com/yuin/goldmark/util"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/renderer"
 )
 
-// rendered is the attribute that holds the HTML of a code block.
-const rendered = "rendered"
-
-// codeRenderer writes what renderCode has prepared.
-type codeRenderer struct{}
-
-func (codeRenderer) RegisterFuncs(r renderer.NodeRendererFuncRegisterer) {
-	write := func(w util.BufWriter, _ []byte, n ast.Node, entering bool) (ast.WalkStatus, error) {
-		if !entering {
-			return ast.WalkContinue, nil
-		}
-		html, _ := n.AttributeString(rendered)
-		_, err := fmt.Fprint(w, html)
-		return ast.WalkSkipChildren, err
+// writeCode writes a code block, whose text renderMarkdown has replaced by the result of renderCode.
+func writeCode(w io.Writer, source []byte, n ast.Node, entering bool, _ renderer.Context) (ast.WalkStatus, error) {
+	if !entering {
+		return ast.WalkContinue, nil
 	}
-	r.Register(ast.KindCodeBlock, write)
-	r.Register(ast.KindFencedCodeBlock, write)
+	_, err := n.(*ast.CodeBlock).Value.WriteTo(w, source)
+	return ast.WalkContinue, err
 }
 
 // excerptsOf returns a page's excerpts, keyed by their code. If the reader has edited the quoted

@@ -5,8 +5,8 @@ import (
 	"path"
 	"strings"
 
-	"github.com/yuin/goldmark/ast"
-	extension "github.com/yuin/goldmark/extension/ast"
+	"github.com/yuin/goldmark/v2/ast"
+	extension "github.com/yuin/goldmark/v2/extension/ast"
 )
 
 // linkTo returns the address of a file of the repository, and records that the file needs a page.
@@ -31,22 +31,22 @@ func (p *page) linkTo(file, anchor string) string {
 }
 
 // follow returns where a link of the Markdown leads in the site.
-func (p *page) follow(link string) []byte {
+func (p *page) follow(link string) string {
 	if rest, ok := strings.CutPrefix(link, p.site); ok {
-		return []byte(p.Root() + rest)
+		return p.Root() + rest
 	}
 	if target, anchor, _ := strings.Cut(link, "#"); target != "" && !strings.Contains(target, ":") {
 		if address := p.linkTo(path.Join(path.Dir(p.file), target), anchor); address != "" {
-			return []byte(address)
+			return address
 		}
 	}
-	return []byte(link)
+	return link
 }
 
 // anchorInSource returns the anchor that takes a link to the right line of a Go file, or "". It looks for a
 // name in the link's text, as in [`Core.Step`](core.go), and then in the earlier cells of the same table row.
 func (p *page) anchorInSource(link *ast.Link, source []byte) string {
-	file := path.Join(path.Dir(p.file), string(link.Destination))
+	file := path.Join(path.Dir(p.file), link.Destination.Value(source))
 	if path.Ext(file) != ".go" {
 		return ""
 	}
@@ -58,7 +58,7 @@ func (p *page) anchorInSource(link *ast.Link, source []byte) string {
 	}
 	for _, label := range labels {
 		if code, ok := label.FirstChild().(*ast.CodeSpan); ok {
-			if anchor := p.anchorOf(string(code.FirstChild().(*ast.Text).Value(source)), file); anchor != "" {
+			if anchor := p.anchorOf(code.Value.Value(source), file); anchor != "" {
 				return "#" + anchor
 			}
 		}

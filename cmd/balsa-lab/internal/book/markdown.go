@@ -9,21 +9,22 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/yuin/goldmark"
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/extension"
-	"github.com/yuin/goldmark/renderer"
-	"github.com/yuin/goldmark/renderer/html"
-	"github.com/yuin/goldmark/text"
-	"github.com/yuin/goldmark/util"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/extension"
+	"github.com/yuin/goldmark/v2/parser"
+	"github.com/yuin/goldmark/v2/renderer/html"
+	"github.com/yuin/goldmark/v2/text"
 
 	"balsa/raft/platform"
 )
 
+var markdownParser = parser.New(parser.WithExtensions(extension.NewTableParser()))
+
 // The pages are balsa's own, and contain HTML: <details> hides the answer to a question.
-var markdown = goldmark.New(
-	goldmark.WithExtensions(extension.Table),
-	goldmark.WithRendererOptions(html.WithUnsafe(), renderer.WithNodeRenderers(util.Prioritized(codeRenderer{}, 0))),
+var htmlRenderer = html.New(
+	html.WithUnsafe(),
+	html.WithExtensions(extension.NewTableHTMLRenderer()),
+	html.WithNodeRenderer(ast.KindCodeBlock, html.NodeRendererFunc(writeCode)),
 )
 
 var (
@@ -46,27 +47,27 @@ func (p *page) renderMarkdown(source []byte) error {
 	source = p.includeFigures(source)
 	source = drawing.ReplaceAll(source, []byte("<figure>\n\n$1\n<figcaption>\n\n$2\n</figcaption>\n</figure>\n"))
 	excerpts := excerptsOf(p.repository, source)
-	document := markdown.Parser().Parse(text.NewReader(source))
+	document := markdownParser.Parse(source)
 	err := ast.Walk(document, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
 		if !entering {
 			return ast.WalkContinue, nil
 		}
 		switch n := n.(type) {
 		case *ast.Heading:
-			title := string(n.Lines().Value(source))
-			n.SetAttributeString("id", headingAnchor(title))
+			title := text.NewLines(n.Source()).Str(source)
+			n.SetAttribute("id", text.NewMultiLineValue(headingAnchor(title), text.IdentityDecoder))
 			if n.Level == 1 {
 				p.Title = strings.ReplaceAll(title, "`", "")
 			}
 		case *ast.CodeBlock:
-			n.SetAttributeString(rendered, p.renderCode(string(n.Lines().Value(source)), "", quoted{}))
-		case *ast.FencedCodeBlock:
-			code := string(n.Lines().Value(source))
-			n.SetAttributeString(rendered, p.renderCode(code, string(n.Language(source)), excerpts[code]))
+			code := n.Value.Str(source)
+			language, _ := n.Language(source)
+			n.Value = text.NewLines(p.renderCode(code, language, excerpts[code]))
 		case *ast.Image:
-			n.Destination = p.follow(string(n.Destination))
+			n.Destination = text.NewSingleLineValue(p.follow(n.Destination.Value(source)), text.IdentityDecoder)
 		case *ast.Link:
-			n.Destination = p.follow(string(n.Destination) + p.anchorInSource(n, source))
+			link := n.Destination.Value(source) + p.anchorInSource(n, source)
+			n.Destination = text.NewSingleLineValue(p.follow(link), text.IdentityDecoder)
 		}
 		return ast.WalkContinue, nil
 	})
@@ -74,7 +75,7 @@ func (p *page) renderMarkdown(source []byte) error {
 		return err
 	}
 	var out bytes.Buffer
-	err = markdown.Renderer().Render(&out, source, document)
+	err = htmlRenderer.Render(&out, source, document)
 	body := p.linkRules(p.anchorRows(accessibleTables.Replace(out.String())))
 	if p.isInBook() {
 		body = p.linkChapters(p.numberFigures(p.numberSections(body)))

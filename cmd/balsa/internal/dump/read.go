@@ -10,13 +10,12 @@ package dump
 import (
 	"bufio"
 	"bytes"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"balsa/api/client"
 	"balsa/cmd/internal/english"

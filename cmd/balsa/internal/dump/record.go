@@ -2,14 +2,13 @@ package dump
 
 import (
 	"encoding/base64"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"balsa/cmd/internal/duration"
 	"balsa/kv"
