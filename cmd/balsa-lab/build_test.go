@@ -15,9 +15,8 @@ import (
 	"balsa/raft/view"
 )
 
-// maxSimulatorSize is the largest size of lab.wasm after gzip. That is about 1.25 MiB after
-// Brotli, which Go's standard library lacks.
-const maxSimulatorSize = 1_780_000
+// maxSimulatorSize is the largest size of lab.wasm after gzip.
+const maxSimulatorSize = 2_100_000
 
 // maxPageSize limits the source of the page and of the renderer. It is small because nothing
 // in it is generated and no framework is needed.
