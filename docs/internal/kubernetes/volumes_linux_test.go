@@ -72,7 +72,8 @@ func (ca *authority) issue(t *testing.T, attributes map[string]string, pod strin
 		PrivateKey: &certmanager.CertificatePrivateKey{Algorithm: algorithm, Size: size},
 	}})
 	check(t, err)
-	template.KeyUsage, template.ExtKeyUsage, err = pki.KeyUsagesForCertificateOrCertificateRequest(usages, false)
+	const anyKey = x509.UnknownPublicKeyAlgorithm // it only selects the default usages, and the manifest lists its own
+	template.KeyUsage, template.ExtKeyUsage, err = pki.KeyUsagesForPublicKeyAlgorithm(usages, false, anyKey)
 	check(t, err)
 	certificate, _, err := pki.SignCertificate(template, ca.certificate, key.Public(), ca.key)
 	check(t, err)
