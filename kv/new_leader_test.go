@@ -93,7 +93,6 @@ func TestRequestMovesOnFromSilentLeader(t *testing.T) {
 	for name, leaders := range map[string][]raft.NodeID{
 		"another node leads":               {2, 2, 4},
 		"another node leads after a while": {2, raft.None, raft.None, 4},
-		"it is lost, and returns":          {2, raft.None, 2},
 		"it is named, and replaced":        {3, 3, 4},
 		"it is named, and lost":            {3, raft.None, 4},
 		"the node that named it leads":     {3, 2, 3},
@@ -135,6 +134,7 @@ func slowly(ctx context.Context) (outcome, error) {
 	}
 }
 
+// After a second, one of its heartbeats is late, and the follower knows no leader for a while.
 func TestSlowLeaderGetsOneCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		copies := 0
@@ -142,7 +142,7 @@ func TestSlowLeaderGetsOneCopy(t *testing.T) {
 			copies++
 			return slowly(ctx)
 		})
-		s := NewStore(openMem(t), &fakeNode{leader: 2}, w, StoreOptions{})
+		s := NewStore(openMem(t), observing(notLeader(raft.None), 2, raft.None, 2), w, StoreOptions{})
 		if _, err := s.InSession(RequestID{1, 1}).Put(inTime(t), []byte("k"), nil); err != nil || copies != 1 {
 			t.Errorf("%d copies, error %v; want one that succeeds", copies, err)
 		}

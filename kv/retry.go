@@ -46,13 +46,13 @@ func allIdempotent(submissions []*submission) bool {
 	return !slices.ContainsFunc(submissions, func(sub *submission) bool { return !sub.idempotent() })
 }
 
-// cancelWhenLeaderChanges cancels ctx when this node loses contact with the leader, or learns of another one.
-// If this node was the leader itself, it waits for another one, because its log still has the commands if it
-// is elected again. Most attempts end, and stop the timer, before it begins to look.
+// cancelWhenLeaderChanges cancels ctx when this node learns of another leader. It keeps waiting while it knows
+// none: after a late heartbeat or a re-election, the same leader returns, and still has the commands. Most
+// attempts end, and stop the timer, before it begins to look.
 func (s *Store) cancelWhenLeaderChanges(ctx context.Context, cancel func(), leader raft.NodeID) *time.Timer {
 	return time.AfterFunc(leaderCheck, func() {
 		for ctx.Err() == nil {
-			if now := s.proposer.Leader(); now != leader && (now != raft.None || leader != s.self) {
+			if now := s.proposer.Leader(); now != leader && now != raft.None {
 				cancel()
 			}
 			select {
