@@ -34,9 +34,9 @@ import (
 // commands arrive to reach these limits, so the compactor does not wait for them.
 //
 // Only the transfer of a snapshot can make the log grow beyond that. The log keeps the
-// entries after the snapshot while it is being sent, and afterwards for as long again,
-// at least a minute. If they were deleted earlier, the follower would need another
-// snapshot right after this one.
+// entries after the snapshot while it is being sent, and afterwards while the follower
+// gains on the leader: see senders.noteStored. If they were deleted earlier, the follower
+// would need another snapshot right after this one.
 //
 // On a full disk, the node keeps no long tail for a member that needs a snapshot: see full_disk.go.
 //
@@ -217,10 +217,11 @@ func (l *loop) compact(c compaction) {
 	l.core.AnnounceStored()
 	status, needed := l.core.Status(), l.core.StoredByAll()
 	l.slowest.stored = max(l.slowest.stored, needed)
-	if l.room >= raft.OnlyReserve {
+	diskFull := l.room >= raft.OnlyReserve
+	if diskFull {
 		needed = l.storedByAllThatCanCatchUp(status)
-		l.node.senders.forgetStored(status.Peers)
 	}
+	l.node.senders.noteStored(status, diskFull)
 	i := min(c.flushed, max(c.longTail, min(c.shortTail, needed)))
 	i = min(i, l.node.senders.keepLogAfter(time.Now()))
 	if start := l.core.Compact(i); start.Index >= status.FirstIndex {

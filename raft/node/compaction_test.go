@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -261,8 +262,8 @@ func TestFailedCompactionStopsNode(t *testing.T) {
 	})
 }
 
-// The log keeps the entries after a snapshot while a follower is receiving it and
-// shortly after. Otherwise the follower would immediately need another snapshot.
+// The log keeps the entries after a snapshot until the follower has stored them.
+// Otherwise the follower would immediately need another snapshot.
 func TestLogIsKeptDuringSnapshotTransfer(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c, leader, behind := lagBehind(t, shortTail)
@@ -274,6 +275,7 @@ func TestLogIsKeptDuringSnapshotTransfer(t *testing.T) {
 		for leader.Snapshots() != nil {
 			c.propose(leader, 10, "meanwhile")
 			time.Sleep(20 * time.Millisecond)
+			last = max(last, c.status(behind).LastIndex) // the transfer may have just ended
 			if first := c.logs[leader.cfg.ID].first(); first > last+1 {
 				t.Fatalf("the log begins with entry %d, the follower will need %d", first, last+1)
 			}
@@ -289,6 +291,83 @@ func TestLogIsKeptDuringSnapshotTransfer(t *testing.T) {
 			t.Errorf("%d entries stay in the log, although no follower needs them", core)
 		}
 	})
+}
+
+// throttledTransport loses the entries after an index that are sent to one node.
+type throttledTransport struct {
+	Transport
+	to, last *atomic.Uint64
+}
+
+func (t throttledTransport) Send(messages []raft.Message) {
+	for _, m := range messages {
+		if r, ok := m.Body.(*raft.AppendEntries); ok && len(r.Entries) > 0 && uint64(m.To) == t.to.Load() {
+			room := int(t.last.Load()) - int(r.Prev.Index)
+			if room <= 0 {
+				continue
+			}
+			shorter := *r
+			shorter.Entries = r.Entries[:min(room, len(r.Entries))]
+			m.Body = &shorter
+		}
+		t.Transport.Send([]raft.Message{m})
+	}
+}
+
+// A follower is 300 entries behind after its snapshot. In each round, the leader appends 10 more.
+func TestLogIsKeptOnlyWhileFollowerGains(t *testing.T) {
+	const round = keepLogAfterInstall / 6
+	for _, test := range []struct {
+		name             string
+		entriesPerRound  uint64
+		down, full, kept bool
+	}{
+		{name: "it gains", entriesPerRound: 20, kept: true},
+		{name: "it only keeps pace", entriesPerRound: 10},
+		{name: "it falls behind", entriesPerRound: 5},
+		{name: "it is down", down: true},
+		{name: "it gains, but the disks are full", entriesPerRound: 20, full: true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				var to, last atomic.Uint64
+				c, leader, behind := lagBehind(t, func(id raft.NodeID, cfg *Config) {
+					shortTail(id, cfg)
+					cfg.Transport = throttledTransport{cfg.Transport, &to, &last}
+				})
+				id := behind.cfg.ID
+				to.Store(uint64(id))
+				c.chunkTime = 20 * time.Millisecond
+				c.isolate(id, false)
+				eventually(t, "the transfer has begun", func() bool { return len(behind.Snapshots()) == 1 })
+				last.Store(uint64(leader.Snapshots()[0].Snapshot.Last.Index))
+				c.propose(leader, 300, "backlog")
+				m := c.kvs[id]
+				eventually(t, "the snapshot is installed", func() bool { return m.count(&m.installs) == 1 })
+				c.isolate(id, test.down)
+				if test.full {
+					fillDisks(c.others(leader)...)
+					fillDisks(leader)
+				}
+				kept := true
+				for i := 0; i < 25 && kept; i++ {
+					last.Add(test.entriesPerRound)
+					time.Sleep(round)
+					c.propose(leader, 10, "meanwhile")
+					kept = c.logs[leader.cfg.ID].first() <= raft.Index(last.Load())+1
+					if kept && !test.kept && time.Duration(i)*round > 2*keepLogAfterInstall {
+						t.Fatal("the leader still keeps its log for the follower")
+					}
+				}
+				to.Store(0)
+				c.isolate(id, false)
+				c.agree(1, 2, 3)
+				if test.kept && m.count(&m.installs) != 1 {
+					t.Errorf("%d snapshots were installed, want 1", m.installs)
+				}
+			})
+		})
+	}
 }
 
 // If a follower refuses a snapshot before it has received any of it, the log keeps no

@@ -56,6 +56,10 @@ type outgoingSnapshot struct {
 type recentInstall struct {
 	keepAfter raft.Index
 	until     time.Time
+	// leastLag is the fewest entries that the follower has lacked since it installed the snapshot.
+	// Each new minimum moves the deadline to grace from then.
+	leastLag raft.Index
+	grace    time.Duration
 }
 
 const (
@@ -138,17 +142,26 @@ func (s *senders) keepLogAfter(now time.Time) raft.Index {
 	return needed
 }
 
-// forgetStored stops keeping the entries that followers have stored since their snapshots.
-func (s *senders) forgetStored(peers []raft.PeerStatus) {
+// noteStored stops keeping the entries that followers have stored since their snapshots. If the disk has
+// space, it keeps the rest for longer for a follower that gains on the leader. Storing entries is not enough:
+// a follower that is slower than the clients would make the log grow forever.
+func (s *senders) noteStored(status raft.Status, diskFull bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, p := range peers {
+	for _, p := range status.Peers {
 		if x, ok := s.current[p.ID]; ok { // a finished transfer stays in current during the pause that follows it
 			x.keepAfter = max(x.keepAfter, p.MatchIndex)
 		}
-		if r, ok := s.recentInstalls[p.ID]; ok {
-			s.recentInstalls[p.ID] = recentInstall{max(r.keepAfter, p.MatchIndex), r.until}
+		r, ok := s.recentInstalls[p.ID]
+		if !ok || p.MatchIndex < r.keepAfter { // it may still be installing the snapshot
+			continue
 		}
+		r.keepAfter = p.MatchIndex
+		if lag := status.LastIndex - p.MatchIndex; lag < r.leastLag && !diskFull {
+			r.leastLag = lag
+			r.until = time.Now().Add(r.grace)
+		}
+		s.recentInstalls[p.ID] = r
 	}
 }
 
@@ -226,12 +239,13 @@ func (s *senders) endTransfer(ctx context.Context, x *outgoingSnapshot, last raf
 		log.Warn("sending a snapshot failed; trying again if the follower still needs one", "error", err)
 		return
 	}
-	// The follower now needs the entries that were written during the transfer. If it
-	// keeps up at all, it receives them in no more time than it took to write them.
+	// The follower must install the snapshot before it can gain on the leader, and a large one takes longer.
 	grace := max(keepLogAfterInstall, time.Since(began))
 	s.change(func() {
 		if s.current[x.to] == x {
-			s.recentInstalls[x.to] = recentInstall{last, time.Now().Add(grace)}
+			s.recentInstalls[x.to] = recentInstall{
+				keepAfter: last, until: time.Now().Add(grace), leastLag: ^raft.Index(0), grace: grace,
+			}
 		}
 	})
 }
