@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"testing"
 	"time"
@@ -50,6 +51,14 @@ func fork(t *testing.T, sameTerm bool, oldWrites, newWrites int) (*testCluster, 
 	return c, old
 }
 
+// slowLog delays a node that logs why it stops, so that any caller that it has released already runs first.
+type slowLog struct{}
+
+func (slowLog) Write(line []byte) (int, error) {
+	time.Sleep(time.Millisecond)
+	return len(line), nil
+}
+
 // Rules: diverge.detect.
 func TestDivergedNodeStopsAndKeepsItsData(t *testing.T) {
 	for _, test := range []struct {
@@ -69,11 +78,18 @@ func TestDivergedNodeStopsAndKeepsItsData(t *testing.T) {
 				c, old := fork(t, test.sameTerm, test.oldWrites, test.newWrites)
 				entries, state := len(c.logs[old].entries), c.kvs[old].has()
 				c.isolate(old, false)
+				c.change = func(_ raft.NodeID, cfg *Config) {
+					cfg.Logger = slog.New(slog.NewTextHandler(slowLog{}, &slog.HandlerOptions{Level: slog.LevelError}))
+				}
 				n := c.startNode(old)
 				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 				defer cancel()
 				if _, err := n.ReadIndex(ctx); !errors.Is(err, ErrStopped) {
 					t.Errorf("a read from the old history ends with %v, want ErrStopped", err)
+				}
+				if n.Err() == nil {
+					t.Error("the read has ended before the node has recorded why it stops")
+					time.Sleep(time.Second) // Stop would wait for slowLog on a mutex, which halts virtual time
 				}
 				if _, ok := errors.AsType[*raft.DivergedError](n.Stop()); !ok {
 					t.Errorf("the node ends with %v", n.Err())

@@ -65,7 +65,8 @@ func (l *loop) run() error {
 		in = l.node.inbox.take(in.cleared())
 		l.advance(clock, in)
 		if l.diverged != nil {
-			return l.diverged
+			l.node.stop(l.diverged) // before the callers are released: their Stop would hide the error
+			return nil
 		}
 		l.publish()
 		l.processOutput(l.core.TakeOutput())
