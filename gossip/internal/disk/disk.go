@@ -82,6 +82,7 @@ func (d *Disk) Close() error { return d.healthChecks.Close() }
 func newDisk(files vfs.FS, dataDir string, log *slog.Logger) *Disk {
 	d := &Disk{FS: files, dir: dataDir, log: log, checkDue: make(chan struct{}, 1)}
 	d.guard.stat = os.Stat
+	d.guard.hasInode = hasInode
 	d.guard.dirs = map[string]*guardedDir{filepath.Clean(dataDir): d.guard.newDir(dataDir)}
 	d.held = d.countReserve()
 	return d

@@ -40,8 +40,9 @@ type guard struct {
 	kept, maxKept int
 	// onMissing is nil while files are listed but not checked.
 	onMissing func(path string)
-	// stat is [os.Stat]. Tests count its calls.
-	stat func(path string) (fs.FileInfo, error)
+	// stat is [os.Stat], and hasInode the function of that name. Tests count their calls.
+	stat     func(path string) (fs.FileInfo, error)
+	hasInode func(path string, info fs.FileInfo) bool
 }
 
 type guardedFile struct {
@@ -114,7 +115,7 @@ func (g *guard) missingIn(dir *guardedDir, thorough bool) (first string) {
 // isMissing ignores other errors, such as those of a failing disk. The stores report these. A file that
 // is not listed, whose f is nil, is never missing.
 func (g *guard) isMissing(name string, f *guardedFile) bool {
-	if f == nil {
+	if f == nil || f.info != nil && g.hasInode(name, f.info) {
 		return false
 	}
 	now, err := g.stat(name)

@@ -59,6 +59,7 @@ func statsForWork(t *testing.T, tables int) int64 {
 		calls.Add(1)
 		return os.Stat(path)
 	}
+	d.guard.hasInode = func(string, fs.FileInfo) bool { return false } // so that each look at a file is counted
 	var all sync.WaitGroup
 	for i := range 4 {
 		all.Go(func() {
