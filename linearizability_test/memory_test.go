@@ -56,7 +56,8 @@ var usualValues = memoryTable{budget: 128, workloads: []workload{
 	{name: "64 writers of 4 KiB", run: func(m *memoryRun) { m.write(64, 4<<10) }, sample: true},
 	{name: "64 writers of 128 bytes", run: func(m *memoryRun) { m.write(64, 128) }},
 	{name: "64 writers of empty values", run: func(m *memoryRun) { m.write(64, 0) }},
-	{name: "256 writers of 1 MiB", run: func(m *memoryRun) { m.write(256, 1<<20) }, sample: true},
+	// A follower may still be working off its backlog from the earlier writers, which is a second load.
+	{name: "256 writers of 1 MiB", margin: true, run: func(m *memoryRun) { m.write(256, 1<<20) }, sample: true},
 	{name: "large transactions", run: (*memoryRun).transactions},
 	{name: "many short operations", run: (*memoryRun).shortOperations},
 	{name: "batches of short writes", run: func(m *memoryRun) { m.batches(`{"op":"put","key":"%d","value":""}`) }},
