@@ -34,7 +34,7 @@ func newClientCodec(c *conn, p protocol) *clientCodec {
 	return &clientCodec{
 		conn:     c,
 		protocol: p,
-		reader:   newFrameReader(c.nc, p.buffer, p.replies(), c.stall),
+		reader:   newFrameReader(c, p.buffer, p.replies()),
 		ended:    make(chan struct{}),
 	}
 }
@@ -49,11 +49,7 @@ func (e unsentError) Unwrap() error { return e.error }
 func (c *clientCodec) WriteRequest(r *netrpc.Request, args any) error {
 	c.unused.Store(false)
 	m := c.protocol.named(r.ServiceMethod)
-	sequence := r.Seq
-	if m.name == methodExecute {
-		sequence |= revision << revisionShift
-	}
-	if err := c.writer.put(m.request, sequence, m.maxRequest, args); err != nil {
+	if err := c.writer.put(m.request, r.Seq|revision<<revisionShift, m.maxRequest, args); err != nil {
 		return unsentError{err}
 	}
 	if c.flushed {
@@ -67,6 +63,9 @@ func (c *clientCodec) WriteRequest(r *netrpc.Request, args any) error {
 // would replace it by the error that it also returns for requests that were never sent.
 func (c *clientCodec) ReadResponseHeader(r *netrpc.Response) error {
 	f, err := c.reader.next()
+	for err == nil && f.kind == frameProgress {
+		f, err = c.reader.next()
+	}
 	if err == nil && f.kind == frameRefusal {
 		err = c.readRefusal(f)
 	}
@@ -135,7 +134,7 @@ func newServerCodec(c *conn, p protocol) *serverCodec {
 	return &serverCodec{
 		conn:     c,
 		protocol: p,
-		reader:   newFrameReader(c.nc, p.buffer, p.requests(), c.stall),
+		reader:   newFrameReader(c, p.buffer, p.requests()),
 	}
 }
 

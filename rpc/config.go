@@ -175,7 +175,7 @@ type Limits struct {
 	Handshake time.Duration
 	// Stall is how long a peer may make no progress during an operation: sending the
 	// rest of a frame, reading what is written to it, or replying to delivered
-	// messages. Large messages may take longer, at a rate of 1 MiB in this time. 5 s.
+	// messages. A peer that is not a member must transfer a whole frame in this time. 5 s.
 	Stall time.Duration
 	// SnapshotStall replaces Stall on connections for snapshots, where both sides may
 	// have to wait for a disk. It also limits how long the sender may take to produce
@@ -225,13 +225,6 @@ func (l Limits) stallTimeout(c class) time.Duration {
 		return l.SnapshotStall
 	}
 	return l.Stall
-}
-
-// replyTimeout returns how long the reply to a call of the given size may take. The peer replies
-// when it has received the whole call. Example: over a link of 3 Mbit/s, a value of 1 MiB arrives
-// after 2.8 s, and after 5.6 s if two followers share that link.
-func (l Limits) replyTimeout(size int) time.Duration {
-	return l.Stall + l.Stall*time.Duration(size)/writeStep
 }
 
 // Validate returns the error that [New] would return for these limits.

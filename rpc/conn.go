@@ -13,13 +13,11 @@ import (
 // conn is a connection after its handshake. It is open until its context ends.
 type conn struct {
 	nc     net.Conn
+	tcp    *progressConn // beneath nc
 	peer   Identity
 	writer *frameWriter
 	ctx    context.Context
 	end    context.CancelCauseFunc
-	// stall is how long a write, or the arrival of the rest of a frame, may make no
-	// progress.
-	stall time.Duration
 	// roundTrip is how long the answer to the hello took, on the dialling side.
 	roundTrip time.Duration
 	// unused is true on the dialling side until the first call.
@@ -33,7 +31,15 @@ type conn struct {
 func newConn(parent context.Context, nc net.Conn, peer Identity, stall time.Duration) *conn {
 	ctx, end := context.WithCancelCause(parent)
 	context.AfterFunc(ctx, func() { nc.Close() })
-	c := &conn{nc: nc, peer: peer, ctx: ctx, end: end, stall: stall}
+	c := &conn{nc: nc, peer: peer, ctx: ctx, end: end}
+	if secure, ok := nc.(*tlsConn); ok {
+		c.tcp = secure.tcp
+	} else {
+		c.tcp = &progressConn{Conn: nc, opened: time.Now()}
+		c.nc = c.tcp
+	}
+	c.tcp.stall = stall
+	c.tcp.isMember = func() bool { return true } // this node has chosen the peer, unless newInbound says otherwise
 	c.writer = newFrameWriter(c)
 	return c
 }
@@ -61,22 +67,16 @@ func (c *conn) cause() error { return context.Cause(c.ctx) }
 // read why. A request that is sent now might not be answered.
 func (c *conn) ending() bool { return c.cause() != nil || c.disconnectReason.Load() != nil }
 
-// writeStep is how many bytes must be written within one stall timeout. Most frames are
-// shorter and need one system call.
-const writeStep = 1 << 20
-
 // write sends all of b. If it fails, it closes the connection, because the peer could
 // not find the start of the next frame after a partial write.
 func (c *conn) write(b []byte) error {
-	for len(b) > 0 {
-		step := b[:min(len(b), writeStep)]
-		c.nc.SetWriteDeadline(time.Now().Add(c.stall))
-		n, err := c.nc.Write(step)
-		if err != nil {
-			c.fail(err)
-			return c.cause()
-		}
-		b = b[n:]
+	if len(b) == 0 {
+		return nil
+	}
+	c.nc.SetWriteDeadline(time.Now().Add(c.tcp.stall))
+	if _, err := c.nc.Write(b); err != nil {
+		c.fail(err)
+		return c.cause()
 	}
 	return nil
 }

@@ -271,32 +271,12 @@ func TestPeerWithoutAcknowledgementsIsDisconnected(t *testing.T) {
 	})
 }
 
-// A large message takes long over a slow link. If the leader gave up, it would have to send it again,
-// and the follower would never get it.
-func TestLargeMessagesMayTakeLonger(t *testing.T) {
-	for size, want := range map[int]time.Duration{0: 5 * time.Second, 4 << 20: 25 * time.Second} {
-		synctest.Test(t, func(t *testing.T) {
-			d, network := newDirectory(), &pipes{}
-			d.set(2, network.joinSilent(identityOf(2)))
-			a := start(t, d, 1, &host{}, network.join, func(c *Config) { c.Limits.Stall = 0 })
-			began := time.Now()
-			a.Send([]raft.Message{appendEntries(1, 2, 1, size)})
-			for len(a.host.losses()) == 0 {
-				time.Sleep(time.Millisecond)
-			}
-			if took := time.Since(began); took.Round(time.Second) != want {
-				t.Errorf("%d bytes: the connection was given up after %v, want %v", size, took, want)
-			}
-		})
-	}
-}
-
 func TestMessageWindowIsLimited(t *testing.T) {
 	d := newDirectory()
 	var frames atomic.Int64
 	d.set(3, rawServer(t, identityOf(3), func(nc net.Conn) {
 		p, _ := protocolOf(classRaft)
-		r := newFrameReader(nc, p.buffer, p.requests(), time.Hour)
+		r := rawReader(nc, p.buffer, p.requests(), time.Hour)
 		for {
 			if _, err := r.next(); err != nil {
 				return

@@ -206,7 +206,7 @@ func TestPeerIgnoringDisconnectIsClosed(t *testing.T) {
 		cluster.remove(identityOf(2))
 		a.Recheck()
 		if reads {
-			r := newFrameReader(c, 4<<10, anyFrame, testTimeout)
+			r := rawReader(c, 4<<10, anyFrame, testTimeout)
 			var f frame
 			for f.kind != frameRefusal {
 				var err error

@@ -60,12 +60,11 @@
 //
 //   - It writes the reply when the method returns. Raft.Deliver returns before the
 //     follower's disk has the entries, so the codec writes its reply later.
-//   - It has no deadlines. This package sets them on the connections. A peer may be
-//     silent between frames, but not within one. It must read what is written to it and
-//     reply to delivered messages. During a snapshot it must not be silent either, but
-//     has more time, because it writes to disk. When a deadline passes, the connection is
-//     closed. A call is abandoned on an open connection only if it is a forwarded
-//     command; its reply object is never reused.
+//   - It has no deadlines. This package closes a connection that makes no progress
+//     (progress.go). A peer may be silent between frames, but not within one. It must read
+//     what is written to it and reply to delivered messages. During a snapshot it must not be
+//     silent either, but has more time, because it writes to disk. A call is abandoned on an
+//     open connection only if it is a forwarded command; its reply object is never reused.
 //   - It does not recover from a panic in a method, so each method here does.
 //   - It starts a goroutine for each request, so the codec stops reading while too many
 //     requests are in flight.

@@ -61,15 +61,16 @@ func (c *forwardConn) forward(ctx context.Context, abandoned <-chan struct{}, de
 	// The write buffer has a copy now. A call that is abandoned stays in memory until after its
 	// deadline, and no limit would count its command.
 	request.Payload = nil
+	limit := request.Timeout + c.limits.Stall
 	select {
 	case <-call.Done:
 	case <-ctx.Done():
 		// The reply object must not be reused: net/rpc may write to it until the
 		// connection is closed.
-		c.closeIfOverdue(call, deadline)
+		c.closeIfOverdue(call, time.Until(deadline)+c.limits.Stall, limit)
 		return nil, true, ctx.Err()
 	case <-abandoned:
-		c.closeIfOverdue(call, deadline)
+		c.closeIfOverdue(call, time.Until(deadline)+c.limits.Stall, limit)
 		return nil, true, lostAfterSending(errAbandoned)
 	}
 	_, unsent := errors.AsType[unsentError](call.Error)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"net"
 	"time"
 
 	"balsa/raft"
@@ -58,6 +57,8 @@ const (
 	frameReport        frameKind = 14
 	// frameBootstrap is not 5, because release a4aba3ee asks another question with that kind.
 	frameBootstrap frameKind = 15
+	// frameProgress tells the dialling side that a request is arriving: see progress.go. It has no body.
+	frameProgress frameKind = 16
 )
 
 // frame is the unit of transmission. Its layout, with little-endian integers:
@@ -65,7 +66,7 @@ const (
 //	0   length    4   of kind, sequence number and body
 //	4   checksum  4   CRC-32C of kind, sequence number and body
 //	8   kind      1
-//	9   sequence  8   net/rpc's number of the call; see also revision.go
+//	9   sequence  8   net/rpc's number of the call; its highest byte is the revision
 //	17  body
 type frame struct {
 	kind     frameKind
@@ -77,6 +78,14 @@ const (
 	frameHeader = 17
 	// frameFixed is the part of the header that length and checksum cover.
 	frameFixed = 9
+)
+
+// Each request contains the caller's revision of the protocol, and the reply repeats it. Without revision 1, the
+// replicas of release a4aba3ee return an empty result as nil. Since revision 2, a caller accepts frameProgress.
+const (
+	revision      = 2
+	revisionShift = 56
+	callNumber    = 1<<revisionShift - 1
 )
 
 // appendFrame appends a frame with the encoded argument or reply of a method. If its
@@ -98,9 +107,6 @@ func appendFrame(buf []byte, kind frameKind, sequence uint64, limit int, content
 // errBadFrame is wrapped by errors about data that no healthy peer sends.
 var errBadFrame = errors.New("bad frame")
 
-// deadliner sets the read deadline of a connection.
-type deadliner interface{ SetReadDeadline(time.Time) error }
-
 // frameLimits maps each kind of frame that may arrive on a connection to the maximum
 // length of its body, in bytes.
 type frameLimits map[frameKind]int
@@ -108,18 +114,17 @@ type frameLimits map[frameKind]int
 // frameReader reads frames from a connection.
 type frameReader struct {
 	buf    *bufio.Reader
-	conn   deadliner
+	tcp    *progressConn
 	limits frameLimits
 	// idle is how long the connection may be silent between two frames. Zero means
 	// without limit.
 	idle time.Duration
-	// stall is how long the next part of a frame may take to arrive.
-	stall time.Duration
-	// armed reports whether a read deadline is set.
-	armed bool
-	// receiving, if set, is called when a part of a body has arrived and more is
-	// missing, at most once per receivingInterval. receivedAt is the time of the last
-	// call.
+	// parts is how many parts of the current frame have arrived.
+	parts int
+	// revision is the peer's revision of the protocol, according to its last request.
+	revision uint64
+	// receiving, if set, is called when a part of a frame has arrived and more is missing, at most once per
+	// receivingInterval. receivedAt is the time of the last call.
 	receiving  func()
 	receivedAt time.Time
 	// reuse makes all frames share one buffer, reusable. It requires that the body of a
@@ -128,28 +133,26 @@ type frameReader struct {
 	reusable []byte
 }
 
-func newFrameReader(nc net.Conn, buffer int, limits frameLimits, stall time.Duration) *frameReader {
-	return &frameReader{buf: bufio.NewReaderSize(nc, buffer), conn: nc, limits: limits, stall: stall}
+func newFrameReader(c *conn, buffer int, limits frameLimits) *frameReader {
+	r := &frameReader{buf: bufio.NewReaderSize(c.nc, buffer), tcp: c.tcp, limits: limits}
+	c.tcp.beforeRead = r.awaitPart
+	return r
 }
 
 // next reads one frame. Unless reuse is set, the caller owns the body. It returns
 // io.EOF if the peer closed the connection between two frames.
 func (r *frameReader) next() (frame, error) {
-	r.disarm()
-	if r.idle > 0 {
-		r.arm(r.idle)
-	}
+	r.parts = 0
 	if _, err := r.buf.Peek(1); err != nil {
 		return frame{}, err
 	}
-	if r.buf.Buffered() < frameHeader {
-		r.arm(r.stall)
-	}
+	r.parts = max(r.parts, 1) // it may have arrived with the previous frame
 	head, err := r.buf.Peek(frameHeader)
 	if err != nil {
 		return frame{}, unexpectedEOF(err)
 	}
 	f := frame{kind: frameKind(head[8]), sequence: binary.LittleEndian.Uint64(head[9:])}
+	r.revision = f.sequence >> revisionShift
 	limit, known := r.limits[f.kind]
 	if !known {
 		return frame{}, fmt.Errorf("%w: frames of kind %d are not allowed on this connection", errBadFrame, f.kind)
@@ -174,8 +177,6 @@ const (
 	// firstStep is how many bytes are allocated before any part of the body has
 	// arrived.
 	firstStep = 256 << 10
-	// readStep is how many bytes must arrive within one stall timeout.
-	readStep = 1 << 20
 	// receivingInterval is a small part of any sensible election timeout.
 	receivingInterval = 10 * time.Millisecond
 )
@@ -196,20 +197,15 @@ func (r *frameReader) body(n int) ([]byte, error) {
 	if len(body) < first {
 		body = make([]byte, first)
 	}
-	for filled := 0; filled < n; {
+	for filled := 0; filled < n; filled = len(body) {
 		if filled == len(body) {
 			grown := make([]byte, min(n, 2*filled))
 			copy(grown, body)
 			body = grown
 		}
-		step := body[filled:min(len(body), filled+readStep)]
-		if r.buf.Buffered() < len(step) {
-			r.arm(r.stall)
-		}
-		if err := r.fill(step); err != nil {
+		if _, err := io.ReadFull(r.buf, body[filled:]); err != nil {
 			return nil, err
 		}
-		filled += len(step)
 	}
 	if r.reuse {
 		r.reusable = body
@@ -217,30 +213,21 @@ func (r *frameReader) body(n int) ([]byte, error) {
 	return body, nil
 }
 
-// fill reads len(step) bytes, like io.ReadFull, and reports that they are arriving.
-func (r *frameReader) fill(step []byte) error {
-	for {
-		n, err := io.ReadAtLeast(r.buf, step, 1)
-		if step = step[n:]; err != nil || len(step) == 0 {
-			return err
-		}
-		if r.receiving != nil && time.Since(r.receivedAt) >= receivingInterval {
-			r.receivedAt = time.Now()
-			r.receiving()
-		}
+// awaitPart sets the deadline for the next read from the network, and reports the progress so far.
+func (r *frameReader) awaitPart() {
+	switch {
+	case r.parts == 0 && r.idle == 0:
+		r.tcp.SetReadDeadline(time.Time{})
+	case r.parts == 0:
+		r.tcp.SetReadDeadline(time.Now().Add(r.idle))
+	case r.parts == 1 || r.tcp.isMember():
+		r.tcp.SetReadDeadline(time.Now().Add(r.tcp.stall))
 	}
-}
-
-func (r *frameReader) arm(d time.Duration) {
-	r.conn.SetReadDeadline(time.Now().Add(d))
-	r.armed = true
-}
-
-func (r *frameReader) disarm() {
-	if r.armed {
-		r.conn.SetReadDeadline(time.Time{})
-		r.armed = false
+	if r.parts > 0 && r.receiving != nil && time.Since(r.receivedAt) >= receivingInterval {
+		r.receivedAt = time.Now()
+		r.receiving()
 	}
+	r.parts++
 }
 
 // unexpectedEOF returns an error for a frame that ended early.

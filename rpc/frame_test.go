@@ -3,6 +3,7 @@ package rpc
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/hex"
 	"errors"
 	"io"
@@ -19,10 +20,10 @@ import (
 	"balsa/raft/node"
 )
 
-// noDeadlines ignores deadlines.
-type noDeadlines struct{}
-
-func (noDeadlines) SetReadDeadline(time.Time) error { return nil }
+// rawReader reads the frames of a connection that belongs to no transport.
+func rawReader(nc net.Conn, buffer int, limits frameLimits, stall time.Duration) *frameReader {
+	return newFrameReader(newConn(context.Background(), nc, Identity{}, stall), buffer, limits)
+}
 
 func newBuffer(b []byte) *bufio.Reader { return bufio.NewReaderSize(bytes.NewReader(b), 4<<10) }
 
@@ -36,7 +37,7 @@ var anyFrame = func() frameLimits {
 }()
 
 func readerOf(b []byte) *frameReader {
-	return &frameReader{buf: newBuffer(b), conn: noDeadlines{}, limits: anyFrame, stall: time.Second}
+	return &frameReader{buf: newBuffer(b), limits: anyFrame}
 }
 
 // TestFrameBytes detects changes of the wire format.
@@ -84,8 +85,8 @@ func TestForwardedCommandHasRevision(t *testing.T) {
 	codec := newClientCodec(newConn(t.Context(), here, Identity{}, time.Minute), commands)
 	sent := make(chan error, 1)
 	go func() { sent <- codec.WriteRequest(&netrpc.Request{ServiceMethod: methodExecute, Seq: 7}, &command{}) }()
-	f, err := newFrameReader(there, 4<<10, frameLimits{frameExecute: MaxCommand}, time.Minute).next()
-	if err := errors.Join(err, <-sent); err != nil || f.sequence != 1<<56|7 {
+	f, err := rawReader(there, 4<<10, frameLimits{frameExecute: MaxCommand}, time.Minute).next()
+	if err := errors.Join(err, <-sent); err != nil || f.sequence != 2<<56|7 {
 		t.Errorf("the sequence number is %#x (error: %v)", f.sequence, err)
 	}
 }
@@ -135,7 +136,7 @@ func TestReadDeadlineAppliesWithinFrames(t *testing.T) {
 		here, there := net.Pipe()
 		defer here.Close()
 		p, _ := protocolOf(classQuestion)
-		r := newFrameReader(there, p.buffer, p.requests(), time.Second)
+		r := rawReader(there, p.buffer, p.requests(), time.Second)
 		frame := mustFrame(t, frameBootstrap, 1, &payload{1, 2, 3})
 		go func() {
 			for range 3 {
@@ -168,7 +169,7 @@ func TestArrivingFrameIsReported(t *testing.T) {
 		here, there := net.Pipe()
 		defer here.Close()
 		p, _ := protocolOf(classRaft)
-		r := newFrameReader(there, p.buffer, p.requests(), time.Second)
+		r := rawReader(there, p.buffer, p.requests(), time.Second)
 		var reports []time.Duration
 		began := time.Now()
 		r.receiving = func() { reports = append(reports, time.Since(began)) }

@@ -203,7 +203,7 @@ func TestClaimedLengthAllocatesNothing(t *testing.T) {
 func TestFrameMemoryGrowsWithReceivedBytes(t *testing.T) {
 	level.Alone(t)
 	const claimed = MaxMessage
-	r := &frameReader{limits: anyFrame, stall: time.Hour, conn: noDeadlines{}}
+	r := &frameReader{limits: anyFrame}
 	for _, arrived := range []int{0, 1000, firstStep, 1 << 20, 5 << 20} {
 		frame := make([]byte, frameHeader+arrived)
 		binary.LittleEndian.PutUint32(frame, claimed+frameFixed)

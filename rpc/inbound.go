@@ -24,6 +24,10 @@ type inbound struct {
 
 func newInbound(t *Transport, nc net.Conn, h hello) *inbound {
 	in := &inbound{conn: newConn(t.ctx, nc, h.from, t.limits.stallTimeout(h.class)), t: t, class: h.class}
+	in.tcp.isMember = func() bool {
+		member, _ := t.config.IsMember(h.from)
+		return member
+	}
 	if h.class == classRaft {
 		in.open = newOpenCalls(in.writer)
 	}
@@ -39,24 +43,23 @@ func (in *inbound) serve() {
 		in.fail(err)
 		return
 	}
-	if !in.class.isQuestion() {
-		defer in.t.track(in.conn)()
-	}
 	p, _ := protocolOf(in.class)
 	server := netrpc.NewServer()
+	codec := newServerCodec(in.conn, p)
+	codec.received = func(bytes int) { in.t.received.bytes.Add(uint64(bytes)) }
+	if !in.class.isQuestion() {
+		defer in.t.track(in.conn)()
+		codec.reader.receiving = func() { in.reportProgress(codec.reader.revision) }
+		in.t.running.Go(codec.writer.run)
+	}
 	switch in.class {
 	case classRaft:
 		in.register(server, p, raftService{in})
 		in.t.links.up(in.peer.Node)
 		in.resetBackoff()
 		// Handle one request at a time: ServeCodec would start a goroutine for each.
-		codec := in.codec(p)
 		codec.open = in.open
 		defer in.open.timer.Stop()
-		in.t.running.Go(codec.writer.run)
-		if in.t.config.OnReceiving != nil {
-			codec.reader.receiving = func() { in.t.config.OnReceiving(in.peer.Node) }
-		}
 		for server.ServeRequest(codec) == nil {
 		}
 		in.fail(io.EOF)
@@ -64,37 +67,35 @@ func (in *inbound) serve() {
 	case classCommands:
 		in.register(server, p, commandService{in})
 		in.resetBackoff()
-		codec := in.codec(p)
 		codec.inflight = newInflightLimit(in.t.limits.Commands+in.t.limits.ReservedCommands, commandBytes)
-		in.t.running.Go(codec.writer.run)
 		server.ServeCodec(codec)
 	case classSnapshot:
 		in.register(server, p, &snapshotService{in: in})
-		codec := in.codec(p)
-		codec.reader.idle, codec.reader.reuse = in.stall, true
-		// Handle one request at a time here, too, and write each reply at once.
-		for server.ServeRequest(codec) == nil && codec.writer.flush() == nil {
+		codec.reader.idle, codec.reader.reuse = in.tcp.stall, true
+		for server.ServeRequest(codec) == nil { // one at a time here, too
 		}
-		in.fail(io.EOF)
 	case classQuestion, classReport:
 		if in.class == classQuestion {
 			in.register(server, p, questionService{in})
 		} else {
 			in.register(server, p, reportService{in})
 		}
-		codec := in.codec(p)
 		codec.reader.idle = in.t.limits.Stall
 		if server.ServeRequest(codec) == nil {
 			codec.writer.flush()
 		}
-		in.fail(io.EOF)
 	}
+	in.fail(io.EOF)
 }
 
-func (in *inbound) codec(p protocol) *serverCodec {
-	codec := newServerCodec(in.conn, p)
-	codec.received = func(bytes int) { in.t.received.bytes.Add(uint64(bytes)) }
-	return codec
+// reportProgress tells the peer and the host that a part of a request has arrived.
+func (in *inbound) reportProgress(peerRevision uint64) {
+	if peerRevision >= 2 {
+		_ = in.writer.put(frameProgress, 0, 0, &struct{}{}) // if the buffer is full, its replies prove the same
+	}
+	if in.class == classRaft && in.t.config.OnReceiving != nil {
+		in.t.config.OnReceiving(in.peer.Node)
+	}
 }
 
 func (in *inbound) register(server *netrpc.Server, p protocol, service any) {

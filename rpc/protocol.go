@@ -168,5 +168,5 @@ func (p protocol) requests() frameLimits {
 }
 
 func (p protocol) replies() frameLimits {
-	return frameLimits{frameRefusal: maxRefusal, p.reply: p.maxReply}
+	return frameLimits{frameRefusal: maxRefusal, frameProgress: 0, p.reply: p.maxReply}
 }

@@ -4,6 +4,7 @@ import (
 	netrpc "net/rpc"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"balsa/raft"
 )
@@ -68,32 +69,41 @@ func (s *sender) stream(c *conn) (replied bool) {
 	client := netrpc.NewClientWithCodec(codec)
 	defer func() { <-codec.ended }()
 
-	calls := newWindow(&s.peer.t.limits)
-	defer calls.stalled.Stop()
+	done, inFlight := make(chan *netrpc.Call, callWindow), 0
+	stalled := time.NewTimer(c.tcp.stall) // runs while any call is in flight
+	stalled.Stop()
 	// The messages that caused this connection are still in the queue, but their signal
 	// has been received.
 	signal(s.wake)
 	var messages batch
 	var reply delivered // of all calls: codec.deliver receives its content
 	for {
+		wake := s.wake
+		if inFlight == callWindow {
+			wake = nil
+		}
 		select {
-		case <-calls.unlessFull(s.wake):
-			if messages = s.nextCall(messages[:0], calls); len(messages) > 0 {
+		case <-wake:
+			if messages = s.nextCall(messages[:0]); len(messages) > 0 {
+				if inFlight++; inFlight == 1 {
+					stalled.Reset(c.tcp.stall)
+				}
 				// The request is encoded before Go returns, so the slice can be reused.
-				client.Go(methodDeliver, &messages, &reply, calls.done)
+				client.Go(methodDeliver, &messages, &reply, done)
 				clear(messages)
 			}
-		case call := <-calls.done:
+		case call := <-done:
 			if call.Error != nil {
 				c.fail(call.Error)
 				return replied
 			}
 			replied = true
-			calls.remove()
+			if inFlight--; inFlight == 0 {
+				stalled.Stop()
+			}
 		case <-s.connect: // there is a connection
-		case <-calls.stalled.C:
-			c.fail(errStalled)
-			return replied
+		case <-stalled.C:
+			stalled.Reset(c.failIfSilent(c.tcp.stall))
 		case <-c.broken():
 			return replied
 		}
@@ -101,13 +111,12 @@ func (s *sender) stream(c *conn) (replied bool) {
 }
 
 // nextCall takes the messages for one call from the queue, if there are any, and counts that call.
-func (s *sender) nextCall(into batch, calls *window) batch {
+func (s *sender) nextCall(into batch) batch {
 	messages, bytes, more := s.take(into, s.peer.t.limits.BatchBytes)
 	if more {
 		signal(s.wake)
 	}
 	if len(messages) > 0 {
-		calls.add(bytes)
 		s.peer.counters.sent(len(messages), frameHeader+bytes)
 	}
 	return messages

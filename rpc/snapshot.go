@@ -148,9 +148,14 @@ func (s *transfer) awaitChunk(call pendingCall, sent func(uint64)) error {
 // await waits for the reply to a call. It returns an error if the status is not the
 // wanted one.
 func (s *transfer) await(call pendingCall, want snapshotStatus) (*snapshotReply, error) {
-	stalled := time.AfterFunc(s.stall, func() { s.fail(errStalled) })
-	defer stalled.Stop()
-	<-call.Done // closing the connection completes the call, too
+	for wait, done := s.tcp.stall, false; !done; {
+		select {
+		case <-call.Done: // closing the connection completes the call, too
+			done = true
+		case <-time.After(wait):
+			wait = s.failIfSilent(s.tcp.stall)
+		}
+	}
 	if errors.Is(call.Error, raft.ErrTooLarge) {
 		return nil, call.Error
 	}
@@ -185,7 +190,7 @@ func (p *peer) beginTransfer(ctx context.Context) (*transfer, error) {
 		clientCodec: codec,
 		client:      netrpc.NewClientWithCodec(codec),
 		peer:        p,
-		pace:        pace{rate: p.t.config.SnapshotRate, longest: c.stall / 2},
+		pace:        pace{rate: p.t.config.SnapshotRate, longest: c.tcp.stall / 2},
 	}
 	release := p.t.track(c)
 	stop := context.AfterFunc(ctx, func() { c.fail(context.Cause(ctx)) })

@@ -372,7 +372,7 @@ func TestChunkWindowIsLimited(t *testing.T) {
 	var chunks atomic.Int64
 	d.set(3, rawServer(t, identityOf(3), func(nc net.Conn) {
 		p, _ := protocolOf(classSnapshot)
-		r := newFrameReader(nc, p.buffer, p.requests(), testTimeout)
+		r := rawReader(nc, p.buffer, p.requests(), testTimeout)
 		f, err := r.next()
 		nc.Write(mustFrame(t, frameSnapshotReply, f.sequence, &snapshotReply{Status: statusSendFrom}))
 		for err == nil {

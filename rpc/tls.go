@@ -18,6 +18,7 @@ import (
 // tlsConn is a connection after the TLS handshake.
 type tlsConn struct {
 	*tls.Conn
+	tcp *progressConn
 	// since is the time of the handshake.
 	since time.Time
 }
@@ -33,13 +34,14 @@ func (t *Transport) secure(nc net.Conn, side func(net.Conn, *tls.Config) *tls.Co
 	if t.config.TLS == nil {
 		return nc, nil
 	}
-	limited := &handshakeConn{Conn: nc, left: maxTLSHandshake}
+	tcp := &progressConn{Conn: nc, opened: time.Now()}
+	limited := &handshakeConn{Conn: tcp, left: maxTLSHandshake}
 	c := side(limited, t.config.TLS())
 	if err := c.Handshake(); err != nil {
 		return nc, err
 	}
 	limited.done = true
-	return &tlsConn{Conn: c, since: time.Now()}, nil
+	return &tlsConn{Conn: c, tcp: tcp, since: time.Now()}, nil
 }
 
 // maxTLSHandshake is how many bytes a peer may send in a TLS handshake. Certificates have less

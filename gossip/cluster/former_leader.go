@@ -20,6 +20,7 @@ func (s *Server) abandonFormerLeaders(ctx context.Context, n *node.Node) {
 	for {
 		changed := n.Changed() // before the leader is read, so that no change is missed
 		if leader := n.Leader(); leader != raft.None && leader != current {
+			s.lastLeader.Store(uint64(leader))
 			former[current] = true
 			delete(former, leader)
 			current, due = leader, time.After(2*s.cfg.Node.Election)

@@ -78,12 +78,20 @@ func (s *Server) admit(peer rpc.Identity) error {
 }
 
 // isMember reports whether Raft's configuration lists a peer with its data directory, or with any if
-// Instance is zero. A node that has just joined knows no configuration until the leader connects to it.
+// Instance is zero. The leader counts, too. A node that has just joined knows no configuration until the
+// leader connects to it.
 func (s *Server) isMember(peer rpc.Identity) (member, known bool) {
 	configuration, _ := s.configuration()
 	m, ok := configuration.Member(peer.Node)
 	anyInstance := peer.Instance == raft.InstanceID{}
-	return ok && (anyInstance || m.Instance == peer.Instance), len(configuration.Members) > 0
+	return ok && (anyInstance || m.Instance == peer.Instance) || s.isLastLeader(peer), len(configuration.Members) > 0
+}
+
+// isLastLeader reports whether this node follows a peer, or did until it lost contact. A node that is catching up
+// may not have the entry that adds its leader yet, and the transport gives only members time for large messages.
+func (s *Server) isLastLeader(peer rpc.Identity) bool {
+	return uint64(peer.Node) == s.lastLeader.Load() && peer.Instance != raft.InstanceID{} &&
+		len(s.Gossip.Addresses(uint64(peer.Node), gossip.UUID(peer.Instance))) > 0
 }
 
 func (s *Server) isVoter(id raft.NodeID) bool {
