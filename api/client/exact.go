@@ -5,7 +5,10 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"math"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"time"
 )
 
 // Each page of a list is newer than the one before. A transaction that moves a key from the last page to the
@@ -13,10 +16,7 @@ import (
 // its end instead: it watches the prefix from the first page on, until it has all changes up to the last page.
 // A key that has changed appears as its latest change left it. Any other key is still as its page shows it.
 
-// exactAttempts limits how often a list begins, if the nodes no longer have the changes that it needs.
-const exactAttempts = 3
-
-// exactList is a list as of one revision. Its owner must call close.
+// exactList is a list as of one revision. Its owner must call merge or close.
 type exactList struct {
 	client  *Client
 	options ListOptions
@@ -28,32 +28,22 @@ type exactList struct {
 
 // exactItems passes the keys of an exact list to yield, until that returns false.
 func (c *Client) exactItems(ctx context.Context, prefix []byte, options ListOptions, yield func(Item) bool) error {
-	l, err := c.readExact(ctx, prefix, options, spoolMemory)
-	if err != nil {
-		return err
-	}
-	defer l.close()
-	return l.merge(ctx, yield)
+	const attempts = 3
+	merge := func(l *exactList) error { return l.merge(ctx, yield) }
+	return c.readExact(ctx, prefix, options, spoolMemory, attempts, merge)
 }
 
-// fullUpdate returns all keys for [Client.Follow]. They end up in memory anyway, so it uses no file.
-func (c *Client) fullUpdate(ctx context.Context, prefix []byte) (Update, error) {
-	l, err := c.readExact(ctx, prefix, ListOptions{}, math.MaxInt)
-	if err != nil {
-		return Update{}, err
-	}
-	defer l.close()
-	full := Update{Revision: l.changes.revision.Load(), Full: true}
-	full.Changes = make([]Change, 0, l.earlier.count+len(l.last))
-	err = l.merge(ctx, func(item Item) bool {
-		full.Changes = append(full.Changes, Change{Item: item})
-		return true
-	})
-	return full, err
-}
-
-// readExact reads the pages of a list, and the changes in between. memory is the limit of its spools.
-func (c *Client) readExact(ctx context.Context, prefix []byte, options ListOptions, memory int) (*exactList, error) {
+// readExact reads a list and passes it to use. If either fails with ErrCompacted, it begins again, up to the given
+// number of attempts. memory is the limit of the list's spools.
+//
+// Clients that share a link fall behind together. If they all listed at once, their lists would crowd out their
+// watches, and they would fall behind again. So each one pauses, on average for as long as its last list took.
+// The time in use counts towards the pause, so a watch that has run for a while is followed by none.
+func (c *Client) readExact(
+	ctx context.Context, prefix []byte, options ListOptions, memory, attempts int, use func(*exactList) error,
+) error {
+	pausing, cancel := c.untilClosed(ctx)
+	defer cancel(nil)
 	for attempt := 1; ; attempt++ {
 		l := &exactList{client: c, options: options, earlier: spool{memory: memory}}
 		l.changes = &listChanges{
@@ -62,24 +52,37 @@ func (c *Client) readExact(ctx context.Context, prefix []byte, options ListOptio
 			log:     spool{memory: memory},
 			latest:  map[string]int64{},
 		}
-		err := l.read(ctx, prefix)
+		began := time.Now()
+		err := l.read(ctx, prefix, attempt > 1)
+		pauseEnd := time.Now().Add(rand.N(2*time.Since(began) + 1))
 		if err == nil {
-			return l, nil
+			err = use(l)
+		} else {
+			l.close()
 		}
-		l.close()
-		if !errors.Is(err, ErrCompacted) || attempt == exactAttempts {
-			return nil, err
+		if !errors.Is(err, ErrCompacted) || attempt == attempts {
+			return err
 		}
+		wait(pausing, time.Until(pauseEnd))
 	}
 }
 
-func (l *exactList) read(ctx context.Context, prefix []byte) error {
+// read reads the pages, and the changes in between. A slow first page can outlast the nodes' history, so a retry
+// starts the watch before it. A first attempt does not, because most lists have one quick page and need no watch.
+func (l *exactList) read(ctx context.Context, prefix []byte, isRetry bool) error {
 	defer l.changes.stop()
+	if isRetry {
+		if err := l.changes.advance(ctx, 1); err != nil {
+			return err
+		}
+		// A stale page from before the start of the watch would miss the changes in between.
+		l.options.MinRevision = max(l.options.MinRevision, l.changes.revision.Load())
+	}
 	for page, err := range l.client.pages(ctx, prefix, l.options) {
 		if err != nil {
 			return err
 		}
-		l.changes.revision.CompareAndSwap(0, page.Revision) // the first page
+		l.changes.revision.CompareAndSwap(0, page.Revision) // the first page, unless the watch began earlier
 		listed := l.earlier.count + len(page.Items)
 		if !page.More || l.hasEnough(listed) {
 			if err := l.changes.catchUp(ctx, page.Revision); err != nil {
@@ -112,7 +115,8 @@ func (l *exactList) hasEnough(keys int) bool {
 
 // merge passes the keys of the pages and of the changes to yield, in order, until that returns false.
 func (l *exactList) merge(ctx context.Context, yield func(Item) bool) error {
-	revision, changed := l.changes.revision.Load(), l.changes.keys()
+	defer l.close()
+	revision, changed := l.changes.revision.Load(), slices.Sorted(maps.Keys(l.changes.latest))
 	earlier := bufio.NewReader(l.earlier.from(0))
 	var listed Item // the next key of the pages; its Key is nil if that is not read yet
 	for unread, last := l.earlier.count, l.last; ; {

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"maps"
-	"slices"
 	"sync/atomic"
 )
 
@@ -44,15 +42,11 @@ func (c *listChanges) start(ctx context.Context) {
 	c.ended = make(chan struct{})
 	go func() {
 		defer close(c.ended)
-		var notAdded error
 		w := c.watch
 		w.after = c.revision.Load()
-		w.yield = func(update Update, _ error) bool {
-			notAdded = c.add(update)
-			return notAdded == nil
-		}
+		w.yield = func(update Update, _ error) bool { return c.add(update) == nil }
 		err := w.run(ctx)
-		c.err = cmp.Or(notAdded, err)
+		c.err = cmp.Or(c.log.err, err)
 	}()
 }
 
@@ -107,15 +101,20 @@ func (c *listChanges) failure(revision uint64) error {
 	return nil
 }
 
+// advance starts the watch, and waits for an update. It fails if the watch has ended before a revision.
+func (c *listChanges) advance(ctx context.Context, revision uint64) error {
+	c.start(ctx)
+	select {
+	case <-c.advanced:
+	case <-c.ended:
+	}
+	return c.failure(revision)
+}
+
 // catchUp collects the changes up to a revision, or a later one, and stops the watch.
 func (c *listChanges) catchUp(ctx context.Context, revision uint64) error {
 	for c.revision.Load() < revision && !c.isQuietUpTo(ctx, revision) {
-		c.start(ctx)
-		select {
-		case <-c.advanced:
-		case <-c.ended:
-		}
-		if err := c.failure(revision); err != nil {
+		if err := c.advance(ctx, revision); err != nil {
 			return err
 		}
 	}
@@ -143,9 +142,6 @@ func (c *listChanges) deletedUpTo(last []byte) (count int) {
 	}
 	return count
 }
-
-// keys returns the changed keys, in order.
-func (c *listChanges) keys() []string { return slices.Sorted(maps.Keys(c.latest)) }
 
 // item returns a changed key. Its revision is 0 if it was deleted.
 func (c *listChanges) item(key string) (Item, error) {

@@ -151,11 +151,14 @@ func TestExactListBeginsAgainIfItIsOutrun(t *testing.T) {
 		store := storeWith(t, "v", "k1", "k2")
 		var attempts atomic.Int32
 		c := intercepted(t, store, func(w http.ResponseWriter, r *http.Request) bool {
+			if !isPage(r) && !r.URL.Query().Has("after") { // a retry begins with its watch
+				attempts.Add(1)
+			}
 			switch {
 			case isLaterPage(r):
 				put(t, store, "k1", "new")
 			case isPage(r):
-				attempts.Add(1)
+				attempts.CompareAndSwap(0, 1)
 			case attempts.Load() <= outrun:
 				w.Header().Set("Content-Type", "application/problem+json")
 				w.WriteHeader(http.StatusGone)

@@ -6,9 +6,9 @@ import (
 	"cmp"
 	"context"
 	"encoding/json/v2"
-	"errors"
 	"io"
 	"iter"
+	"math"
 	"math/rand/v2"
 	"net/http"
 	"net/url"
@@ -65,28 +65,29 @@ func (c *Client) Watch(ctx context.Context, prefix []byte, after uint64) iter.Se
 
 // Follow returns all keys that begin with prefix, as one update with Full set, and then their
 // changes like [Client.Watch]. If the changes since the last update are no longer available,
-// it returns all keys again. The keys are in memory at the same time.
+// it returns all keys again. If that happens right after a list, it first pauses for up to twice as long
+// as that list took, so that callers on a slow link take turns. All keys are in memory at the same time.
 //
 // Like a watch, it ends with [ErrUnavailable] if the cluster is away for the client's timeout. A
 // long-running program must then call it again, as the package's service example does.
 func (c *Client) Follow(ctx context.Context, prefix []byte) iter.Seq2[Update, error] {
 	return func(yield func(Update, error) bool) {
-		for {
-			w := &watch{client: c, prefix: prefix, yield: yield}
-			full, err := c.fullUpdate(ctx, prefix)
-			if err == nil {
-				w.after = full.Revision
-				if !yield(full, nil) {
-					return
-				}
-				if err = w.run(ctx); errors.Is(err, ErrCompacted) {
-					continue
-				}
+		const unlimited = math.MaxInt // the keys end up in memory anyway, so the list needs no file
+		err := c.readExact(ctx, prefix, ListOptions{}, unlimited, unlimited, func(l *exactList) error {
+			full := Update{Revision: l.changes.revision.Load(), Full: true}
+			full.Changes = make([]Change, 0, l.earlier.count+len(l.last))
+			err := l.merge(ctx, func(item Item) bool {
+				full.Changes = append(full.Changes, Change{Item: item})
+				return true
+			})
+			w := &watch{client: c, prefix: prefix, after: full.Revision, yield: yield}
+			if err != nil || !yield(full, nil) {
+				return err
 			}
-			if err != nil {
-				yield(Update{}, err)
-			}
-			return
+			return w.run(ctx)
+		})
+		if err != nil {
+			yield(Update{}, err)
 		}
 	}
 }
@@ -254,11 +255,8 @@ func (w *watch) query() url.Values {
 func nextEvent(lines *bufio.Scanner) (name string, data []byte, err error) {
 	for lines.Scan() {
 		line := lines.Bytes()
-		if len(line) == 0 {
-			if data != nil {
-				return name, data, nil
-			}
-			continue
+		if len(line) == 0 && data != nil {
+			return name, data, nil
 		}
 		field, value, _ := bytes.Cut(line, []byte(": "))
 		switch string(field) {
@@ -268,20 +266,14 @@ func nextEvent(lines *bufio.Scanner) (name string, data []byte, err error) {
 			data = bytes.Clone(value)
 		}
 	}
-	if err = lines.Err(); err == nil {
-		err = io.ErrUnexpectedEOF
-	}
-	return "", nil, err
+	return "", nil, cmp.Or(lines.Err(), io.ErrUnexpectedEOF)
 }
 
 func updateOf(changes wire.Changes) Update {
 	update := Update{Revision: changes.Revision}
 	for _, c := range changes.Changes {
 		key, value := c.Bytes()
-		revision := c.Revision
-		if revision == 0 {
-			revision = changes.Revision
-		}
+		revision := cmp.Or(c.Revision, changes.Revision)
 		item := Item{Key: key, Value: value, Revision: revision, Applied: changes.Revision, Session: c.Session}
 		if c.TTL != "" {
 			item.TTL, _ = time.ParseDuration(c.TTL) // 0 if it is malformed, like a ttl that the node does not report
