@@ -55,12 +55,14 @@ func (c *Client) readExact(
 		began := time.Now()
 		err := l.read(ctx, prefix, attempt > 1)
 		pauseEnd := time.Now().Add(rand.N(2*time.Since(began) + 1))
+		// A busy node or link can also cut off a page. That is no outage if a node has just served the retry's watch.
+		crowdedOut := errors.Is(err, ErrUnavailable) && attempt > 1 && l.changes.revision.Load() > 0
 		if err == nil {
 			err = use(l)
 		} else {
 			l.close()
 		}
-		if !errors.Is(err, ErrCompacted) || attempt == attempts {
+		if !errors.Is(err, ErrCompacted) && !crowdedOut || attempt == attempts {
 			return err
 		}
 		wait(pausing, time.Until(pauseEnd))

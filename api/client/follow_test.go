@@ -200,6 +200,33 @@ func TestFollowListsAtOnceAfterSlowCaller(t *testing.T) {
 	})
 }
 
+// A node that has too little memory for all pages cuts some off. Follow must end only if the node is away.
+func TestFollowOutlastsPagesThatAreCutOff(t *testing.T) {
+	for _, away := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			n := startBusyNode(t, 1, 100)
+			var failing atomic.Bool
+			var cut atomic.Int64
+			c := pipedClient(t, client.Config{}, func(w http.ResponseWriter, r *http.Request) {
+				if failing.Load() && isPage(r) && cut.Add(1) < 100 || away && cut.Load() > 0 {
+					panic(http.ErrAbortHandler)
+				}
+				n.serve(w, r)
+			})
+			for update, err := range c.Follow(t.Context(), []byte("app/")) {
+				if !failing.Swap(true) {
+					n.outrun(t)
+					continue
+				}
+				if update.Full == away || errors.Is(err, client.ErrUnavailable) != away {
+					t.Errorf("away is %t: got %+v, %v", away, update, err)
+				}
+				return
+			}
+		})
+	}
+}
+
 func TestPauseOfFollowEnds(t *testing.T) {
 	for _, want := range []error{context.Canceled, client.ErrClosed} {
 		synctest.Test(t, func(t *testing.T) {
