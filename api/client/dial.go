@@ -90,13 +90,13 @@ func (c *Client) sendAdmitted(at int, r request, httpRequest *http.Request, conn
 	}
 	defer c.leaveIfSilent(ctx, at, r, conn, leave)()
 	response, err := c.http.Do(httpRequest)
-	if err == nil {
+	if conn.node.silent.Store(err != nil); err == nil {
 		if s := conn.slot.Load(); s != nil && response.Close {
 			s.free.Reset(0) // no request can share this connection, as behind a proxy without keep-alive
 		}
 		return response, nil
 	}
-	err = cause(ctx, err)
+	err = cmp.Or(context.Cause(ctx), err)
 	if host := conn.lookingUp.Load(); host != nil && err == context.DeadlineExceeded && !conn.established.Load() {
 		err = &net.DNSError{Name: *host, Err: "no answer from the name server", IsTimeout: true, UnwrapErr: err}
 	}

@@ -27,6 +27,8 @@ type node struct {
 	dialer         *dialer
 	// served is when the node last served a request.
 	served progress
+	// silent is set if the last request to the node has ended without a response.
+	silent atomic.Bool
 	// uploading is the total body size of the requests in progress. Bodies under slowUpload bytes do not count.
 	uploading atomic.Int64
 }

@@ -177,12 +177,20 @@ func (c *Client) askRole(waiting context.Context, at int, l lane) {
 	}
 }
 
-// instead returns the node to use after the one at index at has failed: the leader that err names, or a later node.
+// instead returns the node to use after the one at index at has failed: the leader that err names, or the next in line.
 func (c *Client) instead(at int, err *Error) int {
 	if leader, ok := err.Cause.(*otherLeader); ok {
 		return leader.at
 	}
-	return (at + 1 + err.skip) % len(c.nodes)
+	next := (at + 1 + err.skip) % len(c.nodes)
+	// A busy node is better than a silent one. A query in the background finds out whether that one has recovered.
+	busy := err.Problem != nil && err.Problem.Status == http.StatusTooManyRequests
+	for ; busy && next != at && c.nodes[next].silent.Load(); next = (next + 1) % len(c.nodes) {
+		ctx, cancel := context.WithTimeout(c.open, askInterval)
+		other, conn := next, c.nodes[at].newConnection(urgentLane)
+		c.spawn(func() { _ = c.awaitReasonToLeave(ctx, other, request{}, conn); cancel() })
+	}
+	return next
 }
 
 // moveOn switches all operations that prefer a node which has failed to another one. It returns
