@@ -488,8 +488,11 @@ func TestRenewalAndReleaseDoNotWaitForBatches(t *testing.T) {
 	running.Go(func() { n.together(t, false, get, get) })
 	<-arrived
 	l.Context() // its read waits behind the others
-	_, err = s.renew(time.Now().Add(time.Minute))
-	if err := errors.Join(err, l.Unlock(t.Context()), s.Close(t.Context())); err != nil {
+	opened := s.Renewed()
+	if s.renew(t.Context(), 0); !s.Renewed().After(opened) {
+		t.Error("the renewal has failed")
+	}
+	if err := errors.Join(l.Unlock(t.Context()), s.Close(t.Context())); err != nil {
 		t.Error(err)
 	}
 }

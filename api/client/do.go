@@ -48,7 +48,9 @@ type request struct {
 	staysAtNode bool
 	// once is set if the caller has a better way than another attempt.
 	once bool
-	// skip is the number of nodes after the preferred one that the first attempt skips.
+	// needed, if set, ends when another copy has succeeded. Only an attempt that has a connection then continues.
+	needed context.Context
+	// skip is the number of nodes after the preferred one that each attempt skips.
 	skip int
 	// patient lets an attempt use all the time that is left. triesAll exempts r from [Client.isOverdue].
 	patient, triesAll bool
@@ -137,18 +139,17 @@ func (c *Client) send(ctx context.Context, r request) (*answer, error) {
 	var lost *Error   // of the last attempt with an unknown outcome
 	untrusted := 0    // attempts that a certificate has prevented
 	var others otherClusters
-	inTime := func() bool { return ctx.Err() == nil && !c.isClosed() && r.deadline.left() > 0 }
+	inTime := func() bool { return cmp.Or(r.needed, ctx).Err() == nil && !c.isClosed() && r.deadline.left() > 0 }
 	for attempt := 1; ; attempt++ {
 		at := (int(preferred.Load()) + r.skip) % len(c.nodes)
 		answer, err := c.attemptInTime(ctx, at, r, attempt > 1)
 		if err == nil {
 			return answer, nil
 		}
-		r.triesAll = r.triesAll || err.Kind == ErrOtherCluster // for isReplaced
-		r.skip = 0
 		if attempt <= len(c.nodes) { // otherwise, a transfer that always breaks would be retried forever
 			r.deadline = r.deadline.postponed(err.credit)
 		}
+		r.triesAll = r.triesAll || err.Kind == ErrOtherCluster // for isReplaced
 		if err.retryable || err.Kind == ErrOutcomeUnknown {
 			r.followed = c.moveOn(at, err, r.followed)
 		}
@@ -218,6 +219,13 @@ func (c *Client) exchange(ctx context.Context, at int, r request, conn *connecti
 	defer leave(nil)
 	credit := func() time.Duration { return conn.creditWithUpload(r.deadline) }
 	defer r.deadline.afterFunc(credit, func() { leave(context.DeadlineExceeded) })()
+	if r.needed != nil {
+		defer context.AfterFunc(r.needed, func() { // another copy was faster, so this node may be frozen
+			if c.moveOn(at, new(Error), 0); !conn.established.Load() {
+				leave(errDialNotNeeded)
+			}
+		})()
+	}
 	var httpRequest *http.Request
 	setTimeout := func() { // runs again on GotConn, when the wait and the round-trip time are known
 		left := r.deadline.postponed(conn.credit() + r.deadline.uploadTime(len(r.body))).left()
@@ -263,7 +271,7 @@ func (c *Client) exchange(ctx context.Context, at int, r request, conn *connecti
 	case len(got.body) > maxAnswer:
 		return nil, got.malformed(fmt.Errorf("it is longer than %d bytes", maxAnswer))
 	case err != nil:
-		return nil, transportError(r, base, conn.established.Load(), incomplete{cause(ctx, err)})
+		return nil, transportError(r, base, conn.established.Load(), incomplete{cmp.Or(context.Cause(ctx), err)})
 	}
 	if response.StatusCode != http.StatusOK && response.StatusCode != http.StatusAccepted {
 		failed = responseError(r, base, got.problem())
@@ -307,14 +315,6 @@ func (c *Client) newRequest(ctx context.Context, r request, base string) (*http.
 		httpRequest.Header.Set("Expect", "100-continue")
 	}
 	return httpRequest, nil
-}
-
-// cause returns why ctx was cancelled, or err if it was not.
-func cause(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	return err
 }
 
 // problem returns the problem in an unsuccessful response. If the body is not a problem

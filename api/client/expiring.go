@@ -29,14 +29,19 @@ type Session struct {
 	// ctx ends when the session may be gone.
 	ctx context.Context
 	end context.CancelCauseFunc
-	// renewed is when the last successful renewal was sent.
-	renewed atomic.Pointer[time.Time]
+	// renewed is the successful renewal that was sent last.
+	renewed atomic.Pointer[renewal]
 	// done is closed when the session is no longer renewed.
 	done <-chan struct{}
 
 	// idle has the serial number for the writes of locks. It is nil while one of them uses it, because
 	// a session handles one request at a time.
 	idle atomic.Pointer[session]
+}
+
+type renewal struct {
+	sent time.Time
+	took time.Duration
 }
 
 // OpenSession opens a session with a lifetime from 2 s to 30 days. The cluster ends it when no
@@ -51,9 +56,9 @@ func (c *Client) OpenSession(ctx context.Context, ttl time.Duration) (*Session, 
 	}
 	s := &Session{client: c, id: opened.Session, ttl: lifetime(ttl), openedIn: time.Since(sent)}
 	s.ctx, s.end = context.WithCancelCause(c.open)
-	s.renewed.Store(&sent)
+	s.renewed.Store(&renewal{sent, s.openedIn})
 	s.idle.Store(&session{id: s.id})
-	s.done = c.spawnAndSignal(func() { s.run(sent) })
+	s.done = c.spawnAndSignal(s.run)
 	return s, nil
 }
 
@@ -65,7 +70,7 @@ func (s *Session) TTL() time.Duration { return time.Duration(s.ttl) }
 
 // Renewed returns when the last successful renewal was sent. The session lasts for at least its
 // lifetime from then on.
-func (s *Session) Renewed() time.Time { return *s.renewed.Load() }
+func (s *Session) Renewed() time.Time { return s.renewed.Load().sent }
 
 // Deadlines returns two times, which each successful renewal moves. If stop has passed, renewals
 // have failed for longer than the failure of one node explains: work that depends on the session
@@ -85,81 +90,56 @@ func (s *Session) Deadlines() (stop, end time.Time) {
 // does not prevent two programs from writing at the same time.
 func (s *Session) Context() context.Context { return s.ctx }
 
-// run renews the session every third of its lifetime. Many renewals may fail, for example while
-// the cluster elects a leader: the session ends only if none succeeds in time.
-func (s *Session) run(sent time.Time) {
-	// The cluster counts from when the renewal arrives, so from when it was sent is safe.
-	expiry := time.AfterFunc(time.Until(s.deadline(sent)), func() { s.end(ErrSessionEnded) })
-	defer expiry.Stop()
-	for {
-		if wait(s.ctx, time.Until(sent.Add(s.ttl.renewAfter()))); s.ctx.Err() != nil {
-			return
+// run renews the session in rounds. A round sends copies of a renewal to one node after another, until one succeeds.
+// The others continue, because cancelling them would close their connections, and their successes count, too.
+func (s *Session) run() {
+	var sending sync.WaitGroup
+	defer sending.Wait()
+	for lastSent := s.Renewed(); s.ctx.Err() == nil; {
+		round, endRound := context.WithCancel(s.ctx)
+		for copies := 0; round.Err() == nil; {
+			_, end := s.Deadlines()
+			switch n, left, pause := copies, time.Until(end), time.Until(s.due(copies, lastSent)); {
+			case left <= 0:
+				s.end(ErrSessionEnded)
+			case pause > 0:
+				wait(round, min(left, pause))
+			default:
+				sending.Go(func() { s.renew(round, n); endRound() })
+				lastSent = time.Now()
+				copies++
+			}
 		}
-		began, err := s.renew(s.deadline(sent))
-		if err == nil && expiry.Stop() {
-			sent = began
-			s.renewed.Store(&began)
-			expiry.Reset(time.Until(s.deadline(sent)))
-			continue
+		endRound()
+	}
+}
+
+// renew sends a copy after n others of its round. It returns when the copy has succeeded or the round has ended. Many
+// attempts may fail, for example while the cluster elects a leader: the session ends only if none succeeds in time.
+func (s *Session) renew(round context.Context, n int) {
+	// Only a new connection may lead this address to another node. But it adds load, so a slow cluster gets more time.
+	if last := s.renewed.Load(); n >= len(s.client.nodes) && (n > 1 || 4*last.took <= s.ttl.renewAgain()) {
+		s.client.reconnect(last.sent)
+	}
+	r := request{method: http.MethodPut, path: s.path(), forLeader: true,
+		needed: round, skip: n, staysAtNode: true, patient: true, lane: urgentLane}
+	repeat(round, func() bool {
+		r.deadline = fixedDeadline(s.Renewed().Add(s.ttl.endAfter()))
+		sent := time.Now() // safe to count from, because the cluster counts from the arrival
+		_, err := s.client.do(s.ctx, r)
+		for last := s.renewed.Load(); err == nil && sent.After(last.sent); last = s.renewed.Load() {
+			s.renewed.CompareAndSwap(last, &renewal{sent, time.Since(sent)})
 		}
 		if isSessionGone(err) {
 			s.end(ErrSessionEnded)
 		} else if errors.Is(err, ErrOtherCluster) {
 			s.end(fmt.Errorf("%w (%w)", ErrSessionEnded, err))
 		}
-		sleep(s.ctx, lastPause) // the error is one that a retry at once would not change
-	}
+		return err == nil
+	})
 }
 
-// deadline returns when the session may be gone, if the last successful renewal was sent at the
-// given time.
-func (s *Session) deadline(sent time.Time) time.Time { return sent.Add(s.ttl.endAfter()) }
-
-// renew renews the session, and returns when it has sent the renewal that has succeeded. If no
-// response arrives, it sends another one to the next node. The earlier ones continue: if the whole
-// cluster is slow, their responses arrive first.
-func (s *Session) renew(deadline time.Time) (time.Time, error) {
-	var sending sync.WaitGroup
-	defer sending.Wait()
-	limited, stop := context.WithDeadline(s.ctx, deadline)
-	defer stop()
-	ctx, cancel := context.WithCancelCause(limited)
-	defer cancel(errDialNotNeeded) // for the renewals that are still in progress
-	type result struct {
-		sent time.Time
-		err  error
-	}
-	results := make(chan result, overlappingRenewals)
-	for n := 0; ; n++ {
-		if n >= len(s.client.nodes) {
-			// This address has not responded. Only a new connection may lead to another node.
-			s.client.reconnect(time.Now().Add(-s.ttl.renewAgain()))
-		}
-		r := s.request(http.MethodPut)
-		r.skip, r.staysAtNode, r.lane = n, true, urgentLane
-		// The first must leave a frozen node in time, because the retries of the others go there, too.
-		r.patient = n > 0 && len(s.client.nodes) <= overlappingRenewals
-		sending.Go(func() {
-			sent := time.Now()
-			_, err := s.client.do(ctx, r)
-			results <- result{sent, err}
-		})
-		var again <-chan time.Time
-		if n+1 < overlappingRenewals {
-			again = time.After(s.ttl.renewAgain())
-		}
-		select {
-		case first := <-results:
-			return first.sent, first.err
-		case <-again:
-		}
-	}
-}
-
-// request returns the request that renews or closes the session.
-func (s *Session) request(method string) request {
-	return request{method: method, path: fmt.Sprintf("/api/sessions/%d", s.id), forLeader: true}
-}
+func (s *Session) path() string { return fmt.Sprintf("/api/sessions/%d", s.id) }
 
 // Put writes a key that is deleted with the session, and returns its new revision. It fails with
 // [ErrSessionEnded] if the session is gone.
@@ -186,8 +166,7 @@ func (s *Session) put(key, value []byte) request {
 func (s *Session) Close(ctx context.Context) error {
 	s.end(ErrSessionEnded)
 	<-s.done
-	r := s.request(http.MethodDelete)
-	r.writes, r.idempotent = true, true
+	r := request{method: http.MethodDelete, path: s.path(), forLeader: true, writes: true, idempotent: true}
 	_, err := s.client.do(ctx, r)
 	return err
 }

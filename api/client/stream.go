@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -72,7 +73,7 @@ func (s *stream) Read(p []byte) (int, error) {
 	n, err := s.reader.Read(p[:min(len(p), maxRead)])
 	// Over TLS, the node learns of a cancellation before the connection is closed, and may still end its response.
 	if err != nil && (err != io.EOF || s.ctx.Err() != nil) {
-		err = cause(s.ctx, err)
+		err = cmp.Or(context.Cause(s.ctx), err)
 		s.failed = incomplete{err}
 	}
 	return n, err

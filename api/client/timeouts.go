@@ -13,15 +13,13 @@ import (
 // give up its session. With a lifetime of 10 s, counted from the last successful renewal:
 //
 //	3.3 s  renewAfter   the next renewal is sent
-//	4.2 s  renewAgain   without a response, a second one goes to the next node, and at 5.1 s a third
+//	4.2 s  renewAgain   without a response, a second one goes to the next node
 //	6.0 s  stopAfter    the program must begin to stop
+//	6.9 s  due          a third one follows; with five or more addresses, already at 5.1 s
 //	9.0 s  endAfter     the session counts as gone
 
 // lifetime is the lifetime of a session.
 type lifetime time.Duration
-
-// overlappingRenewals is the number of renewals that can wait for a response at the same time.
-const overlappingRenewals = 3
 
 func (l lifetime) renewAfter() time.Duration { return time.Duration(l) / 3 }
 func (l lifetime) stopAfter() time.Duration  { return time.Duration(l) / 10 * 6 }
@@ -29,10 +27,22 @@ func (l lifetime) stopAfter() time.Duration  { return time.Duration(l) / 10 * 6 
 // endAfter allows the clocks of the client and of the leader to differ in speed by 10 %.
 func (l lifetime) endAfter() time.Duration { return time.Duration(l) / 10 * 9 }
 
-// renewAgain gives each of the overlapping renewals the same share of the time until the program
-// must stop.
-func (l lifetime) renewAgain() time.Duration {
-	return (l.stopAfter() - l.renewAfter()) / overlappingRenewals
+// renewAgain gives each of three copies of a renewal the same share of the time until the program must stop.
+func (l lifetime) renewAgain() time.Duration { return (l.stopAfter() - l.renewAfter()) / 3 }
+
+// due returns when to send a renewal after n others of the same round. Three copies would overload a link that one
+// fills by half. So only the second is never delayed: it must get past a frozen leader even in a slow cluster.
+func (s *Session) due(n int, lastSent time.Time) time.Time {
+	again, planned, took := s.ttl.renewAgain(), s.Renewed().Add(s.ttl.renewAfter()), s.renewed.Load().took
+	switch {
+	case n == 0: // wait briefly if the previous round's last copy may be on its way: its success postpones this round
+		return planned.Add(min(max(0, lastSent.Add(took).Sub(planned)), again*3/4))
+	case n == 1:
+		return lastSent.Add(again)
+	case 2*n >= len(s.client.nodes): // n nodes are no minority, so a pause or a full link is the likelier cause
+		again *= 3
+	}
+	return lastSent.Add(max(again, took))
 }
 
 const (
