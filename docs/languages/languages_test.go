@@ -103,6 +103,11 @@ func TestPython(t *testing.T) {
 		cmd.Env = append(cmd.Env, "NODES=http://node.invalid")
 		output(t, cmd)
 	})
+	t.Run("renewals", func(t *testing.T) {
+		cmd := run("testdata/renewals")
+		cmd.Env = append(cmd.Env, "NODES=http://node.invalid")
+		output(t, cmd)
+	})
 	t.Run("cluster is down", func(t *testing.T) { checkWithoutNodes(t, run) })
 	t.Run("cluster", func(t *testing.T) { checkPrograms(t, startCluster(t), run) })
 }
@@ -112,6 +117,7 @@ func TestTypeScript(t *testing.T) {
 	t.Parallel()
 	run := typeScript(t)
 	t.Run("slow cluster", func(t *testing.T) { output(t, run("testdata/slow")) })
+	t.Run("renewals", func(t *testing.T) { output(t, run("testdata/renewals")) })
 	t.Run("timeout", func(t *testing.T) {
 		cmd := run("testdata/timeout")
 		cmd.Args = slices.Insert(cmd.Args, 1, "--expose-gc")

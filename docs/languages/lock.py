@@ -49,12 +49,14 @@ class Lease:
     def keep(self) -> None:
         # Renewals overlap, each on another node. With a timeout instead, a silent node
         # would use up the ttl, or a slow cluster would never respond in time.
+        # A copy at every step would overload a link that is already slow.
         waiting = 0
         while not self.closed.wait(self.seconds / 10):
             if self.age() < 0.25:
                 waiting = 0
             elif self.age() < 0.85 or not self.token:
-                Thread(target=self.renew, args=(waiting,), daemon=True).start()
+                if waiting % 2 == 0:
+                    Thread(target=self.renew, args=(waiting // 2,), daemon=True).start()
                 waiting += 1
             else:
                 self.lose("no node has renewed its session in time")

@@ -34,11 +34,12 @@ async function openLease(name: string, seconds: number) {
 
   // Renewals overlap, each on another node. With a timeout instead, a silent node
   // would use up the ttl, or a slow cluster would never respond in time.
+  // A copy at every step would overload a link that is already slow.
   let waiting = 0;
   const timer = setInterval(() => {
     if (age() < 0.25) waiting = 0;
-    else if (age() < 0.85 || !token) renew(waiting++).catch(() => {});
-    else lose("no node has renewed its session in time");
+    else if (age() >= 0.85 && token) lose("no node has renewed its session in time");
+    else if (waiting++ % 2 === 0) renew(Math.floor(waiting / 2)).catch(() => {});
   }, (seconds * 1000) / 10);
 
   async function renew(skip: number) {
