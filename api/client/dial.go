@@ -90,7 +90,8 @@ func (c *Client) sendAdmitted(at int, r request, httpRequest *http.Request, conn
 	}
 	defer c.leaveIfSilent(ctx, at, r, conn, leave)()
 	response, err := c.http.Do(httpRequest)
-	if conn.node.silent.Store(err != nil); err == nil {
+	conn.node.silent.Store(err != nil)
+	if err == nil {
 		if s := conn.slot.Load(); s != nil && response.Close {
 			s.free.Reset(0) // no request can share this connection, as behind a proxy without keep-alive
 		}

@@ -221,7 +221,8 @@ func (c *Client) exchange(ctx context.Context, at int, r request, conn *connecti
 	defer r.deadline.afterFunc(credit, func() { leave(context.DeadlineExceeded) })()
 	if r.needed != nil {
 		defer context.AfterFunc(r.needed, func() { // another copy was faster, so this node may be frozen
-			if c.moveOn(at, new(Error), 0); !conn.established.Load() {
+			c.moveOn(at, new(Error), 0)
+			if !conn.established.Load() {
 				leave(errDialNotNeeded)
 			}
 		})()

@@ -41,7 +41,8 @@ type Session struct {
 
 type renewal struct {
 	sent time.Time
-	took time.Duration
+	// usual is the smaller of took and the previous renewal's, so that one pause does not look like a slow cluster.
+	took, usual time.Duration
 }
 
 // OpenSession opens a session with a lifetime from 2 s to 30 days. The cluster ends it when no
@@ -56,7 +57,7 @@ func (c *Client) OpenSession(ctx context.Context, ttl time.Duration) (*Session, 
 	}
 	s := &Session{client: c, id: opened.Session, ttl: lifetime(ttl), openedIn: time.Since(sent)}
 	s.ctx, s.end = context.WithCancelCause(c.open)
-	s.renewed.Store(&renewal{sent, s.openedIn})
+	s.renewed.Store(&renewal{sent, s.openedIn, s.openedIn})
 	s.idle.Store(&session{id: s.id})
 	s.done = c.spawnAndSignal(s.run)
 	return s, nil
@@ -128,7 +129,8 @@ func (s *Session) renew(round context.Context, n int) {
 		sent := time.Now() // safe to count from, because the cluster counts from the arrival
 		_, err := s.client.do(s.ctx, r)
 		for last := s.renewed.Load(); err == nil && sent.After(last.sent); last = s.renewed.Load() {
-			s.renewed.CompareAndSwap(last, &renewal{sent, time.Since(sent)})
+			took := time.Since(sent)
+			s.renewed.CompareAndSwap(last, &renewal{sent, took, min(took, last.took)})
 		}
 		if isSessionGone(err) {
 			s.end(ErrSessionEnded)

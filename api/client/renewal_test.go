@@ -316,3 +316,36 @@ func TestThirdCopyOfRenewalPassesTwoSilentNodes(t *testing.T) {
 		})
 	}
 }
+
+// If all nodes have paused, the response to each copy competes with those to the originals.
+func TestQuickClusterGetsCopiesOfRenewalAsLateAsTheyHelp(t *testing.T) {
+	const ms = time.Millisecond
+	for addresses, want := range map[int][]time.Duration{
+		1: {3300 * ms, 5100 * ms, 5600 * ms, 8200 * ms}, // a load balancer may choose the frozen node twice
+		3: {3300 * ms, 5100 * ms, 7800 * ms},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			store := apitest.NewStore(t)
+			store.RaiseVersion(t)
+			serve, began := serveStore(store), time.Now()
+			arrivals := make(chan time.Duration, 100)
+			paused := func(w http.ResponseWriter, r *http.Request) {
+				if r.Method != http.MethodPut {
+					serve(w, r)
+					return
+				}
+				arrivals <- time.Since(began).Round(100 * ms)
+				freeze(w, r)
+			}
+			c := pipedClient(t, client.Config{}, slices.Repeat([]http.HandlerFunc{paused}, addresses)...)
+			<-openSession(t, c, sessionTTL).Context().Done()
+			var got []time.Duration
+			for len(arrivals) > 0 {
+				got = append(got, <-arrivals)
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("%d addresses: renewals arrive at %v, want %v", addresses, got, want)
+			}
+		})
+	}
+}

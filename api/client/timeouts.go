@@ -13,9 +13,8 @@ import (
 // give up its session. With a lifetime of 10 s, counted from the last successful renewal:
 //
 //	3.3 s  renewAfter   the next renewal is sent
-//	4.2 s  renewAgain   without a response, a second one goes to the next node
+//	5.1 s  due          without a response, a second one goes to the next node; in a slow cluster, at 4.2 s
 //	6.0 s  stopAfter    the program must begin to stop
-//	6.9 s  due          a third one follows; with five or more addresses, already at 5.1 s
 //	9.0 s  endAfter     the session counts as gone
 
 // lifetime is the lifetime of a session.
@@ -27,22 +26,22 @@ func (l lifetime) stopAfter() time.Duration  { return time.Duration(l) / 10 * 6 
 // endAfter allows the clocks of the client and of the leader to differ in speed by 10 %.
 func (l lifetime) endAfter() time.Duration { return time.Duration(l) / 10 * 9 }
 
-// renewAgain gives each of three copies of a renewal the same share of the time until the program must stop.
+// renewAgain is the least time until the second copy of a renewal: a third of what is left until the program must stop.
 func (l lifetime) renewAgain() time.Duration { return (l.stopAfter() - l.renewAfter()) / 3 }
 
-// due returns when to send a renewal after n others of the same round. Three copies would overload a link that one
-// fills by half. So only the second is never delayed: it must get past a frozen leader even in a slow cluster.
+// due returns when to send a renewal after n others of the same round. A pause of all nodes looks like a frozen
+// leader, but the responses to all copies then crowd the link. So each copy is sent as late as it can still help.
 func (s *Session) due(n int, lastSent time.Time) time.Time {
-	again, planned, took := s.ttl.renewAgain(), s.Renewed().Add(s.ttl.renewAfter()), s.renewed.Load().took
-	switch {
+	last, again, nodes := s.renewed.Load(), s.ttl.renewAgain(), len(s.client.nodes)
+	switch planned := last.sent.Add(s.ttl.renewAfter()); {
 	case n == 0: // wait briefly if the previous round's last copy may be on its way: its success postpones this round
-		return planned.Add(min(max(0, lastSent.Add(took).Sub(planned)), again*3/4))
-	case n == 1:
-		return lastSent.Add(again)
-	case 2*n >= len(s.client.nodes): // n nodes are no minority, so a pause or a full link is the likelier cause
-		again *= 3
+		return planned.Add(min(max(0, lastSent.Add(last.took).Sub(planned)), again*3/4))
+	case n == 1: // this copy must get past a frozen leader before the program stops, so a slow cluster needs it sooner
+		return lastSent.Add(max(again, 2*(again-last.usual)))
+	case 2*n < nodes || n == 2 && nodes == 1: // a minority may be frozen, or a load balancer chose one node twice
+		return lastSent.Add(max(again/2, last.took))
 	}
-	return lastSent.Add(max(again, took))
+	return lastSent.Add(max(3*again, last.took))
 }
 
 const (
