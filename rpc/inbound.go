@@ -91,7 +91,7 @@ func (in *inbound) serve() {
 // reportProgress tells the peer and the host that a part of a request has arrived.
 func (in *inbound) reportProgress(peerRevision uint64) {
 	if peerRevision >= 2 {
-		_ = in.writer.put(frameProgress, 0, 0, &struct{}{}) // if the buffer is full, its replies prove the same
+		_ = in.writer.put(frameProgress, 0, 0, &struct{}{}) // a full buffer has replies, which show progress
 	}
 	if in.class == classRaft && in.t.config.OnReceiving != nil {
 		in.t.config.OnReceiving(in.peer.Node)

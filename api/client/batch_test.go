@@ -489,7 +489,7 @@ func TestRenewalAndReleaseDoNotWaitForBatches(t *testing.T) {
 	<-arrived
 	l.Context() // its read waits behind the others
 	opened := s.Renewed()
-	if s.renew(t.Context(), 0); !s.Renewed().After(opened) {
+	if s.renew(t.Context(), nil, 0); !s.Renewed().After(opened) {
 		t.Error("the renewal has failed")
 	}
 	if err := errors.Join(l.Unlock(t.Context()), s.Close(t.Context())); err != nil {

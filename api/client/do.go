@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"balsa/api/wire"
@@ -50,8 +51,9 @@ type request struct {
 	once bool
 	// needed, if set, ends when another copy has succeeded. Only an attempt that has a connection then continues.
 	needed context.Context
-	// skip is the number of nodes after the preferred one that each attempt skips.
-	skip int
+	// firstAt is where a renewal's first copy is waiting. A later copy goes to the node that is skip places after it.
+	firstAt *atomic.Int64
+	skip    int
 	// patient lets an attempt use all the time that is left. triesAll exempts r from [Client.isOverdue].
 	patient, triesAll bool
 	// answerSize is the likely length of a long response. To grow the buffer would take as long as to
@@ -141,15 +143,20 @@ func (c *Client) send(ctx context.Context, r request) (*answer, error) {
 	var others otherClusters
 	inTime := func() bool { return cmp.Or(r.needed, ctx).Err() == nil && !c.isClosed() && r.deadline.left() > 0 }
 	for attempt := 1; ; attempt++ {
-		at := (int(preferred.Load()) + r.skip) % len(c.nodes)
+		at := int(preferred.Load())
+		if r.skip > 0 {
+			at = (int(r.firstAt.Load()) + r.skip) % len(c.nodes)
+		} else if r.firstAt != nil {
+			r.firstAt.Store(int64(at))
+		}
 		answer, err := c.attemptInTime(ctx, at, r, attempt > 1)
 		if err == nil {
 			return answer, nil
 		}
-		if attempt <= len(c.nodes) { // otherwise, a transfer that always breaks would be retried forever
+		r.triesAll = r.triesAll || err.Kind == ErrOtherCluster // for isReplaced
+		if attempt <= len(c.nodes) {                           // otherwise, a transfer that always breaks would be retried forever
 			r.deadline = r.deadline.postponed(err.credit)
 		}
-		r.triesAll = r.triesAll || err.Kind == ErrOtherCluster // for isReplaced
 		if err.retryable || err.Kind == ErrOutcomeUnknown {
 			r.followed = c.moveOn(at, err, r.followed)
 		}

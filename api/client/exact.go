@@ -62,7 +62,7 @@ func (c *Client) readExact(
 		} else {
 			l.close()
 		}
-		if !errors.Is(err, ErrCompacted) && !crowdedOut || attempt == attempts {
+		if !errors.Is(err, ErrCompacted) && !crowdedOut || attempt == attempts || ctx.Err() != nil {
 			return err
 		}
 		wait(pausing, time.Until(pauseEnd))

@@ -98,7 +98,7 @@ func (s *Session) run() {
 	defer sending.Wait()
 	for lastSent := s.Renewed(); s.ctx.Err() == nil; {
 		round, endRound := context.WithCancel(s.ctx)
-		for copies := 0; round.Err() == nil; {
+		for copies, firstAt := 0, new(atomic.Int64); round.Err() == nil; {
 			_, end := s.Deadlines()
 			switch n, left, pause := copies, time.Until(end), time.Until(s.due(copies, lastSent)); {
 			case left <= 0:
@@ -106,7 +106,7 @@ func (s *Session) run() {
 			case pause > 0:
 				wait(round, min(left, pause))
 			default:
-				sending.Go(func() { s.renew(round, n); endRound() })
+				sending.Go(func() { s.renew(round, firstAt, n); endRound() })
 				lastSent = time.Now()
 				copies++
 			}
@@ -117,13 +117,13 @@ func (s *Session) run() {
 
 // renew sends a copy after n others of its round. It returns when the copy has succeeded or the round has ended. Many
 // attempts may fail, for example while the cluster elects a leader: the session ends only if none succeeds in time.
-func (s *Session) renew(round context.Context, n int) {
+func (s *Session) renew(round context.Context, firstAt *atomic.Int64, n int) {
 	// Only a new connection may lead this address to another node. But it adds load, so a slow cluster gets more time.
 	if last := s.renewed.Load(); n >= len(s.client.nodes) && (n > 1 || 4*last.took <= s.ttl.renewAgain()) {
 		s.client.reconnect(last.sent)
 	}
 	r := request{method: http.MethodPut, path: s.path(), forLeader: true,
-		needed: round, skip: n, staysAtNode: true, patient: true, lane: urgentLane}
+		needed: round, firstAt: firstAt, skip: n, staysAtNode: true, patient: true, lane: urgentLane}
 	repeat(round, func() bool {
 		r.deadline = fixedDeadline(s.Renewed().Add(s.ttl.endAfter()))
 		sent := time.Now() // safe to count from, because the cluster counts from the arrival

@@ -270,3 +270,18 @@ func TestStaleRetryIsNotOlderThanItsWatch(t *testing.T) {
 	})
 	wantList(t, c, client.ListOptions{Limit: 1, Stale: true}, "k1=new k2=v")
 }
+
+// In a group of goroutines, the error of another watch can be the cause.
+func TestFollowEndsWithItsContextWhateverTheCause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancelCause(t.Context())
+		defer cancel(nil)
+		var last error
+		for _, last = range pipedClient(t, client.Config{}, serveStore(storeWith(t, "v", "k"))).Follow(ctx, nil) {
+			cancel(client.ErrCompacted)
+		}
+		if !errors.Is(last, context.Canceled) {
+			t.Errorf("got %v, want the context's error", last)
+		}
+	})
+}

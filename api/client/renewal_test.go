@@ -349,3 +349,39 @@ func TestQuickClusterGetsCopiesOfRenewalAsLateAsTheyHelp(t *testing.T) {
 		})
 	}
 }
+
+// The read finds the new leader while the first copy waits. The second copy must not be sent to the frozen node, too.
+func TestCopyOfRenewalAvoidsFrozenLeaderWhoeverIsElected(t *testing.T) {
+	for _, elected := range []int{2, 3} {
+		synctest.Test(t, func(t *testing.T) {
+			store := storeWith(t, "v", "k")
+			store.RaiseVersion(t)
+			serve := serveStore(store)
+			var frozen atomic.Bool
+			node := func(id int) http.HandlerFunc {
+				return func(w http.ResponseWriter, r *http.Request) {
+					switch {
+					case id == 1 && frozen.Load():
+						freeze(w, r)
+					case r.URL.Path == "/api/cluster":
+						fmt.Fprintf(w, `{"node_id":%d,"leader_id":%d,"term":2}`, id, elected)
+					default:
+						serve(w, r)
+					}
+				}
+			}
+			c := pipedClient(t, client.Config{}, node(1), node(2), node(3))
+			s := openSession(t, c, sessionTTL)
+			opened := s.Renewed()
+			stop, _ := s.Deadlines()
+			frozen.Store(true)
+			time.Sleep(sessionTTL * 35 / 100)
+			if _, err := c.Get(t.Context(), []byte("k")); err != nil {
+				t.Fatal(err)
+			}
+			if time.Sleep(time.Until(stop)); !s.Renewed().After(opened) {
+				t.Errorf("node %d is elected, and the program must stop", elected)
+			}
+		})
+	}
+}

@@ -34,7 +34,7 @@ func (l lifetime) renewAgain() time.Duration { return (l.stopAfter() - l.renewAf
 func (s *Session) due(n int, lastSent time.Time) time.Time {
 	last, again, nodes := s.renewed.Load(), s.ttl.renewAgain(), len(s.client.nodes)
 	switch planned := last.sent.Add(s.ttl.renewAfter()); {
-	case n == 0: // wait briefly if the previous round's last copy may be on its way: its success postpones this round
+	case n == 0: // a late copy of the previous round may still succeed, and would count as this renewal
 		return planned.Add(min(max(0, lastSent.Add(last.took).Sub(planned)), again*3/4))
 	case n == 1: // this copy must get past a frozen leader before the program stops, so a slow cluster needs it sooner
 		return lastSent.Add(max(again, 2*(again-last.usual)))
