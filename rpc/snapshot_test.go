@@ -51,11 +51,12 @@ func TestSnapshotResumesAtReceiverPosition(t *testing.T) {
 	start(t, d, 2, receiver)
 	var net cuttable
 	a := start(t, d, 1, &host{}, fullSpeed, net.config)
-	receiver.onChunk = func(_ context.Context, c node.Chunk) error {
+	receiver.onChunk = func(ctx context.Context, c node.Chunk) error {
 		if c.Offset == 10<<10 && len(receiver.offers) == 1 {
 			net.cut()
+			<-ctx.Done() // all other chunks may be in the buffers already
 		}
-		return nil
+		return ctx.Err()
 	}
 	g, o := newGenerated(100<<10, 1<<10), offerOf(1, 2, 5)
 	err := a.SendSnapshot(t.Context(), o, g, nil)
