@@ -117,7 +117,8 @@ func (c *connections) RoundTrip(r *http.Request) (*http.Response, error) {
 	ctx, port := r.Context(), r.URL.Port()
 	c.requests.Add(1)
 	node, reused := c.take(port)
-	if reused || c.transmit(ctx, 0.2) && c.transmit(ctx, 0.2) {
+	dialed := reused || c.transmit(ctx, 0.2)
+	if reused || dialed && c.transmit(ctx, 0.2) {
 		if trace := httptrace.ContextClientTrace(ctx); trace != nil {
 			trace.GotConn(httptrace.GotConnInfo{Reused: reused})
 		}
