@@ -39,7 +39,6 @@ func newConn(parent context.Context, nc net.Conn, peer Identity, stall time.Dura
 		c.nc = c.tcp
 	}
 	c.tcp.stall = stall
-	c.tcp.isMember = func() bool { return true } // this node has chosen the peer, unless newInbound says otherwise
 	c.writer = newFrameWriter(c)
 	return c
 }

@@ -220,7 +220,7 @@ func (r *frameReader) awaitPart() {
 		r.tcp.SetReadDeadline(time.Time{})
 	case r.parts == 0:
 		r.tcp.SetReadDeadline(time.Now().Add(r.idle))
-	case r.parts == 1 || r.tcp.isMember():
+	case r.parts == 1 || r.tcp.isMember == nil || r.tcp.isMember():
 		r.tcp.SetReadDeadline(time.Now().Add(r.tcp.stall))
 	}
 	if r.parts > 0 && r.receiving != nil && time.Since(r.receivedAt) >= receivingInterval {

@@ -20,9 +20,10 @@ import (
 // progressConn is the connection beneath TLS, which hides the progress within a record, and breaks at a timeout.
 type progressConn struct {
 	net.Conn
-	// stall is how long a write, or the arrival of the rest of a frame, may make no progress.
+	// stall is how long a write, or the arrival of the rest of a frame, may make no progress. It is zero during
+	// the handshake, which has one deadline for everything.
 	stall time.Duration
-	// Both functions are nil during the handshake, which has one deadline for everything.
+	// isMember is nil on the dialling side, which has chosen its peer.
 	isMember   func() bool
 	beforeRead func()
 	// lastRead is the time from opened to the last read.
@@ -36,6 +37,9 @@ func (c *progressConn) Read(b []byte) (int, error) {
 	}
 	n, err := c.Conn.Read(b)
 	c.lastRead.Store(int64(time.Since(c.opened)))
+	if c.stall > 0 && c.isMember == nil {
+		c.SetWriteDeadline(time.Now().Add(c.stall)) // also for a write in progress
+	}
 	return n, err
 }
 
@@ -44,18 +48,15 @@ func (c *progressConn) silence() time.Duration {
 	return time.Since(c.opened) - time.Duration(c.lastRead.Load())
 }
 
-// Write replaces the caller's deadline by a series of short ones, because a blocked write reports no progress.
+// Write continues a reply to a member after a timeout, if the kernel has taken a part of it meanwhile.
 func (c *progressConn) Write(b []byte) (written int, _ error) {
 	if c.isMember == nil || !c.isMember() {
 		return c.Conn.Write(b)
 	}
-	for progressed := time.Now(); ; {
-		c.SetWriteDeadline(time.Now().Add(c.stall / 16))
+	for {
+		c.SetWriteDeadline(time.Now().Add(c.stall))
 		n, err := c.Conn.Write(b[written:])
-		if written += n; n > 0 {
-			progressed = time.Now()
-		}
-		if !errors.Is(err, os.ErrDeadlineExceeded) || min(time.Since(progressed), c.silence()) >= c.stall {
+		if written += n; n == 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
 			return written, err
 		}
 	}
