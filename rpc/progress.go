@@ -17,7 +17,7 @@ import (
 // A peer that is not a member gets one stall timeout for a whole frame. Otherwise it could hold the frame's memory
 // by trickling.
 
-// progressConn is the connection beneath TLS, which hides the progress within a record, and breaks at a timeout.
+// progressConn is the connection beneath TLS, because TLS hides the progress within a record, and breaks at a timeout.
 type progressConn struct {
 	net.Conn
 	// stall is how long a write, or the arrival of the rest of a frame, may make no progress. It is zero during

@@ -234,7 +234,7 @@ func TestOlderCallerGetsNoProgressFrames(t *testing.T) {
 			nc.Write(call[:frameHeader])
 			nc.Write(call[frameHeader:])
 			if got, err := rawReader(nc, packet, anyFrame, stall).next(); err != nil || got.kind != want {
-				t.Errorf("revision %d: a frame of kind %d arrives (error: %v), want %d", callerRevision, got.kind, err, want)
+				t.Errorf("revision %d: kind %d arrives (error: %v), want %d", callerRevision, got.kind, err, want)
 			}
 		})
 	}

@@ -153,10 +153,10 @@ func (c *Client) send(ctx context.Context, r request) (*answer, error) {
 		if err == nil {
 			return answer, nil
 		}
-		r.triesAll = r.triesAll || err.Kind == ErrOtherCluster // for isReplaced
-		if attempt <= len(c.nodes) {                           // otherwise, a transfer that always breaks would be retried forever
+		if attempt <= len(c.nodes) { // otherwise, a transfer that always breaks would be retried forever
 			r.deadline = r.deadline.postponed(err.credit)
 		}
+		r.triesAll = r.triesAll || err.Kind == ErrOtherCluster // for isReplaced
 		if err.retryable || err.Kind == ErrOutcomeUnknown {
 			r.followed = c.moveOn(at, err, r.followed)
 		}
