@@ -3,6 +3,7 @@ package client_test
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httptrace"
@@ -39,6 +40,12 @@ type renewals struct {
 	pause time.Duration
 	// freeze stops the leader for good, and node 1 replaces it.
 	freeze bool
+	seed   uint64
+}
+
+// jitter keeps events apart, so that the seed decides their order. Go's scheduler would choose it anew in each run.
+func (l renewals) jitter() time.Duration {
+	return time.Duration(rand.New(rand.NewPCG(l.seed, uint64(time.Now().UnixNano()))).Int64N(int64(time.Millisecond)))
 }
 
 // renewedCluster adds connections and lost packets to a slowCluster.
@@ -137,7 +144,7 @@ func (s *renewedCluster) execute(ctx context.Context, node int) bool {
 	if int64(node) == s.silent.Load() {
 		<-ctx.Done()
 	}
-	return sleepFor(ctx, max(0, time.Until(*s.resumes.Load()))+s.latency)
+	return sleepFor(ctx, max(0, time.Until(*s.resumes.Load()))+s.latency+s.jitter())
 }
 
 func (s *renewedCluster) respond(node int) *http.Response {
@@ -214,7 +221,7 @@ func (l renewals) run(t *testing.T, addresses ...string) (o renewalOutcome) {
 					lost.Add(1)
 				}
 			})
-			time.Sleep(sessionTTL / 3 / time.Duration(l.sessions))
+			time.Sleep(sessionTTL/3/time.Duration(l.sessions) + l.jitter()/100)
 		}
 		time.Sleep(sessionTTL)
 		if s.resumes.Store(new(time.Now().Add(l.pause))); l.freeze {
@@ -234,7 +241,7 @@ func (l renewals) run(t *testing.T, addresses ...string) (o renewalOutcome) {
 // eachAddressCount runs the load with the address of a load balancer, and with those of the three nodes.
 func (l renewals) eachAddressCount(t *testing.T, check func(*testing.T, renewalOutcome)) {
 	for _, addresses := range [][]string{threeAddresses[:1], threeAddresses} {
-		name := fmt.Sprintf("queue %v, latency %v, shared %t", l.queue, l.latency, l.shared)
+		name := fmt.Sprintf("queue %v, latency %v, shared %t, seed %d", l.queue, l.latency, l.shared, l.seed)
 		t.Run(fmt.Sprintf("%s, %d addresses", name, len(addresses)), func(t *testing.T) {
 			o := l.run(t, addresses...)
 			t.Logf("%+v", o)
@@ -255,12 +262,14 @@ func TestSessionsThatFillHalfOfLinkSurvivePause(t *testing.T) {
 	for _, load := range loads[:level.Pick(1, len(loads), len(loads))] {
 		load.sessions = 300
 		load.pause = 3 * time.Second
-		plain := load.run(t)
-		load.eachAddressCount(t, func(t *testing.T, o renewalOutcome) {
-			if o.lost > plain.lost || o.lateDials > 0 {
-				t.Errorf("the client: %+v; plain HTTP: %+v", o, plain)
-			}
-		})
+		for load.seed = range level.Pick[uint64](1, 2, 10) {
+			plain := load.run(t)
+			load.eachAddressCount(t, func(t *testing.T, o renewalOutcome) {
+				if o.lost > plain.lost || o.lateDials > 0 {
+					t.Errorf("the client: %+v; plain HTTP: %+v", o, plain)
+				}
+			})
+		}
 	}
 }
 
@@ -322,8 +331,8 @@ func TestThirdCopyOfRenewalPassesTwoSilentNodes(t *testing.T) {
 func TestQuickClusterGetsCopiesOfRenewalAsLateAsTheyHelp(t *testing.T) {
 	const ms = time.Millisecond
 	for addresses, want := range map[int][]time.Duration{
-		1: {3300 * ms, 5100 * ms, 5600 * ms, 8200 * ms}, // a load balancer may choose the frozen node twice
-		3: {3300 * ms, 5100 * ms, 7800 * ms},
+		1: {3300 * ms, 5100 * ms, 5800 * ms, 7600 * ms}, // a load balancer may choose the frozen node twice
+		3: {3300 * ms, 5100 * ms, 6900 * ms, 8700 * ms},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			store := apitest.NewStore(t)

@@ -39,9 +39,9 @@ func (s *Session) due(n int, lastSent time.Time) time.Time {
 	case n == 1: // this copy must get past a frozen leader before the program stops, so a slow cluster needs it sooner
 		return lastSent.Add(max(again, 2*(again-last.usual)))
 	case 2*n < nodes || n == 2 && nodes == 1: // a minority may be frozen, or a load balancer chose one node twice
-		return lastSent.Add(max(again/2, last.took))
+		return lastSent.Add(max(again/2, again*3/4-last.usual, last.took)) // leaves three round trips, as TLS needs
 	}
-	return lastSent.Add(max(3*again, last.took))
+	return lastSent.Add(max(2*again, last.took)) // any later, and a crowded link delays it past the session's end
 }
 
 const (
