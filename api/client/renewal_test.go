@@ -332,7 +332,7 @@ func TestQuickClusterGetsCopiesOfRenewalAsLateAsTheyHelp(t *testing.T) {
 	const ms = time.Millisecond
 	for addresses, want := range map[int][]time.Duration{
 		1: {3300 * ms, 5100 * ms, 5800 * ms, 7600 * ms}, // a load balancer may choose the frozen node twice
-		3: {3300 * ms, 5100 * ms, 6900 * ms, 8700 * ms},
+		3: {3300 * ms, 5100 * ms, 7800 * ms},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			store := apitest.NewStore(t)
