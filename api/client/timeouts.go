@@ -40,7 +40,7 @@ func (s *Session) due(n int, lastSent time.Time) time.Time {
 		return lastSent.Add(max(again, 2*(again-last.usual)))
 	case 2*n < nodes || n == 2 && nodes == 1: // a minority may be frozen, or a load balancer chose one node twice
 		return lastSent.Add(max(again/2, again*3/4-last.usual, last.took)) // leaves three round trips, as TLS needs
-	case n == 2:
+	case n == 2: // only the session is left to save, and a new connection adds load, above all with TLS
 		return lastSent.Add(max(3*again, last.took))
 	}
 	return lastSent.Add(max(2*again, last.took)) // any later, and a crowded link delays it past the session's end
