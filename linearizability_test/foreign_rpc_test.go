@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"balsa/gossip/bootstrap"
+	"balsa/gossip"
 	"balsa/raft"
 	"balsa/raft/node"
 	"balsa/rpc"
@@ -113,10 +113,10 @@ func (f *foreignProcess) bootstrapQuestion() []byte {
 	if f.coin() {
 		return f.bytes(1000)
 	}
-	var plan *bootstrap.Plan
+	type object = map[string]any
+	var plan object
 	if f.coin() {
-		plan = &bootstrap.Plan{Servers: []bootstrap.Server{{ID: uint64(f.to.ID), InstanceID: f.id(),
-			RPCAddr: f.to.RPC}}}
+		plan = object{"Servers": []object{{"ID": f.to.ID, "InstanceID": gossip.UUID(f.id()), "RPCAddr": f.to.RPC}}}
 	}
 	question, _ := json.Marshal(plan) // it has only numbers and strings
 	return question

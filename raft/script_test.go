@@ -8,7 +8,6 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"balsa/raft"
-	"balsa/raft/lab"
 	"balsa/raft/platform"
 	"balsa/raft/sim"
 )
@@ -90,7 +89,7 @@ func leadersOf(world *sim.Hand) string {
 }
 
 func openWorld(t *testing.T, d *datadriven.TestData) *sim.Hand {
-	scenario, err := lab.World(d.FullCmd(), d.Input)
+	scenario, err := sim.ParseWorld(d.FullCmd(), d.Input)
 	if err != nil {
 		t.Fatalf("%s: %v", d.Pos, err)
 	}

@@ -34,6 +34,8 @@ type Ask func(ctx context.Context, node gossip.Member, plan *Plan) (Answer, erro
 // Result describes the cluster of the named nodes.
 type Result struct {
 	Cluster gossip.UUID
+	// Voters is a text such as "the voters 1, 2, 3".
+	Voters string
 	// Created is false if no node had to write anything.
 	Created bool
 }
@@ -83,7 +85,7 @@ func Init(ctx context.Context, ids []uint64, self uint64, members []gossip.Membe
 			return Result{}, err
 		}
 	}
-	return Result{Cluster: cluster, Created: len(empty) > 0}, nil
+	return Result{Cluster: cluster, Voters: Describe(ids), Created: len(empty) > 0}, nil
 }
 
 // node is a node that has answered.

@@ -59,9 +59,18 @@ func (r *Replica) Init(ctx context.Context, ids ...raft.NodeID) error {
 	return err
 }
 
+// ErrUnreachable means that a later call of [Server.Init] may succeed, because a node may still be starting.
+var ErrUnreachable = bootstrap.ErrUnreachable
+
+// CheckFirstVoters returns an error unless [Server.Init] accepts these IDs.
+func CheckFirstVoters(ids []uint64) error { return bootstrap.CheckIDs(ids) }
+
+// InitResult describes the cluster of the nodes that [Server.Init] has named.
+type InitResult = bootstrap.Result
+
 // Init makes one attempt to create a cluster whose first voters have the given IDs: see package bootstrap. Call it
-// after Start, and only on request. Repeat it after [bootstrap.ErrUnreachable].
-func (s *Server) Init(ctx context.Context, ids []uint64) (bootstrap.Result, error) {
+// after Start, and only on request. Repeat it after [ErrUnreachable].
+func (s *Server) Init(ctx context.Context, ids []uint64) (InitResult, error) {
 	return s.init(ctx, ids, nil)
 }
 

@@ -3,6 +3,8 @@ package lab
 import (
 	"strings"
 	"testing"
+
+	"balsa/raft/sim"
 )
 
 // A server that forgets its vote elects a second leader in term 2.
@@ -25,7 +27,7 @@ tick n1 times=3
 deliver n1>n3 AppendEntries`
 
 func TestRunContinuesAfterViolation(t *testing.T) {
-	scenario, err := World("world nodes=3", "")
+	scenario, err := sim.ParseWorld("world nodes=3", "")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,6 +19,7 @@ import (
 
 	"balsa/linearizability_test/level"
 	"balsa/raft/platform"
+	"balsa/raft/sim"
 	"balsa/raft/view"
 )
 
@@ -257,7 +258,7 @@ func TestReadShowsTextOfWrite(t *testing.T) {
 // open returns a cluster of three, led by n1 in term 2.
 func open(t *testing.T) (*Lab, view.View) {
 	t.Helper()
-	scenario, err := World("world nodes=3", "")
+	scenario, err := sim.ParseWorld("world nodes=3", "")
 	if err != nil {
 		t.Fatal(err)
 	}

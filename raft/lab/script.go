@@ -87,7 +87,7 @@ func ReadScript(name string, text []byte) (Run, error) {
 		case l == nil && p.command == "":
 			run.readIntro(p.comment)
 		case l == nil:
-			scenario, err := World(p.command, p.input)
+			scenario, err := sim.ParseWorld(p.command, p.input)
 			if err != nil {
 				return run, err
 			}
@@ -113,17 +113,6 @@ func ReadScript(name string, text []byte) (Run, error) {
 // titleOf returns the title of a script without one: "figure-8" is called "Figure 8".
 func titleOf(name string) string {
 	return strings.ToUpper(name[:1]) + strings.ReplaceAll(name[1:], "-", " ")
-}
-
-// World returns the scenario of a script without its actions. command is the line "world"
-// and input the line "core", which may be empty.
-func World(command, input string) (sim.Scenario, error) {
-	core := input
-	if core == "" {
-		core = "core"
-	}
-	return sim.ParseScenario([]byte("balsa scenario 1\n" + command + " by-hand max-nodes=9 ticks=1\n" +
-		core + " election-ticks=10 heartbeat-ticks=3 max-promotion-lag=2\n"))
 }
 
 // paragraph is a command of a script, with the comment above it.

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,6 +12,13 @@ import (
 	"balsa/raft"
 	"balsa/raft/platform"
 )
+
+// ParseWorld returns the scenario of a script without its actions. command is the line "world"
+// and input the line "core", which may be empty.
+func ParseWorld(command, input string) (Scenario, error) {
+	return ParseScenario([]byte("balsa scenario 1\n" + command + " by-hand max-nodes=9 ticks=1\n" +
+		cmp.Or(input, "core") + " election-ticks=10 heartbeat-ticks=3 max-promotion-lag=2\n"))
+}
 
 // ParseScenario parses a scenario and validates it. Its memory use is at most
 // proportional to the length of the text.

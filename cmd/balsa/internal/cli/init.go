@@ -12,7 +12,7 @@ import (
 
 	"balsa/api/wire"
 	"balsa/gossip/autopilot"
-	"balsa/gossip/bootstrap"
+	"balsa/gossip/cluster"
 )
 
 // initTimeout is the default of --timeout. It leaves nodes the time to start and to find each other.
@@ -45,7 +45,7 @@ to repeat: it then completes the same cluster, or says that it exists.`,
 			if len(ids) == 0 {
 				return o.listWaiting(cmd)
 			}
-			if err := bootstrap.CheckIDs(ids); err != nil {
+			if err := cluster.CheckFirstVoters(ids); err != nil {
 				return usageErrorf(cmd, "%w", err)
 			}
 			return o.init(cmd, ids)

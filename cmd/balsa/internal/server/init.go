@@ -7,19 +7,19 @@ import (
 	"slices"
 
 	"balsa/api/wire"
-	"balsa/gossip/bootstrap"
+	"balsa/gossip/cluster"
 	"balsa/raft/node"
 )
 
 // Init implements [api.Cluster].
 func (s clusterView) Init(ctx context.Context, ids []uint64) (wire.InitResult, error) {
-	if err := bootstrap.CheckIDs(ids); err != nil {
+	if err := cluster.CheckFirstVoters(ids); err != nil {
 		return wire.InitResult{}, wire.NewProblem(wire.InvalidRequest, err.Error())
 	}
 	attempt, cancel := context.WithTimeout(ctx, maxRequestTimeout) // the nodes wait for seeds that do not answer
 	defer cancel()
 	result, err := s.cluster.Init(attempt, ids)
-	if errors.Is(err, bootstrap.ErrUnreachable) {
+	if errors.Is(err, cluster.ErrUnreachable) {
 		return wire.InitResult{}, wire.NewProblem(wire.NotReady, err.Error())
 	}
 	if err != nil {
@@ -30,8 +30,7 @@ func (s clusterView) Init(ctx context.Context, ids []uint64) (wire.InitResult, e
 		out.Message = fmt.Sprintf("cluster %s exists already; nothing was changed", result.Cluster)
 		return out, nil
 	}
-	voters := bootstrap.Describe(slices.Sorted(slices.Values(ids)))
-	out.Message = fmt.Sprintf("created cluster %s with %s", result.Cluster, voters)
+	out.Message = fmt.Sprintf("created cluster %s with %s", result.Cluster, result.Voters)
 	if problem := s.cfg.MaxVotersProblem(len(ids)); problem != "" {
 		out.Message += "; warning: " + problem
 	}
