@@ -14,7 +14,7 @@ import (
 	"balsa/api"
 	"balsa/api/internal/apitest"
 	"balsa/api/wire"
-	"balsa/docs/browser"
+	"balsa/linearizability_test/browser"
 	"balsa/linearizability_test/level"
 
 	"github.com/chromedp/chromedp"

@@ -10,8 +10,8 @@ import (
 	"balsa/api"
 	"balsa/api/internal/apitest"
 	"balsa/api/wire"
-	"balsa/docs/browser"
 	"balsa/kv"
+	"balsa/linearizability_test/browser"
 	"balsa/linearizability_test/level"
 	"balsa/raft/node"
 

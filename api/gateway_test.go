@@ -12,8 +12,8 @@ import (
 
 	"balsa/api"
 	"balsa/api/internal/apitest"
-	"balsa/docs/browser"
 	"balsa/kv"
+	"balsa/linearizability_test/browser"
 	"balsa/linearizability_test/level"
 )
 

@@ -4,7 +4,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"balsa/raft"
-	"balsa/raft/pebblefs"
+	"balsa/raft/logstore/pebblefs"
 )
 
 const (

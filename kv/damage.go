@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"balsa/raft"
-	"balsa/raft/pebblefs"
+	"balsa/raft/logstore/pebblefs"
 	"balsa/raft/platform"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"balsa/raft/pebblefs"
+	"balsa/raft/logstore/pebblefs"
 )
 
 // failure records that the disk of the state store has failed. Pebble itself would

@@ -16,8 +16,8 @@ import (
 
 	"balsa/kv/changes"
 	"balsa/raft"
+	"balsa/raft/logstore/pebblefs"
 	"balsa/raft/node"
-	"balsa/raft/pebblefs"
 )
 
 // Options configure a [State]. Only Identity must be set.

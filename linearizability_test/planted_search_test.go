@@ -95,7 +95,7 @@ var plantedForSearch = []plantedBug{
 		New: `	if current.revision != 0 {`,
 	}},
 	{"SyncsReachTheDisk", "synced bytes", mutants.Mutant{
-		Name: "file-system-skips-syncs", File: "gossip/internal/disk/files.go",
+		Name: "file-system-skips-syncs", File: "gossip/cluster/internal/disk/files.go",
 		Old: `func (f file) SyncData() error { return f.synced(f.File.SyncData()) }`,
 		New: `func (f file) SyncData() error {
 	if f.disk.untilCheck.Load()%4 != 0 {
@@ -105,7 +105,7 @@ var plantedForSearch = []plantedBug{
 }`,
 	}},
 	{threeFounders, "not linearizable", mutants.Mutant{
-		Name: "init-ignores-cluster-of-seeds", File: "gossip/bootstrap/init.go",
+		Name: "init-ignores-cluster-of-seeds", File: "gossip/cluster/internal/bootstrap/init.go",
 		Old: `range a.Seeds {`,
 		New: `range a.Seeds[:0] {`,
 	}},

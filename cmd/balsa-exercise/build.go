@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"balsa/cmd/internal/course/judge"
-	"balsa/raft/lab/instrument"
+	"balsa/cmd/internal/lab/instrument"
 )
 
 // unoptimized is a flag of "go build". Optimized code can have no line for an endless loop, and

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"balsa/cmd/internal/course/judge"
-	"balsa/raft/lab/instrument"
+	"balsa/cmd/internal/lab/instrument"
 	"balsa/raft/mutants"
 )
 
@@ -84,7 +84,7 @@ func (f folder) buildJudge(dir string) (path string, err error) {
 		return "", err
 	}
 	runner := &mutants.Runner{Root: root, Dir: dir, Timeout: mutants.CheckTimeout}
-	built, err := runner.BuildWith(overlay, "exercise", "cmd/balsa-exercise/judge")
+	built, err := runner.BuildWith(overlay, "exercise", "cmd/balsa-exercise/internal/judge")
 	if err != nil {
 		return "", err
 	}

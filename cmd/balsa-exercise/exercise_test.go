@@ -11,11 +11,11 @@ import (
 	"strings"
 	"testing"
 
+	"balsa/cmd/internal/lab"
 	"balsa/linearizability_test/level"
-	"balsa/raft/lab"
-	"balsa/raft/lab/probe"
 	"balsa/raft/mutants"
 	"balsa/raft/sim"
+	"balsa/raft/sim/probe"
 )
 
 const root = "../.."
@@ -149,7 +149,7 @@ func TestEachRuleOfPaperHasExercise(t *testing.T) {
 // The lab shows the run of an exercise. Package instrument runs this test.
 func TestRunsShowWhatIsWrong(t *testing.T) {
 	if len(probe.Mutants()) == 0 {
-		t.Skip("needs the instrumented core: TestInstrumentedCore in raft/lab/instrument runs it")
+		t.Skip("needs the instrumented core: TestInstrumentedCore in cmd/internal/lab/instrument runs it")
 	}
 	for _, e := range exercises {
 		f, err := openFolder(root, e)

@@ -86,7 +86,7 @@ func (f folder) replayGo(out io.Writer, built string) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	if err := f.buildWithServer(context.Background(), dir, []string{"-trimpath=false", unoptimized, "-o", built, "./cmd/balsa-exercise/replay"}); err != nil {
+	if err := f.buildWithServer(context.Background(), dir, []string{"-trimpath=false", unoptimized, "-o", built, "./cmd/balsa-exercise/internal/replay"}); err != nil {
 		return f.explainBuild(out, err)
 	}
 	if _, err := exec.LookPath("dlv"); err != nil {

@@ -126,5 +126,5 @@ func (f folder) runCluster(out io.Writer, in io.Reader, command, subfolder strin
 // clusterBuild returns the arguments of "go build" for the program cluster. Its -gcflags are those
 // of the judge, so that both share compiled packages.
 func (f folder) clusterBuild(built string) []string {
-	return []string{"-gcflags=./...=-dwarf=false", unoptimized, "-ldflags=-s -w -X main.exercise=" + f.Rule, "-o", built, "./cmd/balsa-exercise/cluster"}
+	return []string{"-gcflags=./...=-dwarf=false", unoptimized, "-ldflags=-s -w -X main.exercise=" + f.Rule, "-o", built, "./cmd/balsa-exercise/internal/cluster"}
 }

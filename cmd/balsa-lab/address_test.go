@@ -7,7 +7,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"balsa/docs/browser"
+	"balsa/linearizability_test/browser"
 )
 
 // limitAddress imitates WebKit, which throws an error after 100 changes of the address in ten seconds.

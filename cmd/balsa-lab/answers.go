@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"balsa/cmd/internal/course/program"
-	"balsa/raft/lab"
+	"balsa/cmd/internal/lab"
 )
 
 // serveAnswers runs the student's program through a run, and responds with its answers. The

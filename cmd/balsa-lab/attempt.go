@@ -13,7 +13,7 @@ import (
 	"sync"
 
 	"balsa/cmd/internal/course/program"
-	"balsa/raft/lab/instrument"
+	"balsa/cmd/internal/lab/instrument"
 	"balsa/raft/platform"
 )
 

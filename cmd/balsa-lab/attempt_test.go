@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"balsa/docs/browser"
+	"balsa/linearizability_test/browser"
 	"balsa/linearizability_test/level"
 
 	"github.com/chromedp/chromedp"

@@ -20,10 +20,10 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
-	"balsa/docs/browser"
+	"balsa/cmd/internal/lab"
+	"balsa/cmd/internal/lab/instrument"
+	"balsa/linearizability_test/browser"
 	"balsa/linearizability_test/level"
-	"balsa/raft/lab"
-	"balsa/raft/lab/instrument"
 	"balsa/raft/platform"
 )
 

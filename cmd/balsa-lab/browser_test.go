@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"balsa/docs/browser"
+	"balsa/linearizability_test/browser"
 	"balsa/raft/sim"
 
 	"github.com/chromedp/chromedp/kb"

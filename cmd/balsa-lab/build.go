@@ -15,7 +15,7 @@ import (
 
 	"balsa/cmd/balsa-lab/internal/book"
 	"balsa/cmd/balsa-lab/internal/intro"
-	"balsa/raft/lab/instrument"
+	"balsa/cmd/internal/lab/instrument"
 	"balsa/raft/view"
 )
 
@@ -79,7 +79,7 @@ func buildPage(ctx context.Context, root, dir, overlay string) error {
 		return err
 	}
 	// Without PWD, the go command would resolve symbolic links in root, and ignore the overlay.
-	_, err = goCommand(ctx, []string{"PWD=" + root}, "run", "-C", root, "-overlay", overlay, "./cmd/balsa-lab/record", dir)
+	_, err = goCommand(ctx, []string{"PWD=" + root}, "run", "-C", root, "-overlay", overlay, "./cmd/balsa-lab/internal/record", dir)
 	return err
 }
 
@@ -127,7 +127,7 @@ func buildSimulator(ctx context.Context, root, dir, overlay, exercise string, re
 	}
 	_, err = goCommand(ctx, []string{"PWD=" + root, "GOOS=js", "GOARCH=wasm"},
 		"build", "-C", root, "-buildvcs=false", "-overlay", overlay, "-trimpath", link, tags,
-		"-o", filepath.Join(dir, "lab.wasm"), "./cmd/balsa-lab/wasm")
+		"-o", filepath.Join(dir, "lab.wasm"), "./cmd/balsa-lab/internal/wasm")
 	return err
 }
 

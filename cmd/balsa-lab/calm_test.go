@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"balsa/docs/browser"
+	"balsa/linearizability_test/browser"
 
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"

@@ -13,7 +13,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
-	"balsa/docs/browser"
+	"balsa/linearizability_test/browser"
 )
 
 const (

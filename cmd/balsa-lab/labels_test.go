@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"balsa/docs/browser"
+	"balsa/linearizability_test/browser"
 )
 
 // testLabels checks that no label covers a line, a dot or another label. The renderer could

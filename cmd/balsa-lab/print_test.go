@@ -11,7 +11,7 @@ import (
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 
-	"balsa/docs/browser"
+	"balsa/linearizability_test/browser"
 )
 
 // a4Width is the width of A4 paper in pixels, without the margins of print.css.

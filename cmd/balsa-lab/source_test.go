@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"balsa/docs/browser"
+	"balsa/linearizability_test/browser"
 )
 
 // testSourcePane expects the deciding line once, without markup in its comment, and the values as

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"balsa/docs/browser"
+	"balsa/linearizability_test/browser"
 	"balsa/linearizability_test/level"
 )
 

@@ -12,7 +12,7 @@ import (
 func TestReadmeHasTheOnlyReadingOrder(t *testing.T) {
 	second := regexp.MustCompile(`(?m)^// (# )?(Reading order|How to read it)`)
 	for _, dir := range []string{
-		"raft", "raft/logstore", "raft/modelcheck", "raft/node", "raft/sim", "kv", "kv/history",
+		"raft", "raft/logstore", "raft/internal/modelcheck", "raft/node", "raft/sim", "kv", "kv/history",
 		"api", "api/client", "api/torture", "rpc", "gossip", "gossip/autopilot", "gossip/cluster",
 	} {
 		_, order, _ := strings.Cut(readText(t, filepath.Join("..", dir, "README.md")), "## Reading order")

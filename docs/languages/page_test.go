@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"testing"
 
-	"balsa/docs/browser"
+	"balsa/linearizability_test/browser"
 	"balsa/linearizability_test/level"
 
 	"github.com/chromedp/chromedp"

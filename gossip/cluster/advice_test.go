@@ -16,8 +16,8 @@ var ofProgram = regexp.MustCompile("[ `(]--[a-z]|[ `]balsa " +
 	"(init|status|members|remove|recover|promote|leave|backup|restore|inspect)\\b")
 
 func TestNoMessageOfLibraryNamesFlagOrCommand(t *testing.T) {
-	for _, dir := range []string{"gossip", "gossip/autopilot", "gossip/bootstrap", "gossip/cluster", "gossip/internal/disk",
-		"raft", "raft/divergence", "raft/logstore", "raft/node", "raft/platform", "rpc", "rpc/certs"} {
+	for _, dir := range []string{"gossip", "gossip/autopilot", "gossip/cluster/internal/bootstrap", "gossip/cluster", "gossip/cluster/internal/disk",
+		"raft", "raft/logstore/divergence", "raft/logstore", "raft/node", "raft/platform", "rpc", "rpc/certs"} {
 		files, _ := filepath.Glob(filepath.Join("..", "..", dir, "[^.]*.go"))
 		if len(files) == 0 {
 			t.Errorf("%s has no files", dir)

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 
 	"balsa/gossip"
-	"balsa/gossip/bootstrap"
+	"balsa/gossip/cluster/internal/bootstrap"
 	"balsa/raft"
 )
 

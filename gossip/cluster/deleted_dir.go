@@ -11,7 +11,7 @@ import (
 )
 
 // If files of the data directory are deleted, moved or replaced while the node runs, no write to
-// its disk completes any more: see gossip/internal/disk/guard.go. So it acknowledges nothing and casts
+// its disk completes any more: see gossip/cluster/internal/disk/guard.go. So it acknowledges nothing and casts
 // no vote. It does not stop, because it may have the only copy of the data, and can still be read.
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"balsa/gossip/internal/disk"
+	"balsa/gossip/cluster/internal/disk"
 )
 
 // A server runs these safeguards:

@@ -11,14 +11,14 @@ import (
 	"testing"
 	"time"
 
-	"balsa/gossip/internal/disk"
+	"balsa/gossip/cluster/internal/disk"
 	"balsa/linearizability_test/level"
 	"balsa/raft"
 	"balsa/raft/logstore"
 	"balsa/rpc"
 )
 
-// The faults that the store and a replica share are in linearizability_test/safeguards.
+// The faults that the store and a replica share are in linearizability_test/internal/safeguards.
 
 func skipIfOpenFilesStay(t *testing.T) {
 	if runtime.GOOS == "windows" {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"balsa/gossip"
-	"balsa/gossip/bootstrap"
+	"balsa/gossip/cluster/internal/bootstrap"
 	"balsa/raft"
 	"balsa/raft/node"
 	"balsa/rpc"

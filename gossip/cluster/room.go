@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"balsa/gossip/internal/disk"
+	"balsa/gossip/cluster/internal/disk"
 	"balsa/raft"
 	"balsa/raft/node"
 )

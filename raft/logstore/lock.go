@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"balsa/raft/pebblefs"
+	"balsa/raft/logstore/pebblefs"
 	"balsa/raft/platform"
 )
 

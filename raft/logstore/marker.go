@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"balsa/raft"
-	"balsa/raft/pebblefs"
+	"balsa/raft/logstore/pebblefs"
 )
 
 // The tail marker is a separate file next to the log's directory. It reveals when the

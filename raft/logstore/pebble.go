@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"balsa/raft/pebblefs"
+	"balsa/raft/logstore/pebblefs"
 )
 
 // The memory use of a store in bytes: up to memTables * Options.MemTableBytes for entries that

@@ -8,7 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"balsa/raft"
-	"balsa/raft/pebblefs"
+	"balsa/raft/logstore/pebblefs"
 )
 
 // Save applies all the writes to the stored log, in order, as one atomic operation with

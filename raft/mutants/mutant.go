@@ -165,7 +165,7 @@ func consequence(expect string, seeds int, faults string) []Check {
 // execution that violates one of the expected properties. The simulator must confirm the
 // violation, unless it cannot replay the execution.
 func explored(scope, expect string) []Check {
-	return []Check{{Package: "raft/modelcheck", Run: scopes + "^" + scope + "$",
+	return []Check{{Package: "raft/internal/modelcheck", Run: scopes + "^" + scope + "$",
 		Expect: "violates (" + expect + "), (and in|which cannot be replayed in) the simulator", properties: expect}}
 }
 

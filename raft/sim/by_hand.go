@@ -8,7 +8,7 @@ import (
 	"balsa/raft"
 )
 
-// In the lab (package raft/lab), a reader moves a cluster by hand. ByHand finds a run for
+// In the lab (package cmd/internal/lab), a reader moves a cluster by hand. ByHand finds a run for
 // the lab that shows the violation of a random run: it records what happens to the servers
 // of the random run, and does the same to the servers of a [Hand].
 //

@@ -2,7 +2,7 @@ package sim
 
 import (
 	"balsa/raft"
-	"balsa/raft/check"
+	"balsa/raft/internal/check"
 )
 
 // choicePoint is a point where the simulation can proceed in more than one way without

@@ -5,7 +5,7 @@ import (
 	"sort"
 
 	"balsa/raft"
-	"balsa/raft/check"
+	"balsa/raft/internal/check"
 )
 
 // committedLog is the committed log, and the results of applying it serially.

@@ -2,7 +2,7 @@ package sim
 
 import (
 	"balsa/raft"
-	"balsa/raft/check"
+	"balsa/raft/internal/check"
 )
 
 // disk is the durable data of a node, and its unfinished writes. Writes finish in the

@@ -11,7 +11,7 @@
 // every random choice. So a failed run can be repeated event by event.
 //
 // The state machine here is small, because the simulator tests package raft. Transactions
-// and expiring keys need that of package kv: linearizability_test/simulated runs it with
+// and expiring keys need that of package kv: linearizability_test/internal/simulation runs it with
 // complete servers, whose clients use both.
 //
 // README.md lists the files in reading order.
@@ -62,7 +62,7 @@
 // writes succeed while a disk or a link is slow, and counts the elections.
 //
 // Statistics counts how often each interesting event has happened, and the tests fail if
-// one of them never did. Package linearizability_test/algorithm checks the clients'
+// one of them never did. Package linearizability_test/internal/algorithm checks the clients'
 // histories again, independently.
 //
 // # Scenarios

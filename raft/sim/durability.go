@@ -2,7 +2,7 @@ package sim
 
 import (
 	"balsa/raft"
-	"balsa/raft/check"
+	"balsa/raft/internal/check"
 )
 
 // The oracle's checks of the two places where a server makes a commitment: the messages

@@ -49,7 +49,7 @@ func TestConsequenceUsesTitlesOfGuarantees(t *testing.T) {
 func reportedRules(t *testing.T) []string {
 	t.Helper()
 	files, err := filepath.Glob("[^.]*.go")
-	shared, err2 := filepath.Glob("../check/[^.]*.go")
+	shared, err2 := filepath.Glob("../internal/check/[^.]*.go")
 	if err != nil || err2 != nil || len(shared) == 0 {
 		t.Fatal(err, err2, len(shared))
 	}

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"balsa/raft"
-	"balsa/raft/check"
 	"balsa/raft/course"
+	"balsa/raft/internal/check"
 )
 
 // Hand moves a simulated cluster by hand. Nothing happens without an action, and all

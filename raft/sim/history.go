@@ -7,7 +7,7 @@ import (
 )
 
 // Operation is an operation as its client saw it. The history of a run is plain data;
-// package linearizability_test/algorithm checks whether it is linearizable.
+// package linearizability_test/internal/algorithm checks whether it is linearizable.
 type Operation struct {
 	// Client is the number of the client. A client has one request in flight; if it gives
 	// up on a write, the outcome is unknown. Client 0 is the simulation itself, which has

@@ -2,7 +2,7 @@ package sim
 
 import (
 	"balsa/raft"
-	"balsa/raft/check"
+	"balsa/raft/internal/check"
 )
 
 // The oracle's checks of logs and of commitment (Figure 3).

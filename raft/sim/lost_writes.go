@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"balsa/raft"
-	"balsa/raft/check"
+	"balsa/raft/internal/check"
 )
 
 // Disks that lose durable log entries (see raft's recovering.go). This happens while the

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"balsa/raft"
-	"balsa/raft/check"
+	"balsa/raft/internal/check"
 )
 
 // machine is the replicated state machine of a node. It keeps its newest state in memory

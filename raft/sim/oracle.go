@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"balsa/raft"
-	"balsa/raft/check"
+	"balsa/raft/internal/check"
 )
 
 // oracle checks every step against the guarantees of Raft (Figure 3 of the paper, and

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"balsa/raft"
-	"balsa/raft/check"
+	"balsa/raft/internal/check"
 )
 
 // configuration returns a configuration of the fixture's servers.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"balsa/raft"
-	"balsa/raft/check"
+	"balsa/raft/internal/check"
 )
 
 // The oracle determines quorums independently, from its knowledge of every disk.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"balsa/raft"
-	"balsa/raft/check"
+	"balsa/raft/internal/check"
 )
 
 // The oracle's checks of reads (thesis 6.4).

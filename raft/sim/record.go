@@ -8,7 +8,7 @@ import (
 	"balsa/raft"
 )
 
-// A Hand remembers what has happened, for pictures of the run (package raft/lab). Actions
+// A Hand remembers what has happened, for pictures of the run (package cmd/internal/lab). Actions
 // are counted from 1; those of the scenario that opened the Hand come first.
 
 // record is the memory of a Hand.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"balsa/raft"
-	"balsa/raft/check"
+	"balsa/raft/internal/check"
 )
 
 // Time limits for the recovery of a cluster without faults, in minimum election timeouts.

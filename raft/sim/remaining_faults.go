@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"balsa/raft"
-	"balsa/raft/check"
+	"balsa/raft/internal/check"
 )
 
 // remainingFaults describes the faults that remain while the cluster has to recover.

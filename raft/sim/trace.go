@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"balsa/raft"
-	"balsa/raft/check"
+	"balsa/raft/internal/check"
 )
 
 // recorder keeps the last events of a run, to explain a violation. It also hashes all

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"balsa/raft"
-	"balsa/raft/check"
+	"balsa/raft/internal/check"
 )
 
 // view is the oracle's knowledge of one incarnation of a core.

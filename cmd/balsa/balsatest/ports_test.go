@@ -3,7 +3,7 @@ package balsatest
 import (
 	"testing"
 
-	"balsa/cmd/balsa/internal/portrace"
+	"balsa/cmd/balsa/internal/e2e/portrace"
 )
 
 func TestPortsOfStoppedNodesStayFree(t *testing.T) {

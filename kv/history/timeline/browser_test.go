@@ -5,7 +5,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"balsa/docs/browser"
+	"balsa/linearizability_test/browser"
 	"balsa/linearizability_test/level"
 )
 

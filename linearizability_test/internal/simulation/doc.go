@@ -3,7 +3,7 @@
 //
 // Package raft/sim simulates only the algorithm. This one also includes the code around it: the
 // handlers of api, the state in kv on Pebble, the goroutines of raft/node, the log in raft/logstore,
-// and the checks of raft/divergence. Only three parts are simulated. The disk is Pebble's crashable
+// and the checks of raft/logstore/divergence. Only three parts are simulated. The disk is Pebble's crashable
 // in-memory file system. The network passes bytes between goroutines. The clock is that of a
 // testing/synctest bubble, in which time jumps ahead as soon as all goroutines wait. A goroutine that
 // waits for a mutex does not count, so a run hangs if a server sleeps while it holds a contended one.
@@ -17,7 +17,11 @@
 //     replaces package rpc, so that it can also lose, duplicate and reorder single messages.
 //
 // A seed determines the random choices, but not the order in which goroutines run. Therefore the same seed
-// may fail in one run and pass in the next.
+// may fail in one run and pass in the next. To reproduce a failure of TestServers, repeat its seed with
+// "-hostseed" and "-hostseeds". A failed run prints its log.
+//
+// The package linearizability_test runs a few seeds on every change, and the tests here run more at night. Some runs
+// contain a planted bug that a check must detect, and a batch of runs fails if too little happened in it.
 //
 // Porcupine checks the responses to clients, and checker.go, copies.go and states.go check the servers. Some
 // clients check something themselves: that a repeated request takes effect only once (counter.go), and

@@ -19,8 +19,8 @@ import (
 
 	"balsa/kv"
 	"balsa/raft"
-	"balsa/raft/divergence"
 	"balsa/raft/logstore"
+	"balsa/raft/logstore/divergence"
 	"balsa/raft/node"
 )
 

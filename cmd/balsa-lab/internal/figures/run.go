@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
+	"balsa/cmd/internal/lab"
 	"balsa/raft"
-	"balsa/raft/lab"
-	"balsa/raft/lab/probe"
 	"balsa/raft/sim"
+	"balsa/raft/sim/probe"
 )
 
 // run is a lesson or a script, performed on real cores. Its steps have the same numbers as in

@@ -10,7 +10,7 @@ import (
 
 	"balsa/api/client"
 	"balsa/api/wire"
-	"balsa/cmd/balsa/internal/bench"
+	"balsa/cmd/balsa/internal/cli/bench"
 	"balsa/cmd/internal/flagvalue"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"balsa/cmd/balsa/internal/supervise"
+	"balsa/cmd/balsa/internal/cli/supervise"
 	"balsa/cmd/internal/logqueue"
 	"balsa/raft/platform"
 )

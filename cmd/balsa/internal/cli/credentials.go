@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"balsa/cmd/balsa/internal/expiry"
+	"balsa/cmd/balsa/internal/overview/expiry"
 	"balsa/cmd/balsa/internal/server"
 	"balsa/raft/platform"
 	"balsa/rpc/certs"

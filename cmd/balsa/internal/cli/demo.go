@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"balsa/cmd/balsa/internal/demo"
+	"balsa/cmd/balsa/internal/cli/demo"
 )
 
 func newDemo() *cobra.Command {

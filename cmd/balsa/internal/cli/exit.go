@@ -13,8 +13,8 @@ import (
 
 	"balsa/api/client"
 	"balsa/api/wire"
+	"balsa/cmd/balsa/internal/cli/supervise"
 	"balsa/cmd/balsa/internal/server"
-	"balsa/cmd/balsa/internal/supervise"
 	"balsa/cmd/internal/checking"
 	"balsa/cmd/internal/flagvalue"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"balsa/api/client"
-	"balsa/cmd/balsa/internal/dump"
+	"balsa/cmd/balsa/internal/cli/dump"
 	"balsa/cmd/internal/english"
 	"balsa/cmd/internal/flagvalue"
 	"balsa/kv"

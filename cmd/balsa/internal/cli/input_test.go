@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"balsa/cmd/balsa/internal/dump"
+	"balsa/cmd/balsa/internal/cli/dump"
 	"balsa/raft/platform"
 	"balsa/raft/platform/texttest"
 )

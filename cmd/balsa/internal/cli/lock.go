@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"balsa/api/client"
-	"balsa/cmd/balsa/internal/supervise"
+	"balsa/cmd/balsa/internal/cli/supervise"
 	"balsa/cmd/internal/duration"
 	"balsa/cmd/internal/logqueue"
 	"balsa/kv"

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"balsa/cmd/balsa/internal/ptytest"
+	"balsa/cmd/balsa/internal/e2e/ptytest"
 	"balsa/linearizability_test/level"
 )
 

@@ -43,7 +43,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"balsa/cmd/balsa/internal/supervise"
+	"balsa/cmd/balsa/internal/cli/supervise"
 	"balsa/cmd/internal/duration"
 	"balsa/cmd/internal/flagvalue"
 	"balsa/cmd/internal/logqueue"

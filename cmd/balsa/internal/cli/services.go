@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"balsa/api/client"
-	"balsa/cmd/balsa/internal/supervise"
+	"balsa/cmd/balsa/internal/cli/supervise"
 	"balsa/cmd/internal/logqueue"
 )
 

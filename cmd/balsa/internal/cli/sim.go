@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"balsa/cmd/balsa/internal/simreport"
+	"balsa/cmd/balsa/internal/cli/simreport"
 	"balsa/raft/sim"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"balsa/api/client"
 	"balsa/api/wire"
-	"balsa/cmd/balsa/internal/supervise"
+	"balsa/cmd/balsa/internal/cli/supervise"
 )
 
 // watchCommand is one run of balsa watch.

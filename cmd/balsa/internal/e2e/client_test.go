@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"balsa/api/wire"
-	"balsa/cmd/balsa/internal/bench"
+	"balsa/cmd/balsa/internal/cli/bench"
 	"balsa/linearizability_test/level"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"balsa/docs/browser"
+	"balsa/linearizability_test/browser"
 	"balsa/linearizability_test/level"
 )
 

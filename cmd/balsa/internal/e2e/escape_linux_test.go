@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"balsa/cmd/balsa/internal/ptytest"
+	"balsa/cmd/balsa/internal/e2e/ptytest"
 	"balsa/linearizability_test/level"
 )
 

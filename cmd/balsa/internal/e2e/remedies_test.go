@@ -30,7 +30,7 @@ import (
 //	overview_test.go     the majority is lost; a node has created a new cluster by mistake
 //	growth_test.go       a member returns with an empty directory; a removed one with its old one
 //
-// Package linearizability_test/safeguards has the remedy for two nodes with copies of one directory.
+// Package linearizability_test/internal/safeguards has the remedy for two nodes with copies of one directory.
 
 // copied returns a node that is not running, with a copy of the data directory of a stopped one.
 func (n *node) copied(t *testing.T) *node {

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"balsa/cmd/balsa/internal/ptytest"
+	"balsa/cmd/balsa/internal/e2e/ptytest"
 	"balsa/linearizability_test/level"
 )
 

@@ -13,7 +13,7 @@ import (
 	"balsa/raft/node"
 )
 
-// A server whose log has diverged from the leader's (see raft/divergence) runs without a Raft node
+// A server whose log has diverged from the leader's (see raft/logstore/divergence) runs without a Raft node
 // and a store. So it serves no data, does not vote, and changes nothing. It does not exit, because
 // a service manager would restart it, and balsa status could not tell it from a crashed node.
 

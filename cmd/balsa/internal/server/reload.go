@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"balsa/api/access"
-	"balsa/cmd/balsa/internal/expiry"
+	"balsa/cmd/balsa/internal/overview/expiry"
 	"balsa/gossip"
 	"balsa/rpc/certs"
 )

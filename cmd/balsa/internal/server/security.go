@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"balsa/api/access"
-	"balsa/cmd/balsa/internal/expiry"
+	"balsa/cmd/balsa/internal/overview/expiry"
 	"balsa/raft"
 	"balsa/rpc/certs"
 )

@@ -5,7 +5,7 @@ package effects
 import (
 	"balsa/raft"
 	"balsa/raft/course"
-	"balsa/raft/lab/probe"
+	"balsa/raft/sim/probe"
 )
 
 // effect is what a statement has done, the least important first.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"balsa/raft/lab/probe"
+	"balsa/raft/sim/probe"
 )
 
 // The judge repeats a faulty step under these functions, to find the line of the mistake.

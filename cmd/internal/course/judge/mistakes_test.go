@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"balsa/cmd/internal/lab/instrument"
 	"balsa/linearizability_test/level"
-	"balsa/raft/lab/instrument"
 	"balsa/raft/platform"
 )
 

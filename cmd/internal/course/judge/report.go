@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"balsa/cmd/internal/course/effects"
+	"balsa/cmd/internal/lab"
 	"balsa/raft"
-	"balsa/raft/lab"
 	"balsa/raft/sim"
 )
 
@@ -190,7 +190,7 @@ func Link(s sim.Scenario, exercise, title, intro, outcome string) string {
 	return linkTo(steps, s, []string{title, intro, outcome, "exercise " + exercise})
 }
 
-// linkTo returns a link to a step. cmd/balsa-lab/wasm reads the comments.
+// linkTo returns a link to a step. cmd/balsa-lab/internal/wasm reads the comments.
 func linkTo(step int, s sim.Scenario, comments []string) string {
 	for i, text := range comments {
 		comments[i] = strings.Join(strings.Fields(text), " ") // one line each

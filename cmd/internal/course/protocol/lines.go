@@ -11,7 +11,7 @@ import (
 
 	"balsa/cmd/internal/course/effects"
 	"balsa/raft/course"
-	"balsa/raft/lab/probe"
+	"balsa/raft/sim/probe"
 )
 
 // The lines that a program reports go to package probe as if they came from instrumented Go code.

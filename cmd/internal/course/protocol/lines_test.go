@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"balsa/cmd/internal/course/effects"
-	"balsa/raft/lab/probe"
+	"balsa/raft/sim/probe"
 )
 
 func TestLineWithoutFunctionIsShownInItsOwnFile(t *testing.T) {

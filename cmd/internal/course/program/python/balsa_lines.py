@@ -1,6 +1,6 @@
 """Reports which of the student's lines run, and the values in their conditions.
 
-It rewrites the student's modules as they are imported, like raft/lab/instrument does for Go:
+It rewrites the student's modules as they are imported, like cmd/internal/lab/instrument does for Go:
 
     if n <= s.commit:     if _balsa_ran_(7, _balsa_value_(0, n) <= _balsa_value_(1, s.commit), "if $0 <= $1:", "Commit"):
         s.commit = n          _balsa_ran_(8); s.commit = n; _balsa_ran_(8)

@@ -1,8 +1,0 @@
-//go:build js && wasm && !recorded
-
-package main
-
-import "balsa/raft/lab"
-
-// replayWithCode runs the code that is compiled into this program. answers.go has the alternative.
-var replayWithCode = lab.Replay
