@@ -69,7 +69,7 @@ func (h *handler) sendBackup(ctx huma.Context, b *kv.Backup) {
 	if r.Method == http.MethodHead {
 		return
 	}
-	w.(*recorder).perPart.write = false // only the average rate counts
+	w.(*recorder).perPart.Write = false // only the average rate counts
 	paced := &pacedWriter{ResponseController: http.NewResponseController(w), w: w, started: time.Now()}
 	if err := b.Write(paced); err != nil {
 		h.log.Warn("sending a backup failed", "to", r.RemoteAddr, "bytes", paced.sent, "took", time.Since(paced.started), "error", err)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"balsa/api/internal/httpserver"
 	"balsa/api/wire"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -54,13 +55,13 @@ type requestBody struct {
 func (b *requestBody) Read(p []byte) (int, error) {
 	// With a chunked body, net/http may block until p is full. Return after each part, to renew the timeouts.
 	if b.r.ContentLength < 0 {
-		p = withinPart(p, b.received)
+		p = httpserver.WithinPart(p, b.received)
 	}
 	n, err := b.content.Read(p)
 	b.received += int64(n)
 	b.complete = err == io.EOF
 	if err == nil {
-		connectionOf(b.r).perPart.renew(b.w, b.received, n)
+		httpserver.ConnectionOf(b.r).PerPart.Renew(b.w, b.received, n)
 	}
 	if problem := b.advance(n, err == nil); problem != nil {
 		return n, problem

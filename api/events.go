@@ -11,6 +11,7 @@ import (
 	"unsafe"
 
 	"balsa/api/access"
+	"balsa/api/internal/httpserver"
 	"balsa/api/wire"
 	"balsa/kv/changes"
 )
@@ -55,7 +56,7 @@ type watchResponse struct {
 func (response *watchResponse) confirm(maxAge time.Duration) {
 	ctx, cancel := context.WithCancelCause(response.r.Context())
 	defer cancel(nil)
-	defer context.AfterFunc(connectionOf(response.r).server, func() { cancel(changes.ErrClosed) })()
+	defer context.AfterFunc(httpserver.ConnectionOf(response.r).Server, func() { cancel(changes.ErrClosed) })()
 	switch err := response.confirmations.confirm(ctx, response.store, maxAge); {
 	case err == nil:
 	case errors.Is(context.Cause(ctx), changes.ErrClosed):
@@ -158,7 +159,7 @@ func (response *watchResponse) poll(wait time.Duration) {
 		case <-timeout.C:
 			response.confirm(0)
 			last = true
-		case <-connectionOf(response.r).server.Done():
+		case <-httpserver.ConnectionOf(response.r).Server.Done():
 			last = true
 		case <-response.r.Context().Done():
 			return
@@ -212,7 +213,7 @@ func (response *watchResponse) stream() {
 		case <-marks.C:
 			response.confirm(wire.MarkInterval / 2)
 			mark = true
-		case <-connectionOf(response.r).server.Done():
+		case <-httpserver.ConnectionOf(response.r).Server.Done():
 			mark, stopping = true, true
 		case <-response.r.Context().Done():
 			return

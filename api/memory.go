@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"balsa/api/internal/httpserver"
 	"balsa/api/wire"
 )
 
@@ -19,7 +20,7 @@ const (
 	stallTime = time.Second
 	// partSize is the length of the parts in which a large body is sent. Each part that the
 	// client has accepted is progress.
-	partSize = 64 << 10
+	partSize = httpserver.PartSize
 	// operationSize is what an operation of a batch or a transaction counts in addition to its
 	// text, which can be much shorter than the structures that it becomes.
 	operationSize = 256

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"balsa/api/internal/httpserver"
 	"balsa/api/wire"
 
 	"github.com/go-chi/chi/v5"
@@ -72,7 +73,7 @@ func (h *handler) check(w *recorder, r *http.Request) (p *problem) {
 // [HealthPaths]. Such a connection may also renew or close a session once, so that clients
 // that use all connections do not cost another one its lock.
 func checkReserved(w http.ResponseWriter, r *http.Request) *problem {
-	if !connectionOf(r).reserved || slices.Contains(HealthPaths, r.URL.Path) {
+	if !httpserver.ConnectionOf(r).Reserved || slices.Contains(HealthPaths, r.URL.Path) {
 		return nil
 	}
 	w.Header().Set("Connection", "close") // the next one may be for clients again

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 
+	"balsa/api/internal/httpserver"
 	"balsa/api/wire"
 )
 
@@ -61,7 +62,8 @@ func (h *handler) allowOrigin(w http.ResponseWriter, r *http.Request) (preflight
 	}
 	header.Set("Access-Control-Allow-Origin", origin)
 	header.Set("Access-Control-Expose-Headers", exposedHeaders)
-	if r.Method != http.MethodOptions || r.Header.Get("Access-Control-Request-Method") == "" || connectionOf(r).reserved {
+	if r.Method != http.MethodOptions || r.Header.Get("Access-Control-Request-Method") == "" ||
+		httpserver.ConnectionOf(r).Reserved {
 		return false
 	}
 	// A preflight request has no token, and its page cannot read the response. So it always

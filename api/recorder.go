@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"balsa/api/access"
+	"balsa/api/internal/httpserver"
 	"balsa/api/wire"
 )
 
@@ -16,7 +17,7 @@ type recorder struct {
 	http.ResponseWriter
 	began   time.Time
 	body    requestBody
-	perPart perPart
+	perPart httpserver.PerPart
 	// clientDeadline is when the client stops waiting, or zero: see timeouts.go.
 	clientDeadline time.Time
 	client         access.Client
@@ -40,14 +41,14 @@ func (w *recorder) Write(p []byte) (sent int, err error) {
 		w.status = http.StatusOK
 	}
 	for {
-		n, err := w.ResponseWriter.Write(withinPart(p[sent:], w.bytes))
+		n, err := w.ResponseWriter.Write(httpserver.WithinPart(p[sent:], w.bytes))
 		sent += n
 		w.bytes += int64(n)
 		if err != nil {
 			return sent, err
 		}
 		// Set no read deadline: when it expires, net/http cancels the request, which would end a watch.
-		perPart{write: w.perPart.write}.renew(w, w.bytes, n)
+		httpserver.PerPart{Write: w.perPart.Write}.Renew(w, w.bytes, n)
 		if sent == len(p) {
 			return sent, nil
 		}
@@ -70,7 +71,7 @@ func (h *handler) begin(w http.ResponseWriter, r *http.Request) *recorder {
 	if heard := h.config.LeaderContact; heard != nil && !heard() {
 		header[wire.HeaderLeaderContact] = never
 	}
-	return &recorder{ResponseWriter: w, began: time.Now(), perPart: connectionOf(r).perPart}
+	return &recorder{ResponseWriter: w, began: time.Now(), perPart: httpserver.ConnectionOf(r).PerPart}
 }
 
 var (

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"balsa/api/access"
+	"balsa/api/internal/httpserver"
 	"balsa/api/wire"
 	"balsa/raft/platform"
 	"balsa/rpc/certs"
@@ -98,7 +99,7 @@ func (h *restricted) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		r = r.WithContext(context.WithValue(r.Context(), limitedKey{}, client))
 	}
 	if client.Right > access.None {
-		markAuthenticated(r)
+		httpserver.MarkAuthenticated(r)
 	}
 	h.next.ServeHTTP(w, r)
 }
@@ -136,7 +137,7 @@ func identify(clients *access.File, r *http.Request) (access.Client, *problem) {
 		return access.Client{}, unauthenticated("the request has no token: send the header Authorization: Bearer TOKEN, " +
 			"or use a client certificate; balsa token creates tokens")
 	}
-	if err := checkAuthority(r); err != nil {
+	if err := httpserver.CheckAuthority(r); err != nil {
 		p := unauthenticated(certs.Explain(err))
 		p.headers.Set("Connection", "close") // the client may have another certificate by now
 		return access.Client{}, p

@@ -53,31 +53,3 @@ func cancelAt(t time.Time, cancel context.CancelFunc) context.CancelFunc {
 		cancel()
 	}
 }
-
-// partTimeout is how long a client may take to send or receive partSize bytes. With one
-// timeout for the whole body, a large body could never cross a slow network.
-const partTimeout = 30 * time.Second
-
-// perPart records which of a connection's timeouts restart after every partSize bytes of a
-// body. A timeout that is set in [Limits] never restarts.
-type perPart struct{ read, write bool }
-
-// withinPart shortens p, which begins at this offset of a body, to end with the current part. A read or
-// write that continued into the next part would have to finish within this part's timeout.
-func withinPart(p []byte, offset int64) []byte {
-	return p[:min(len(p), partSize-int(offset%partSize))]
-}
-
-// renew restarts the timeouts in p if the last n bytes brought total to or past a multiple of partSize.
-func (p perPart) renew(w http.ResponseWriter, total int64, n int) {
-	if total%partSize >= int64(n) {
-		return
-	}
-	connection, deadline := http.NewResponseController(w), time.Now().Add(partTimeout)
-	if p.read {
-		_ = connection.SetReadDeadline(deadline)
-	}
-	if p.write {
-		_ = connection.SetWriteDeadline(deadline)
-	}
-}

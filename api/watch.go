@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"balsa/api/access"
+	"balsa/api/internal/httpserver"
 	"balsa/api/wire"
 	"balsa/kv/changes"
 
@@ -110,14 +111,14 @@ func (h *handler) watch(_ context.Context, in *watchInput) (*huma.StreamResponse
 
 // serve sends the response, unless there are too many watches.
 func (response *watchResponse) serve(in *watchInput, wait time.Duration) {
-	conn, limit := connectionOf(response.r), response.config.MaxWatches
-	weight := int64(min(watchWeight(conn.headerMemory(), response.selection), limit))
+	conn, limit := httpserver.ConnectionOf(response.r), response.config.MaxWatches
+	weight := int64(min(watchWeight(conn.HeaderMemory(), response.selection), limit))
 	defer response.watches.Add(-weight)
 	if response.watches.Add(weight) > int64(limit) {
 		response.refuse(in, newProblem(wire.Busy, "too many watches on this node; use another one, or watch several prefixes in one request"))
 		return
 	}
-	conn.releaseHeader()
+	conn.ReleaseHeader()
 	if err := response.open(in); err != nil {
 		response.refuse(in, err)
 		return
@@ -131,13 +132,13 @@ func (response *watchResponse) serve(in *watchInput, wait time.Duration) {
 }
 
 // watchWeight returns how many ordinary watches a watch counts as. A watch keeps its header and its selection
-// in memory for as long as the client likes, so each full ordinaryHeader of that memory counts as one more watch.
+// in memory for as long as the client likes, so each full OrdinaryHeader of that memory counts as one more watch.
 func watchWeight(header int, selection changes.Selection) int {
 	size := header
 	for _, key := range slices.Concat(selection.Keys, selection.Prefixes) {
 		size += selectedSize + 2*len(key) // here and in the history
 	}
-	return 1 + size/ordinaryHeader
+	return 1 + size/httpserver.OrdinaryHeader
 }
 
 // open waits until this node is up to date, and has reached the revision that the client has seen.

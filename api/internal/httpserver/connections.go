@@ -1,4 +1,4 @@
-package api
+package httpserver
 
 import (
 	"container/list"
@@ -11,7 +11,7 @@ import (
 )
 
 // ReservedConnections is the number of connections that a server accepts in addition to
-// Limits.MaxConnections, only for [HealthPaths].
+// Limits.MaxConnections, only for health checks.
 const ReservedConnections = 32
 
 // reminderInterval is the time after which a warning about connections is repeated.

@@ -1,7 +1,8 @@
-package api
+package httpserver
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net"
@@ -20,10 +21,10 @@ const (
 	maxHeaderFields = 256
 	// fieldSize is the memory for a field in addition to its text.
 	fieldSize = 128
-	// ordinaryHeader is the memory that a header may use without space in the budget, so that large
+	// OrdinaryHeader is the memory that a header may use without space in the budget, so that large
 	// headers never keep out ordinary ones. It is enough for 7 KiB in 40 fields. A larger header gets
 	// 429 if the budget has no space for the excess.
-	ordinaryHeader = 12 << 10
+	OrdinaryHeader = 12 << 10
 	// The budget for larger headers is headerMemoryPerConnection for each possible connection, and at
 	// least minHeaderMemory.
 	headerMemoryPerConnection = 4 << 10
@@ -43,7 +44,7 @@ const (
 type headerListener struct {
 	net.Listener
 	limits Limits
-	// budget is for the parts of all headers that exceed ordinaryHeader. used is their total.
+	// budget is for the parts of all headers that exceed OrdinaryHeader. used is their total.
 	budget int64
 	used   atomic.Int64
 }
@@ -158,7 +159,7 @@ func (c *headerConn) readLines(p []byte) (n int, err error) {
 
 // reserve reports whether the budget has space for the header.
 func (c *headerConn) reserve() bool {
-	needed := int64(c.header.memory()-ordinaryHeader) - c.reserved
+	needed := int64(c.header.memory()-OrdinaryHeader) - c.reserved
 	if needed <= 0 {
 		return true
 	}
@@ -192,19 +193,20 @@ func (c *headerConn) stateChanged(state http.ConnState) {
 }
 
 func (c *headerConn) refuseTooLarge(reason string) {
-	c.refuse(http.StatusRequestHeaderFieldsTooLarge, http.Header{"Content-Type": {plainText}}, bytes.NewBufferString(reason+"\n"))
+	header := http.Header{"Content-Type": {"text/plain; charset=utf-8"}}
+	c.refuse(http.StatusRequestHeaderFieldsTooLarge, header, bytes.NewBufferString(reason+"\n"))
 }
 
 func (c *headerConn) refuseBusy() {
-	p := newProblem(wire.Busy, "too many requests with a long URL or a large header at the same time; try again in a moment")
-	p.headers.Set("Content-Type", wire.ProblemContentType)
+	p := wire.NewProblem(wire.Busy,
+		"too many requests with a long URL or a large header at the same time; try again in a moment")
 	var body bytes.Buffer
-	_ = encodeJSON(&body, p) // a problem has only strings and integers
-	c.refuse(p.Status, p.headers, &body)
+	_ = json.NewEncoder(&body).Encode(p) // a problem has only strings and integers
+	c.refuse(p.Status, http.Header{"Content-Type": {wire.ProblemContentType}, "Retry-After": {"1"}}, &body)
 }
 
-// refuse sends a response and closes the connection. Like [requestBody.drain], it first receives the
-// rest of the request.
+// refuse sends a response and closes the connection. It first receives the rest of the request, because
+// closing with unread data resets the connection, and the client could miss the response.
 func (c *headerConn) refuse(status int, header http.Header, body *bytes.Buffer) {
 	c.refused = true
 	response := http.Response{
@@ -237,17 +239,17 @@ func headerConnOf(conn net.Conn) *headerConn {
 	return conn.(*headerConn)
 }
 
-// headerMemory returns the size of the header of the current request.
-func (c connection) headerMemory() int {
+// HeaderMemory returns the size of the header of the current request.
+func (c Connection) HeaderMemory() int {
 	if c.header == nil {
 		return 0
 	}
 	return c.header.header.memory()
 }
 
-// releaseHeader removes that header from the budget. It is for requests that would keep their share
+// ReleaseHeader removes that header from the budget. It is for requests that would keep their share
 // for long, and count it themselves.
-func (c connection) releaseHeader() {
+func (c Connection) ReleaseHeader() {
 	if c.header != nil {
 		c.header.release()
 	}

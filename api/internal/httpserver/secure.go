@@ -1,4 +1,4 @@
-package api
+package httpserver
 
 import (
 	"crypto/tls"
@@ -161,20 +161,20 @@ func secureConnOf(conn net.Conn) (secure *secureConn) {
 	return secure
 }
 
-// markAuthenticated records that the client of a connection has been authenticated.
-func markAuthenticated(r *http.Request) {
+// MarkAuthenticated records that the client of a connection has been authenticated.
+func MarkAuthenticated(r *http.Request) {
 	if r.TLS == nil {
 		return
 	}
-	if conn := connectionOf(r).secure; conn != nil {
+	if conn := ConnectionOf(r).secure; conn != nil {
 		conn.places.authenticate(conn.anonymousConn)
 	}
 }
 
-// checkAuthority returns an error if the node no longer trusts the CA of a client with a certificate: it
+// CheckAuthority returns an error if the node no longer trusts the CA of a client with a certificate: it
 // may have read other certificates since the client has connected.
-func checkAuthority(r *http.Request) error {
-	c := connectionOf(r).secure
+func CheckAuthority(r *http.Request) error {
+	c := ConnectionOf(r).secure
 	if c == nil {
 		return nil
 	}

@@ -1,4 +1,6 @@
-package api
+// Package httpserver runs an HTTP/1.1 handler with TLS, and limits the connections, memory and time that its
+// clients can use. It knows nothing about keys. Programs call it through [balsa/api.Serve].
+package httpserver
 
 import (
 	"cmp"
@@ -25,7 +27,7 @@ type Limits struct {
 	// Default 5 s.
 	ReadHeaderTimeout time.Duration
 	// ReadTimeout is how long a client may take to send a whole request. It must exceed
-	// Config.RequestTimeout, because net/http cancels the handler when it expires.
+	// api.Config.RequestTimeout, because net/http cancels the handler when it expires.
 	// By default, the client has 30 s for each 64 KiB.
 	ReadTimeout time.Duration
 	// WriteTimeout is how long it may take to handle a request and send the response.
@@ -38,7 +40,7 @@ type Limits struct {
 	// A header may also have at most 256 fields.
 	MaxHeaderBytes int
 	// MaxConnections limits the open connections of clients. A new one replaces an idle
-	// one or, if none is idle, accepts only requests for [HealthPaths]. The server uses up
+	// one or, if none is idle, accepts only health checks. The server uses up
 	// to [ReservedConnections] more for those. Default [DefaultMaxConnections].
 	MaxConnections int
 	// ShutdownTimeout is how long requests in progress may take to finish after the
@@ -57,19 +59,9 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// Serve serves HTTP/1.1 on listener until ctx ends, and then shuts down: it accepts no new
-// connections, gives requests in progress Limits.ShutdownTimeout to finish, closes the
-// connections that remain, and returns nil. If the listener fails before that, Serve
-// returns the error. It always closes the listener.
-//
-// If secure is not nil, all connections use TLS. It is called for each new one, so that changed
-// certificates take effect.
-//
-// No handler is running when Serve returns. It also waits for those whose connections
-// it closed; they end soon after their context does. Stop the node only after that,
-// because the handlers use it.
+// Serve serves HTTP/1.1 on listener until ctx ends. [balsa/api.Serve] describes its shutdown.
 func Serve(ctx context.Context, listener net.Listener, secure func() *tls.Config, handler http.Handler, limits Limits, logger *slog.Logger) error {
-	perPart := perPart{read: limits.ReadTimeout == 0, write: limits.WriteTimeout == 0}
+	perPart := PerPart{Read: limits.ReadTimeout == 0, Write: limits.WriteTimeout == 0}
 	limits = limits.withDefaults()
 	if secure != nil {
 		listener = newSecureListener(listener, secure, limits.MaxConnections)
@@ -97,8 +89,9 @@ func Serve(ctx context.Context, listener net.Listener, secure func() *tls.Config
 		},
 		ConnContext: func(base context.Context, conn net.Conn) context.Context {
 			header := headerConnOf(conn)
-			return context.WithValue(base, connectionKey{}, &connection{
-				server: ctx, header: header, secure: secureConnOf(header.Conn), reserved: open.isReserved(conn), perPart: perPart,
+			return context.WithValue(base, connectionKey{}, &Connection{
+				Server: ctx, Reserved: open.isReserved(conn), PerPart: perPart,
+				header: header, secure: secureConnOf(header.Conn),
 			})
 		},
 		// net/http logs mistakes of clients, such as lost connections.
@@ -134,7 +127,7 @@ func Serve(ctx context.Context, listener net.Listener, secure func() *tls.Config
 
 // serveRequest closes the gaps that net/http leaves in the limits for headers, and calls the handler.
 func serveRequest(handler http.Handler, w http.ResponseWriter, r *http.Request) {
-	if connectionOf(r).headerMemory() > ordinaryHeader {
+	if ConnectionOf(r).HeaderMemory() > OrdinaryHeader {
 		// TLS keeps the buffer that such a header has grown, and nothing would count it while the
 		// connection is idle.
 		w.Header().Set("Connection", "close")
@@ -148,24 +141,25 @@ func serveRequest(handler http.Handler, w http.ResponseWriter, r *http.Request) 
 	}
 }
 
-// connection is what handlers know about the connection of a request.
-type connection struct {
-	// server ends when the server begins to shut down. The context of a request does not end then,
+// Connection is what handlers know about the connection of a request.
+type Connection struct {
+	// Server ends when the server begins to shut down. The context of a request does not end then,
 	// so that the request can finish. A watch would never finish by itself.
-	server   context.Context
-	header   *headerConn // nil without Serve
-	secure   *secureConn // nil without TLS
-	reserved bool        // for health checks
-	perPart  perPart
+	Server   context.Context
+	Reserved bool // for health checks
+	PerPart  PerPart
+
+	header *headerConn // nil without Serve
+	secure *secureConn // nil without TLS
 }
 
-// connectionKey is the key of the context value with the [connection].
+// connectionKey is the key of the context value with the [Connection].
 type connectionKey struct{}
 
-// connectionOf returns the connection of a request, which need not have come through [Serve].
-func connectionOf(r *http.Request) connection {
-	if c, ok := r.Context().Value(connectionKey{}).(*connection); ok {
+// ConnectionOf returns the connection of a request, which need not have come through [Serve].
+func ConnectionOf(r *http.Request) Connection {
+	if c, ok := r.Context().Value(connectionKey{}).(*Connection); ok {
 		return *c
 	}
-	return connection{server: context.Background()}
+	return Connection{Server: context.Background()}
 }
