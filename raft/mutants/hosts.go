@@ -86,7 +86,7 @@ var hostMutants = []Mutant{
 		Name: "answered-before-applied", Rule: "client.applied",
 		File: "raft/node/pipeline.go",
 		Old:  `	results, err := n.cfg.StateMachine.Apply(entries)`,
-		New: `	n.loop.waiters.applying.applied(entries[0].Index, make([]any, len(entries)))
+		New: `	n.loop.waiters.applying.finishWrites(entries[0].Index, make([]any, len(entries)))
 	results, err := n.cfg.StateMachine.Apply(entries)`,
 		Why:      "A client receives its response before the command is applied, and without a result.",
 		KilledBy: tested("raft/node", "TestProposalReturnsResultAndReplicates", "FAIL"),

@@ -92,6 +92,6 @@ func (l *loop) compare(stored []raft.Entry) {
 		l.comparison.passed(held[0])
 	}
 	for _, m := range held {
-		l.step(m)
+		l.receive(m)
 	}
 }

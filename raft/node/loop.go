@@ -63,85 +63,50 @@ func (l *loop) run() error {
 		}
 		l.letRequestsArrive()
 		in = l.node.inbox.take(in.cleared())
-		l.advance(clock, in)
+		quiet, due := clock.passed()
+		for range quiet { // they only count, so that the inputs find the right time
+			l.tick()
+		}
+		l.handleInputs(in)
+		l.afterInputs(quiet, due)
 		if l.diverged != nil {
 			l.node.stop(l.diverged) // before the callers are released: their Stop would hide the error
 			return nil
 		}
 		l.publish()
-		l.processOutput(l.core.TakeOutput())
+		l.carryOut(l.core.TakeOutput())
 		l.settleChanges()
 		l.settleTransfers()
 		clock.set(1 + l.quietTicks())
 	}
 }
 
-// advance passes the inputs to the core, and the ticks that are due.
-func (l *loop) advance(clock *clock, in inputs) {
-	quiet, due := clock.passed()
-	for range quiet { // they only count, so that the inputs find the right time
-		l.tick()
-	}
-	l.deliver(in)
-	if due {
-		// Tick after the messages: if this process was paused, the leader's
-		// heartbeat may be among them, and must reset the election timer first.
-		l.tick()
-	}
-	if due || quiet > 0 {
-		l.afterTicks()
-	}
-	l.node.abandoned.prune(raft.Index(l.node.appliedIndex.Load()), l.core.Role() == raft.Leader)
-}
-
-// deliver passes the inputs of one turn to the core. Completed writes and applied
-// entries come first, because they can free capacity for the rest.
-func (l *loop) deliver(in inputs) {
-	if in.room != nil {
+// handleInputs passes the inputs of one turn to the core. A write needs four kinds: written, applied,
+// messages and proposals. The first two come first, because they can free capacity for the others.
+func (l *loop) handleInputs(in inputs) {
+	if in.room != nil { // it decides whether the core accepts new entries
 		l.room = *in.room
 		l.core.SetRoom(l.room)
 	}
+
 	if in.written != 0 {
 		l.core.Written(in.written)
 	}
 	if in.applied != 0 {
 		l.core.Applied(in.applied)
-		l.reads.applied(in.applied)
-	}
-	if in.installed {
-		l.snapshotInstalled()
-	}
-	for _, loaded := range in.loaded {
-		l.core.Loaded(loaded.to, loaded.entries)
-	}
-	if in.stored != nil {
-		l.compare(*in.stored)
+		l.reads.finishReads(in.applied)
 	}
 	for _, m := range in.messages {
-		l.step(m)
-	}
-	for _, id := range in.receiving {
-		l.core.Receiving(id)
-	}
-	for _, id := range in.lost {
-		l.core.ConnectionLost(id)
-	}
-	l.snapshotsReceived(in.received)
-	l.snapshotsEnded(in.ended)
-	if in.compact != (compaction{}) {
-		l.compact(in.compact)
+		l.receive(m)
 	}
 	l.propose(in.proposals)
-	l.changeMembers(in.changes)
-	l.transferLeadership(in.transfers) // after the changes: a transfer makes the core reject new requests
+
+	l.handleRareInputs(in)
 	l.reads.request(l.core, in.reads)
-	for _, reply := range in.statuses {
-		reply <- l.core.Status()
-	}
 }
 
-// step passes a message to the core.
-func (l *loop) step(m raft.Message) {
+// receive passes a message to the core.
+func (l *loop) receive(m raft.Message) {
 	if l.mayStep(m) {
 		l.core.Step(m)
 		l.noteApplied(m)
@@ -170,9 +135,8 @@ func (l *loop) propose(proposals []*proposal) {
 	l.waiters.add(first, proposals)
 }
 
-// processOutput distributes the core's output to the goroutines that carry it out. It
-// does not block.
-func (l *loop) processOutput(out raft.Output) {
+// carryOut starts the work that the core has requested. Other goroutines do that work, so it does not block.
+func (l *loop) carryOut(out raft.Output) {
 	l.reportApplied(out.Send)
 	l.reportApplied(out.SendAfterWrite)
 	if len(out.Send) > 0 {
@@ -190,7 +154,49 @@ func (l *loop) processOutput(out raft.Output) {
 	for _, load := range out.Load {
 		l.node.load.add(load)
 	}
-	l.reads.results(out.Reads)
+	l.reads.noteReadIndexes(out.Reads)
 	l.install(out.Install)
 	l.sendSnapshots(out.SendSnapshot)
+}
+
+// handleRareInputs passes the inputs to the core that an ordinary write or read does not need.
+func (l *loop) handleRareInputs(in inputs) {
+	if in.installed {
+		l.snapshotInstalled()
+	}
+	for _, loaded := range in.loaded {
+		l.core.Loaded(loaded.to, loaded.entries)
+	}
+	if in.stored != nil {
+		l.compare(*in.stored)
+	}
+	for _, id := range in.receiving {
+		l.core.Receiving(id)
+	}
+	for _, id := range in.lost { // after the messages, which may have arrived on that connection
+		l.core.ConnectionLost(id)
+	}
+	l.snapshotsReceived(in.received)
+	l.snapshotsEnded(in.ended)
+	if in.compact != (compaction{}) {
+		l.compact(in.compact)
+	}
+	l.changeMembers(in.changes)
+	l.transferLeadership(in.transfers) // after the changes: a transfer makes the core reject new requests
+	for _, reply := range in.statuses {
+		reply <- l.core.Status()
+	}
+}
+
+// afterInputs passes the tick to the core if one is due, and does the periodic work.
+func (l *loop) afterInputs(quiet int, due bool) {
+	if due {
+		// Tick after the messages: if this process was paused, the leader's
+		// heartbeat may be among them, and must reset the election timer first.
+		l.tick()
+	}
+	if due || quiet > 0 {
+		l.afterTicks()
+	}
+	l.node.abandoned.prune(raft.Index(l.node.appliedIndex.Load()), l.core.Role() == raft.Leader)
 }

@@ -189,7 +189,7 @@ func (n *Node) applyBatch(entries []raft.Entry) error {
 	if err != nil {
 		return fmt.Errorf("applying entries %d to %d failed: %w", entries[0].Index, entries[len(entries)-1].Index, err)
 	}
-	n.loop.waiters.applying.applied(entries[0].Index, results)
+	n.loop.waiters.applying.finishWrites(entries[0].Index, results)
 	last := entries[len(entries)-1].Index
 	n.appliedIndex.Store(uint64(last))
 	n.inbox.applied(last)

@@ -78,11 +78,11 @@ func (r *reads) ask(core *raft.Core) {
 	core.ReadIndex(r.nextID)
 }
 
-// results processes the core's results.
+// noteReadIndexes processes the core's results.
 //
 // Pitfall 68 cannot happen here: each read has one outcome and one channel for it, and
 // the core reports results in the order in which they occurred.
-func (r *reads) results(results []raft.ReadResult) {
+func (r *reads) noteReadIndexes(results []raft.ReadResult) {
 	for _, result := range results {
 		waiters := r.requested[result.ID]
 		delete(r.requested, result.ID)
@@ -93,12 +93,12 @@ func (r *reads) results(results []raft.ReadResult) {
 		r.confirmed = append(r.confirmed, confirmedReads{result.Index, waiters})
 	}
 	if len(results) > 0 {
-		r.applied(r.lastApplied)
+		r.finishReads(r.lastApplied)
 	}
 }
 
-// applied completes the reads whose index the state machine has applied.
-func (r *reads) applied(i raft.Index) {
+// finishReads completes the reads whose index the state machine has applied.
+func (r *reads) finishReads(i raft.Index) {
 	r.lastApplied = i
 	kept := r.confirmed[:0]
 	for _, c := range r.confirmed {

@@ -90,7 +90,7 @@ func (n *Node) FinishSnapshot(ctx context.Context, id SnapshotID) error {
 func (l *loop) snapshotsReceived(received []*incomingSnapshot) {
 	for _, c := range received {
 		offer := c.offer
-		l.step(raft.Message{
+		l.receive(raft.Message{
 			From: offer.From, To: offer.To, Term: offer.Term,
 			Body: &raft.InstallSnapshot{Snapshot: offer.Snapshot},
 		})
@@ -129,7 +129,7 @@ func (l *loop) snapshotInstalled() {
 	l.installing = nil
 	l.core.Installed()
 	l.waiters.covered(last)
-	l.reads.applied(last)
+	l.reads.finishReads(last)
 	l.publish() // publishes the new commitIndex, before the snapshot is offered again
 	l.node.receiver.finished()
 }

@@ -120,8 +120,8 @@ type applying struct {
 	waiting []waiter
 }
 
-// applied passes the results of entries, beginning with index first, to their proposals.
-func (a *applying) applied(first raft.Index, results []any) {
+// finishWrites passes the results of entries, beginning with index first, to their proposals.
+func (a *applying) finishWrites(first raft.Index, results []any) {
 	a.deleteFunc(func(w waiter) bool {
 		if w.id.Index < first || w.id.Index >= first+raft.Index(len(results)) {
 			return false
