@@ -49,8 +49,8 @@ var plantedInLayers = []plantedBug{
 	}},
 	{"HoldInVirtualTime/^power_fails_everywhere$", contradiction, mutants.Mutant{
 		Name: "one-sync-in-20-ms", File: "raft/logstore/save.go",
-		Old: `s.commit(pebble.Sync)`,
-		New: `s.commit(&pebble.WriteOptions{Sync: s.syncIsDue()})`,
+		Old: `s.writeBatch(pebble.Sync)`,
+		New: `s.writeBatch(&pebble.WriteOptions{Sync: s.syncIsDue()})`,
 		Also: &mutants.Edit{Old: `// Save applies all`, New: `import "sync"
 
 var lastSyncs sync.Map

@@ -36,8 +36,8 @@ var planted = []struct {
 			// The first 100 entries are synced, so that the bootstrap of the cluster is not lost. Pebble
 			// and the marker must not count on later ones: a node would notice the loss, and stop.
 			Name: "log-not-synced", File: "raft/logstore/save.go",
-			Old: `s.commit(pebble.Sync)`,
-			New: `s.commit(&pebble.WriteOptions{Sync: after.last <= 100})`,
+			Old: `s.writeBatch(pebble.Sync)`,
+			New: `s.writeBatch(&pebble.WriteOptions{Sync: after.last <= 100})`,
 			Also: &mutants.Edit{
 				Old: `	s.marker.update(known, inLog)`,
 				New: `	if after.last <= 100 {

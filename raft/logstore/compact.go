@@ -45,20 +45,20 @@ func (s *Store) Compact(last raft.EntryID) error {
 	}
 
 	s.batch.Reset()
-	s.stageRecord(startKey, encodeEntryID(last))
-	terms := s.stageTerms(start, last)
+	s.addRecord(startKey, encodeEntryID(last))
+	terms := s.addTerms(start, last)
 	if oldest < inForce {
 		// From zero, so that the tables with these deletions overlap. Otherwise Pebble would never merge them.
-		s.stageRangeDeletion(configurationPrefix, 0, inForce)
+		s.addRangeDeletion(configurationPrefix, 0, inForce)
 	}
 	// Entries that are only in memtables are deleted, so that a flush does not write them
 	// to disk.
 	if first := max(start.Index, raft.Index(s.flushed.Load())) + 1; first <= last.Index {
-		s.stageRangeDeletion(entryPrefix, first, last.Index+1)
+		s.addRangeDeletion(entryPrefix, first, last.Index+1)
 	}
 	// Readers must learn the new start before they miss the entries: see Entries.
 	s.start.Store(&last)
-	if err := s.commit(pebble.NoSync); err != nil {
+	if err := s.writeBatch(pebble.NoSync); err != nil {
 		return err
 	}
 	s.terms.Store(terms)

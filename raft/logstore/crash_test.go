@@ -121,12 +121,12 @@ func newCrashRun(t *testing.T, seed uint64) *crashRun {
 // one fills more than the first memtable.
 func (r *crashRun) saveStep(i int) {
 	h := &r.history
-	writes := []raft.Write{h.write()}
+	writes := []raft.Write{h.nextWrite()}
 	if i%6 == 5 {
 		writes = append(writes, h.reset())
 	}
 	for range h.rng.IntN(3) {
-		writes = append(writes, h.write())
+		writes = append(writes, h.nextWrite())
 	}
 	if i == 12 {
 		for range 6 {

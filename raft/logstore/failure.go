@@ -10,8 +10,8 @@ import (
 // to the caller: a flush may fail in the background, and some failures are passed to
 // Logger.Fatalf.
 //
-// Pebble expects Fatalf to end the process. If it does not, the failed commit returns
-// nil, and its data can be read until the next start. So a commit has succeeded only if
+// Pebble expects Fatalf to end the process. If it does not, the failed write returns
+// nil, and its data can be read until the next start. So a write has succeeded only if
 // it returned nil and no failure is recorded.
 type failure struct {
 	dir string

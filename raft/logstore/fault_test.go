@@ -70,7 +70,7 @@ func failOneSync(t *testing.T, n int64, fatal func(message string)) bool {
 	var attempted contents // after the Save that failed
 	var failure error
 	for range 50 {
-		err := saveRecovered(s, h.write())
+		err := saveRecovered(s, h.nextWrite())
 		switch {
 		case err == nil && failure != nil:
 			t.Fatalf("sync %d: a Save succeeded after %v", n, failure)

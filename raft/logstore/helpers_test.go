@@ -91,7 +91,7 @@ func configuration(voters ...raft.NodeID) raft.Configuration {
 
 func inTerm(term raft.Term) raft.HardState { return raft.HardState{CurrentTerm: term} }
 
-// write returns a Write with entries, in the term of the last one.
+// nextWrite returns a Write with entries, in the term of the last one.
 func write(entries ...raft.Entry) raft.Write {
 	last := entries[len(entries)-1].ID()
 	return raft.Write{HardState: inTerm(last.Term), Marker: last, Entries: entries}

@@ -96,10 +96,10 @@ func (s *Store) setIdentity(clusterID [16]byte, writes []raft.Write) error {
 	id.ClusterID = clusterID
 	s.batch.Reset()
 	if s.damagedFrom != 0 {
-		s.stageDeleteFrom(s.damagedFrom)
+		s.addDeletionFrom(s.damagedFrom)
 	}
-	s.stageRecord(identityKey, encodeIdentity(id))
-	if err := s.write(id, writes); err != nil {
+	s.addRecord(identityKey, encodeIdentity(id))
+	if err := s.saveWithIdentity(id, writes); err != nil {
 		return err
 	}
 	s.identity.Store(&id)

@@ -127,20 +127,20 @@ func (s *Store) truncate(from raft.Index, cause error, recovery bool) error {
 	}
 	s.flushed.Store(min(s.flushed.Load(), s.last.Load()))
 	s.batch.Reset()
-	s.stageDeleteFrom(from)
-	return s.commit(pebble.Sync)
+	s.addDeletionFrom(from)
+	return s.writeBatch(pebble.Sync)
 }
 
 var errDamaged = fmt.Errorf("%w: the entry was found damaged when it was read", raft.ErrCorrupt)
 
-// stageDeleteFrom removes the entries and configurations with this index and above, and
+// addDeletionFrom removes the entries and configurations with this index and above, and
 // with them the traces of lost batches.
-func (s *Store) stageDeleteFrom(from raft.Index) {
+func (s *Store) addDeletionFrom(from raft.Index) {
 	for _, prefix := range []byte{entryPrefix, configurationPrefix} {
-		s.stageRangeDeletion(prefix, from, ^raft.Index(0))
+		s.addRangeDeletion(prefix, from, ^raft.Index(0))
 	}
 	if s.sequence.number > 0 {
-		s.stageRangeDeletion(sequencePrefix, 0, raft.Index(s.sequence.number))
+		s.addRangeDeletion(sequencePrefix, 0, raft.Index(s.sequence.number))
 	}
 }
 
@@ -180,9 +180,9 @@ func (s *Store) reconcileMarker(newest markerState, recovery bool) error {
 		s.log.Warn("the log has lost the newest term, vote or cluster id: restoring them from the tail marker",
 			"file", s.dir, "term", uint64(newest.hard.CurrentTerm), "stored", uint64(logged.hard.CurrentTerm))
 		s.batch.Reset()
-		s.stageRecord(identityKey, encodeIdentity(newest.identity))
-		s.stageRecord(hardStateKey, encodeHardState(newest.hard))
-		if err := s.commit(pebble.Sync); err != nil {
+		s.addRecord(identityKey, encodeIdentity(newest.identity))
+		s.addRecord(hardStateKey, encodeHardState(newest.hard))
+		if err := s.writeBatch(pebble.Sync); err != nil {
 			return err
 		}
 	}

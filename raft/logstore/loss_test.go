@@ -122,7 +122,7 @@ func newLossyRun(t testing.TB, lazy bool) *lossyRun {
 	}
 	r.written[first.ID()] = string(first.Encoded())
 	for range 36 {
-		w := h.write()
+		w := h.nextWrite()
 		for _, e := range w.Entries {
 			r.written[e.ID()] = string(e.Encoded())
 		}

@@ -139,16 +139,16 @@ func (m *marker) setDamaged(i raft.Index) error {
 // sync writes the state that is durable in the log to the file, and syncs the file. A lazy
 // marker leaves the sync to [Store.syncLazyMarker] if the log has only grown.
 func (m *marker) sync() error {
-	onlyGrown, err := m.write()
+	onlyGrown, err := m.writeSlot()
 	if err != nil || m.lazy && onlyGrown {
 		return err
 	}
 	return m.flush()
 }
 
-// write writes the state that is durable in the log to the file. It reports whether the log has
+// writeSlot writes the state that is durable in the log to the file. It reports whether the log has
 // only grown since the last sync.
-func (m *marker) write() (onlyGrown bool, err error) {
+func (m *marker) writeSlot() (onlyGrown bool, err error) {
 	m.writing.Lock()
 	defer m.writing.Unlock()
 	known, inLog := m.state()
@@ -235,6 +235,34 @@ func (m *marker) close() error {
 		return nil
 	}
 	return m.file.Close()
+}
+
+// prepareMarker returns the marker's state for the time after the writes, and whether the log then ends with
+// its entry. If the end of the log moves back, it syncs the marker first.
+//
+// Only the last write's Marker is used. A batch is atomic, so the disk never holds a
+// state between two of the writes, and the marker need not match one.
+func (s *Store) prepareMarker(writes []raft.Write) (known markerState, inLog bool, err error) {
+	known, inLog = s.marker.state()
+	if len(writes) == 0 {
+		return known, inLog, nil
+	}
+	w := writes[len(writes)-1]
+	inLog = markerAfter(w, inLog && w.Marker == known.last)
+	if older(w.Marker, known.last) {
+		err = s.failed(s.marker.moveBack(w.Marker))
+	}
+	known.last = w.Marker
+	return known, inLog, err
+}
+
+// markerAfter reports whether, after write w, the log ends with the entry w.Marker. If
+// w does not change the log, the result is before.
+func markerAfter(w raft.Write, before bool) bool {
+	if n := len(w.Entries); n > 0 {
+		return w.Entries[n-1].ID() == w.Marker
+	}
+	return before && w.Reset == nil && w.TruncateFrom == 0
 }
 
 // SyncMarker updates and syncs the tail marker for all calls of Save that have

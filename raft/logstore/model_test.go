@@ -91,7 +91,7 @@ type history struct {
 }
 
 // write appends to the log or, as often in a new term, replaces the end of it.
-func (h *history) write() raft.Write {
+func (h *history) nextWrite() raft.Write {
 	var w raft.Write
 	w.HardState = h.hs
 	last := h.last()

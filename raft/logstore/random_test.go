@@ -136,7 +136,7 @@ func (r *randomRun) save() error {
 		if r.h.rng.IntN(8) == 0 {
 			writes = append(writes, r.h.reset())
 		} else {
-			writes = append(writes, r.h.write())
+			writes = append(writes, r.h.nextWrite())
 		}
 	}
 	var after []model

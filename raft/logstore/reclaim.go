@@ -44,7 +44,7 @@ func (s *Store) reclaimInBackground() {
 // the log. Deleting these entries one by one or with a range tombstone would be slower,
 // because Pebble would read and rewrite all of them in a merge.
 func (s *Store) reclaim(least uint64) error {
-	start, ok := s.committedStart()
+	start, ok := s.settledStart()
 	if !ok {
 		return nil
 	}
@@ -61,7 +61,7 @@ func (s *Store) reclaim(least uint64) error {
 	}
 	// Excising is durable immediately, so the start of the log must be durable before
 	// it. Otherwise a crash could leave a log whose first entries are missing.
-	if err := s.syncLog(); err != nil {
+	if err := s.syncEarlierBatches(); err != nil {
 		return err
 	}
 	if err := s.db.Excise(context.Background(), dead); err != nil {
@@ -70,9 +70,9 @@ func (s *Store) reclaim(least uint64) error {
 	return nil
 }
 
-// committedStart returns the index of the last removed entry, and whether the store is
-// usable. It waits for a commit in progress, which may be about to change that index.
-func (s *Store) committedStart() (raft.Index, bool) {
+// settledStart returns the index of the last removed entry, and whether the store is
+// usable. It waits for a batch in progress, which may be about to change that index.
+func (s *Store) settledStart() (raft.Index, bool) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	return s.start.Load().Index, s.checkUsable() == nil

@@ -30,7 +30,7 @@ func (s *Store) Save(writes []raft.Write) error {
 	}
 	s.batch.Reset()
 	pebblefs.Reserve(s.batch, batchSize(writes))
-	return s.write(s.Identity(), writes)
+	return s.saveWithIdentity(s.Identity(), writes)
 }
 
 // The space in a batch, in bytes, for an entry in addition to its own size, and for all other records.
@@ -59,38 +59,28 @@ func (s *Store) checkUsable() error {
 	return s.failure.err()
 }
 
-// write stages the writes in the batch, commits it, and updates the marker's state. id
-// is the identity after the commit.
-//
-// Only the last write's Marker is used. The commit is atomic, so the disk never holds a
-// state between two of the writes, and the marker need not match one.
-func (s *Store) write(id Identity, writes []raft.Write) error {
-	before := stagedState{hard: s.hard, start: *s.start.Load(), last: raft.Index(s.last.Load())}
+// saveWithIdentity adds the writes to the batch, syncs it, and updates the marker's state. id is the
+// store's identity afterwards.
+func (s *Store) saveWithIdentity(id Identity, writes []raft.Write) error {
+	before := batchState{hard: s.hard, start: *s.start.Load(), last: raft.Index(s.last.Load())}
 	after := before
 	kept := before.last // the last of the currently stored entries that stays
 	for i := range writes {
 		w := &writes[i]
 		if w.Reset != nil {
-			s.stageReset(w.Reset, w.HardState, &after)
+			s.addReset(w.Reset, w.HardState, &after)
 			kept = 0
 		}
 		if w.TruncateFrom != 0 && w.TruncateFrom <= after.last {
-			s.stageTruncation(w.TruncateFrom, &after)
+			s.addTruncation(w.TruncateFrom, &after)
 			kept = min(kept, after.last)
 		}
-		s.stageEntries(w.Entries, &after)
-		s.stageHardState(w.HardState, &after)
+		s.addEntries(w.Entries, &after)
+		s.addHardState(w.HardState, &after)
 	}
-	known, inLog := s.marker.state()
-	if n := len(writes); n > 0 {
-		last := writes[n-1].Marker
-		inLog = markerAfter(writes[n-1], inLog && last == known.last)
-		if older(last, known.last) {
-			if err := s.failed(s.marker.moveBack(last)); err != nil {
-				return err
-			}
-		}
-		known.last = last
+	known, inLog, err := s.prepareMarker(writes)
+	if err != nil {
+		return err
 	}
 	if inLog {
 		s.sequence.last = known.last
@@ -98,7 +88,7 @@ func (s *Store) write(id Identity, writes []raft.Write) error {
 		s.sequence.last = raft.EntryID{}
 	}
 	known.identity, known.hard = id, after.hard
-	if err := s.commitLog(before, after, kept); err != nil {
+	if err := s.syncLog(before, after, kept); err != nil {
 		return err
 	}
 	s.marker.update(known, inLog)
@@ -115,28 +105,19 @@ func (s *Store) failed(err error) error {
 	return s.failure.err()
 }
 
-// markerAfter reports whether, after write w, the log ends with the entry w.Marker. If
-// w does not change the log, the result is before.
-func markerAfter(w raft.Write, before bool) bool {
-	if n := len(w.Entries); n > 0 {
-		return w.Entries[n-1].ID() == w.Marker
-	}
-	return before && w.Reset == nil && w.TruncateFrom == 0
-}
-
-// commitLog durably commits the batch if it is not empty. kept is the last of the previously
+// syncLog writes and syncs the batch if it is not empty. kept is the last of the previously
 // stored entries that stays in the log.
-func (s *Store) commitLog(before, after stagedState, kept raft.Index) error {
+func (s *Store) syncLog(before, after batchState, kept raft.Index) error {
 	if s.batch.Empty() {
 		return nil
 	}
 	if kept < before.last || after.start != before.start {
-		// Readers expect every entry up to last to exist while they read, so a commit
+		// Readers expect every entry up to last to exist while they read, so a batch
 		// that removes entries must wait for them.
 		s.reading.Lock()
 		defer s.reading.Unlock()
 	}
-	if err := s.commit(pebble.Sync); err != nil {
+	if err := s.writeBatch(pebble.Sync); err != nil {
 		return err
 	}
 	s.hard = after.hard
@@ -150,16 +131,16 @@ func (s *Store) commitLog(before, after stagedState, kept raft.Index) error {
 	return nil
 }
 
-// stagedState is the state of the store after the writes that are staged so far.
-type stagedState struct {
+// batchState is the state of the store after the writes that are in the batch so far.
+type batchState struct {
 	hard  raft.HardState
 	start raft.EntryID
 	last  raft.Index
 }
 
-// stageReset removes all entries and configurations, and moves the start of the log to
+// addReset removes all entries and configurations, and moves the start of the log to
 // the end of a snapshot (§7). Entries at or before the start need not be deleted.
-func (s *Store) stageReset(snapshot *raft.Snapshot, hs raft.HardState, x *stagedState) {
+func (s *Store) addReset(snapshot *raft.Snapshot, hs raft.HardState, x *batchState) {
 	start, c := snapshot.Last, snapshot.Configuration
 	switch {
 	case start.Index < x.start.Index || start.Index == 0 || start.Term == 0:
@@ -170,59 +151,59 @@ func (s *Store) stageReset(snapshot *raft.Snapshot, hs raft.HardState, x *staged
 		panic(fmt.Sprintf("logstore: snapshot up to entry %s with the configuration of entry %d", start, c.Index))
 	}
 	if start.Index < x.last {
-		s.stageRangeDeletion(entryPrefix, start.Index+1, x.last+1)
+		s.addRangeDeletion(entryPrefix, start.Index+1, x.last+1)
 	}
-	s.stageRangeDeletion(configurationPrefix, 0, x.last+1)
-	s.stageRecord(startKey, encodeEntryID(start))
-	s.stageRecord(termsKey, nil) // the snapshot may belong to another history
-	s.stageRecord(indexKey(configurationPrefix, c.Index), c.Configuration.Encode())
+	s.addRangeDeletion(configurationPrefix, 0, x.last+1)
+	s.addRecord(startKey, encodeEntryID(start))
+	s.addRecord(termsKey, nil) // the snapshot may belong to another history
+	s.addRecord(indexKey(configurationPrefix, c.Index), c.Configuration.Encode())
 	x.start, x.last = start, start.Index
 }
 
-// stageTruncation removes the entries with index from and above.
-func (s *Store) stageTruncation(from raft.Index, x *stagedState) {
+// addTruncation removes the entries with index from and above.
+func (s *Store) addTruncation(from raft.Index, x *batchState) {
 	if from <= x.start.Index {
 		panic(fmt.Sprintf("logstore: truncation from entry %d of a log that is compacted up to %d", from, x.start.Index))
 	}
-	s.stageRangeDeletion(entryPrefix, from, x.last+1)
-	s.stageRangeDeletion(configurationPrefix, from, x.last+1)
+	s.addRangeDeletion(entryPrefix, from, x.last+1)
+	s.addRangeDeletion(configurationPrefix, from, x.last+1)
 	x.last = from - 1
 }
 
-// stageRangeDeletion removes the keys with a prefix and an index from first up to, but
+// addRangeDeletion removes the keys with a prefix and an index from first up to, but
 // not including, end.
-func (s *Store) stageRangeDeletion(prefix byte, first, end raft.Index) {
+func (s *Store) addRangeDeletion(prefix byte, first, end raft.Index) {
 	op := s.batch.DeleteRangeDeferred(indexKeySize, indexKeySize)
 	putIndexKey(op.Key, prefix, first)
 	putIndexKey(op.Value, prefix, end)
 	finish(op)
 }
 
-// stageEntries appends entries in their encoded form.
-func (s *Store) stageEntries(entries []raft.Entry, x *stagedState) {
+// addEntries appends entries in their encoded form.
+func (s *Store) addEntries(entries []raft.Entry, x *batchState) {
 	for i := range entries {
 		e := &entries[i]
 		if e.Index != x.last+1 {
 			panic(fmt.Sprintf("logstore: entry %d written after entry %d", e.Index, x.last))
 		}
-		s.stageEntry(e)
+		s.addEntry(e)
 		if e.Kind == raft.EntryConfiguration {
-			s.stageRecord(indexKey(configurationPrefix, e.Index), e.Data)
+			s.addRecord(indexKey(configurationPrefix, e.Index), e.Data)
 		}
 		x.last = e.Index
 		s.counts.entries.Add(1)
 	}
 }
 
-func (s *Store) stageEntry(e *raft.Entry) {
+func (s *Store) addEntry(e *raft.Entry) {
 	op := s.batch.SetDeferred(indexKeySize, e.Size())
 	putIndexKey(op.Key, entryPrefix, e.Index)
 	copy(op.Value, e.Encoded())
 	finish(op)
 }
 
-// stageHardState stores the hard state if it has changed.
-func (s *Store) stageHardState(hs raft.HardState, x *stagedState) {
+// addHardState stores the hard state if it has changed.
+func (s *Store) addHardState(hs raft.HardState, x *batchState) {
 	if hs == x.hard {
 		return
 	}
@@ -233,11 +214,11 @@ func (s *Store) stageHardState(hs raft.HardState, x *stagedState) {
 		panic(fmt.Sprintf("logstore: vote for %s in term %d written after a vote for %s",
 			hs.VotedFor, hs.CurrentTerm, x.hard.VotedFor))
 	}
-	s.stageRecord(hardStateKey, encodeHardState(hs))
+	s.addRecord(hardStateKey, encodeHardState(hs))
 	x.hard = hs
 }
 
-func (s *Store) stageRecord(key, payload []byte) {
+func (s *Store) addRecord(key, payload []byte) {
 	value := appendChecksum(key, payload)
 	op := s.batch.SetDeferred(len(key), len(value))
 	copy(op.Key, key)
@@ -253,12 +234,16 @@ func finish(op *pebble.DeferredBatchOp) {
 	}
 }
 
-// commit commits the batch; with pebble.Sync, durably.
-func (s *Store) commit(o *pebble.WriteOptions) error {
-	s.stageSequence()
+// writeBatch writes the batch atomically and, with pebble.Sync, syncs it. Pebble calls that a commit, but
+// it does not commit an entry: only the core can do that.
+func (s *Store) writeBatch(o *pebble.WriteOptions) error {
+	s.addSequence()
 	size, began := s.batch.Len(), time.Now()
-	if err := s.committed(s.batch.Commit(o), o, began); err != nil {
+	if err := s.failed(s.batch.Commit(o)); err != nil { // Pebble does not return every failure: see failure.go
 		return err
+	}
+	if o.Sync {
+		s.countSync(began)
 	}
 	s.counts.bytes.Add(uint64(size))
 	if size > 2*s.memTableBytes {
@@ -281,21 +266,17 @@ func (s *Store) flush() error {
 	return s.failed(err)
 }
 
-// syncLog makes everything durable that was committed before.
-func (s *Store) syncLog() error {
+// syncEarlierBatches makes the batches durable that were written without a sync.
+func (s *Store) syncEarlierBatches() error {
 	began := time.Now()
-	return s.committed(s.db.LogData(nil, pebble.Sync), pebble.Sync, began)
-}
-
-// committed handles the result of a commit. Pebble does not return every failure from it, so
-// committed also checks s.failure.
-func (s *Store) committed(err error, o *pebble.WriteOptions, began time.Time) error {
-	if err := s.failed(err); err != nil {
+	if err := s.failed(s.db.LogData(nil, pebble.Sync)); err != nil {
 		return err
 	}
-	if o.Sync {
-		s.counts.syncs.Add(1)
-		s.onSync.completed(began)
-	}
+	s.countSync(began)
 	return nil
+}
+
+func (s *Store) countSync(began time.Time) {
+	s.counts.syncs.Add(1)
+	s.onSync.completed(began)
 }

@@ -26,8 +26,8 @@ type sequence struct {
 
 func sequenceKey(number uint64) []byte { return indexKey(sequencePrefix, raft.Index(number)) }
 
-// stageSequence gives the batch the next sequence number.
-func (s *Store) stageSequence() {
+// addSequence gives the batch the next sequence number.
+func (s *Store) addSequence() {
 	if s.sequence.number > 0 {
 		// Unlike Delete, this leaves nothing in a table file. It requires that the key is set only once.
 		op := s.batch.SingleDeleteDeferred(indexKeySize)
@@ -35,7 +35,7 @@ func (s *Store) stageSequence() {
 		finish(op)
 	}
 	s.sequence.number++
-	s.stageRecord(sequenceKey(s.sequence.number), encodeEntryID(s.sequence.last))
+	s.addRecord(sequenceKey(s.sequence.number), encodeEntryID(s.sequence.last))
 }
 
 // loadSequence reads the record of the last batch. If earlier batches were lost, it returns

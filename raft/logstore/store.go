@@ -286,11 +286,11 @@ func (s *Store) create(marker storedMarker, o Options) error {
 	if err := s.createMarker(marker, id); err != nil {
 		return err
 	}
-	s.stageRecord(formatKey, encodeFormat(formatVersion))
-	s.stageRecord(identityKey, encodeIdentity(id))
-	s.stageRecord(hardStateKey, encodeHardState(raft.HardState{}))
-	s.stageRecord(startKey, encodeEntryID(raft.EntryID{}))
-	if err := s.commit(pebble.Sync); err != nil {
+	s.addRecord(formatKey, encodeFormat(formatVersion))
+	s.addRecord(identityKey, encodeIdentity(id))
+	s.addRecord(hardStateKey, encodeHardState(raft.HardState{}))
+	s.addRecord(startKey, encodeEntryID(raft.EntryID{}))
+	if err := s.writeBatch(pebble.Sync); err != nil {
 		return err
 	}
 	// Pebble creates the first write-ahead log of a new database before it raises the

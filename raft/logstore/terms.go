@@ -47,9 +47,9 @@ func (s *Store) loadTerms(start raft.EntryID) *compactedTerms {
 	return &compactedTerms{spans, start.Index}
 }
 
-// stageTerms returns the terms after a compaction from start to last, and stages their record if
+// addTerms returns the terms after a compaction from start to last, and adds their record if
 // it changes.
-func (s *Store) stageTerms(start, last raft.EntryID) *compactedTerms {
+func (s *Store) addTerms(start, last raft.EntryID) *compactedTerms {
 	spans, _ := s.CompactedTerms()
 	if last.Term == start.Term {
 		return &compactedTerms{spans, last.Index}
@@ -64,7 +64,7 @@ func (s *Store) stageTerms(start, last raft.EntryID) *compactedTerms {
 		spans = slices.Concat(spans, added)
 	}
 	spans = spans[max(0, len(spans)-maxCompactedTerms):]
-	s.stageRecord(termsKey, encodeTerms(spans))
+	s.addRecord(termsKey, encodeTerms(spans))
 	return &compactedTerms{spans, last.Index}
 }
 

@@ -82,11 +82,11 @@ func (s *Store) upgradeLayout(format uint32, stored anyMarker, o Options) error 
 	}
 	s.sequence.last = last
 	s.batch.Reset()
-	s.stageEntries(missing, &stagedState{last: raft.Index(s.last.Load())})
-	s.stageRecord(identityKey, encodeIdentity(newest.identity))
-	s.stageRecord(hardStateKey, encodeHardState(newest.hard))
-	s.stageRecord(formatKey, encodeFormat(formatVersion))
-	if err := s.commit(pebble.Sync); err != nil {
+	s.addEntries(missing, &batchState{last: raft.Index(s.last.Load())})
+	s.addRecord(identityKey, encodeIdentity(newest.identity))
+	s.addRecord(hardStateKey, encodeHardState(newest.hard))
+	s.addRecord(formatKey, encodeFormat(formatVersion))
+	if err := s.writeBatch(pebble.Sync); err != nil {
 		return err
 	}
 	if format == previousFormatVersion {

@@ -59,9 +59,9 @@ func (s *Store) removeOversizedWALs() {
 	if !slices.ContainsFunc(names, files.isOversized) {
 		return
 	}
-	// The WALs in use are the newest ones. A commit in progress may have created a WAL that is in names but not yet
-	// in Pebble's count, so wait for that commit. A WAL that is created later only raises inUse, which is safe.
-	if _, usable := s.committedStart(); !usable {
+	// The WALs in use are the newest ones. A batch in progress may have created a WAL that is in names but not yet
+	// in Pebble's count, so wait for that batch. A WAL that is created later only raises inUse, which is safe.
+	if _, usable := s.settledStart(); !usable {
 		return
 	}
 	// Pebble reports a flush just before it retires the flushed WALs, and holds its mutex for both. Metrics counts

@@ -29,8 +29,8 @@ var hostMutants = []Mutant{
 	{
 		Name: "write-without-sync", Rule: "log.persist",
 		File:     "raft/logstore/save.go",
-		Old:      `s.commit(pebble.Sync)`,
-		New:      `s.commit(pebble.NoSync)`,
+		Old:      `s.writeBatch(pebble.Sync)`,
+		New:      `s.writeBatch(pebble.NoSync)`,
 		Why:      "The log store does not sync its writes, so a power failure erases entries that were reported as durable.",
 		KilledBy: tested("raft/logstore", "TestSavedStateSurvivesPowerFailure", "FAIL"),
 	},
@@ -44,8 +44,8 @@ var hostMutants = []Mutant{
 	},
 	{
 		Name: "marker-moves-back-after-log", Rule: "recover.complete",
-		File:     "raft/logstore/save.go",
-		Old:      `if older(last, known.last) {`,
+		File:     "raft/logstore/marker.go",
+		Old:      `if older(w.Marker, known.last) {`,
 		New:      `if false {`,
 		Why:      "The log is truncated before the tail marker moves back. After a crash in between, the server regards the removed entries as lost and does not start elections.",
 		KilledBy: tested("raft/logstore", "TestLateMarkerDoesNotPassLog", "the marker is ahead of the truncated log"),
