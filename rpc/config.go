@@ -175,7 +175,7 @@ type Limits struct {
 	Handshake time.Duration
 	// Stall is how long a peer may make no progress during an operation: sending the
 	// rest of a frame, reading what is written to it, or replying to delivered
-	// messages. A peer that is not a member must transfer a whole frame in this time. 5 s.
+	// messages. A peer that is not a member must send a whole frame in this time. 5 s.
 	Stall time.Duration
 	// SnapshotStall replaces Stall on connections for snapshots, where both sides may
 	// have to wait for a disk. It also limits how long the sender may take to produce

@@ -66,9 +66,9 @@ func (c *conn) cause() error { return context.Cause(c.ctx) }
 // read why. A request that is sent now might not be answered.
 func (c *conn) ending() bool { return c.cause() != nil || c.disconnectReason.Load() != nil }
 
-// write sends all of b. If it fails, it closes the connection, because the peer could
+// writeFrames sends all of b. If it fails, it closes the connection, because the peer could
 // not find the start of the next frame after a partial write.
-func (c *conn) write(b []byte) error {
+func (c *conn) writeFrames(b []byte) error {
 	if len(b) == 0 {
 		return nil
 	}
@@ -139,7 +139,7 @@ func (w *frameWriter) flush() error {
 	w.pending, w.spare = w.spare[:0], nil
 	w.mu.Unlock()
 
-	err := w.conn.write(out)
+	err := w.conn.writeFrames(out)
 	if cap(out) <= maxSpare {
 		w.mu.Lock()
 		w.spare = out

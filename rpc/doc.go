@@ -28,7 +28,7 @@
 //
 // # Connection classes
 //
-// Each connection serves one purpose, so that a slow transfer cannot delay other
+// Each connection serves one purpose, so that a large snapshot cannot delay other
 // traffic. One listener accepts all classes:
 //
 //   - Raft messages. [Transport.Send] adds them to a queue. One goroutine per peer
@@ -37,7 +37,7 @@
 //     would defeat the pipelining of AppendEntries. The reply to a call usually contains
 //     the AppendEntriesReply. But no call waits long for it: if a disk is slow, the
 //     AppendEntriesReply uses a later call (open_calls.go).
-//   - Snapshots. [Transport.SendSnapshot] opens a connection for each transfer. It
+//   - Snapshots. [Transport.SendSnapshot] opens a connection for each snapshot. It
 //     offers the snapshot, and the receiver replies with the position to start from.
 //     Chunks follow, many of them in flight at a time, at no more than
 //     [Config.SnapshotRate] bytes per second. The reply to the last call confirms that

@@ -15,7 +15,7 @@ import (
 )
 
 // TestLargeSnapshotOverBrokenConnections sends 64 MiB at full speed. Two connections
-// break during the transfer, while Raft messages are exchanged.
+// break on the way, while Raft messages are exchanged.
 //
 // Fault 52.
 func TestLargeSnapshotOverBrokenConnections(t *testing.T) {
@@ -97,8 +97,8 @@ func (h *host) lastIs(id uint64) bool {
 	return len(h.received) > 0 && h.received[len(h.received)-1].Body.(*raft.ReadIndex).ID == id
 }
 
-// TestSnapshotMemoryIsBounded counts all memory that both sides allocate during a
-// transfer, even if it could have been freed in between.
+// TestSnapshotMemoryIsBounded counts all memory that both sides allocate for a
+// snapshot, even if it could have been freed in between.
 func TestSnapshotMemoryIsBounded(t *testing.T) {
 	level.Alone(t)
 	d := newDirectory()

@@ -4,7 +4,7 @@ import (
 	"time"
 )
 
-// pace limits the data rate of a transfer, to leave capacity on the network, disks and
+// pace limits the data rate of a snapshot, to leave capacity on the network, disks and
 // processors for other work.
 type pace struct {
 	// rate is in bytes per second. A negative rate means no limit.
@@ -16,7 +16,7 @@ type pace struct {
 	due time.Time
 }
 
-// maxCatchUp is how much lost time a transfer may make up for. It is long enough that
+// maxCatchUp is how much lost time a snapshot may make up for. It is long enough that
 // timers which fire late do not lower the rate, and short enough that a receiver is not
 // flooded after it was busy.
 const maxCatchUp = 10 * time.Millisecond
@@ -35,7 +35,7 @@ func (p *pace) pause(bytes int, now time.Time) time.Duration {
 }
 
 // sleep waits for a pause, or until the connection breaks.
-func (s *transfer) sleep(pause time.Duration) error {
+func (s *snapshotConn) sleep(pause time.Duration) error {
 	if pause <= 0 {
 		return nil
 	}

@@ -60,9 +60,9 @@ type sender struct {
 	bytes   int
 }
 
-// stream sends the queued messages until the connection breaks, and reports whether the peer replied to any call.
+// transmit sends the queued messages until the connection breaks, and reports whether the peer replied to any call.
 // It runs in the sender's goroutine, which has opened the connection: see sender_conn.go.
-func (s *sender) stream(c *conn) (replied bool) {
+func (s *sender) transmit(c *conn) (replied bool) {
 	p, _ := protocolOf(classRaft)
 	codec := newClientCodec(c, p)
 	codec.deliver = func(m []raft.Message) error { return s.peer.t.deliver(c, m) }

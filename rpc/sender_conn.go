@@ -48,7 +48,7 @@ func (s *sender) serve(c *conn) {
 	release := t.track(c)
 	t.links.up(s.peer.id)
 	s.connected.Store(true)
-	replied := s.stream(c)
+	replied := s.transmit(c)
 	s.connected.Store(false)
 	release()
 	if _, refused := errors.AsType[*Refusal](c.cause()); !refused { // release has reported that

@@ -22,9 +22,9 @@ import (
 //
 // Errors wrap node.ErrSnapshotRefused, [ErrReceiver], [ErrUnreachable] or
 // [ErrConnectionLost] (each perhaps with a [*Refusal]), [raft.ErrTooLarge],
-// [node.ErrStopped], the cause of ctx, or an error of the source. SendSnapshot does not
-// close the source, and does not use it after it has returned.
-func (t *Transport) SendSnapshot(ctx context.Context, o node.SnapshotOffer, source node.SnapshotSource, sent func(offset uint64)) error {
+// [node.ErrStopped], the cause of ctx, or an error of the reader. SendSnapshot does not
+// close the reader, and does not use it after it has returned.
+func (t *Transport) SendSnapshot(ctx context.Context, o node.SnapshotOffer, reader node.SnapshotSource, sent func(offset uint64)) error {
 	p := t.peer(o.To)
 	if p == nil || !t.begin() {
 		return node.ErrStopped
@@ -34,10 +34,10 @@ func (t *Transport) SendSnapshot(ctx context.Context, o node.SnapshotOffer, sour
 	defer release()
 	p.counters.snapshotsOffered.Add(1)
 
-	s, err := p.beginTransfer(ctx)
+	s, err := p.connectForSnapshot(ctx)
 	if err == nil {
 		defer s.close()
-		err = s.send(o, source, sent)
+		err = s.transmit(o, reader, sent)
 	}
 	switch {
 	case err == nil:
@@ -49,8 +49,8 @@ func (t *Transport) SendSnapshot(ctx context.Context, o node.SnapshotOffer, sour
 	return fmt.Errorf("rpc: cannot send a snapshot to node %s: %w", o.To, err)
 }
 
-// transfer is the sending side of a connection for one snapshot.
-type transfer struct {
+// snapshotConn is the sending side of a connection for one snapshot.
+type snapshotConn struct {
 	*clientCodec
 	client *netrpc.Client
 	peer   *peer
@@ -59,7 +59,7 @@ type transfer struct {
 	close func()
 }
 
-func (s *transfer) send(o node.SnapshotOffer, source node.SnapshotSource, sent func(uint64)) error {
+func (s *snapshotConn) transmit(o node.SnapshotOffer, reader node.SnapshotSource, sent func(uint64)) error {
 	if sent == nil {
 		sent = func(uint64) {}
 	}
@@ -68,10 +68,10 @@ func (s *transfer) send(o node.SnapshotOffer, source node.SnapshotSource, sent f
 		return err
 	}
 	sent(v.Position.Offset)
-	if err := source.Seek(v.Position); err != nil {
+	if err := reader.Seek(v.Position); err != nil {
 		return fmt.Errorf("cannot continue from offset %d: %w", v.Position.Offset, err)
 	}
-	waiting, err := s.chunks(o.ID, source, sent)
+	waiting, err := s.chunks(o.ID, reader, sent)
 	if err != nil {
 		return err
 	}
@@ -86,8 +86,8 @@ func (s *transfer) send(o node.SnapshotOffer, source node.SnapshotSource, sent f
 	return err
 }
 
-// chunks sends all chunks of the source, and returns those that the receiver has yet to acknowledge.
-func (s *transfer) chunks(id node.SnapshotID, source node.SnapshotSource, sent func(uint64)) (waiting []pendingCall, _ error) {
+// chunks sends all chunks of the reader, and returns those that the receiver has yet to acknowledge.
+func (s *snapshotConn) chunks(id node.SnapshotID, reader node.SnapshotSource, sent func(uint64)) (waiting []pendingCall, _ error) {
 	for last := false; ; {
 		// Check every call, not only the oldest: a call that could not be sent is done before the earlier ones.
 		for len(waiting) == snapshotWindow || slices.ContainsFunc(waiting, pendingCall.isDone) {
@@ -99,7 +99,7 @@ func (s *transfer) chunks(id node.SnapshotID, source node.SnapshotSource, sent f
 		if last {
 			return waiting, nil
 		}
-		chunk, err := source.Next()
+		chunk, err := reader.Next()
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the next chunk: %w", err)
 		}
@@ -116,7 +116,7 @@ func (s *transfer) chunks(id node.SnapshotID, source node.SnapshotSource, sent f
 	}
 }
 
-func (s *transfer) call(method string, args any) pendingCall {
+func (s *snapshotConn) call(method string, args any) pendingCall {
 	v := new(snapshotReply)
 	return pendingCall{Call: s.client.Go(method, args, v, make(chan *netrpc.Call, 1)), reply: v}
 }
@@ -137,7 +137,7 @@ type pendingCall struct {
 
 func (c pendingCall) isDone() bool { return len(c.Done) > 0 }
 
-func (s *transfer) awaitChunk(call pendingCall, sent func(uint64)) error {
+func (s *snapshotConn) awaitChunk(call pendingCall, sent func(uint64)) error {
 	_, err := s.await(call, statusAccepted)
 	if err == nil {
 		sent(call.offset)
@@ -147,7 +147,7 @@ func (s *transfer) awaitChunk(call pendingCall, sent func(uint64)) error {
 
 // await waits for the reply to a call. It returns an error if the status is not the
 // wanted one.
-func (s *transfer) await(call pendingCall, want snapshotStatus) (*snapshotReply, error) {
+func (s *snapshotConn) await(call pendingCall, want snapshotStatus) (*snapshotReply, error) {
 	for wait, done := s.tcp.stall, false; !done; {
 		select {
 		case <-call.Done: // closing the connection completes the call, too
@@ -175,8 +175,8 @@ func (s *transfer) await(call pendingCall, want snapshotStatus) (*snapshotReply,
 	}
 }
 
-// beginTransfer connects to a peer. The connection is closed when ctx ends.
-func (p *peer) beginTransfer(ctx context.Context) (*transfer, error) {
+// connectForSnapshot connects to a peer. The connection is closed when ctx ends.
+func (p *peer) connectForSnapshot(ctx context.Context) (*snapshotConn, error) {
 	c, err := p.t.connectTo(ctx, classSnapshot, p.id)
 	if ctx.Err() == nil {
 		p.report(err)
@@ -186,7 +186,7 @@ func (p *peer) beginTransfer(ctx context.Context) (*transfer, error) {
 	}
 	protocol, _ := protocolOf(classSnapshot)
 	codec := newClientCodec(c, protocol)
-	s := &transfer{
+	s := &snapshotConn{
 		clientCodec: codec,
 		client:      netrpc.NewClientWithCodec(codec),
 		peer:        p,
@@ -204,7 +204,9 @@ func (p *peer) beginTransfer(ctx context.Context) (*transfer, error) {
 }
 
 // connectionLost returns an error with the reason why the connection was closed.
-func (s *transfer) connectionLost() error { return fmt.Errorf("%w: %w", ErrConnectionLost, s.cause()) }
+func (s *snapshotConn) connectionLost() error {
+	return fmt.Errorf("%w: %w", ErrConnectionLost, s.cause())
+}
 
 // snapshotRejected is node.ErrSnapshotRefused with the message of the receiver.
 type snapshotRejected struct{ text string }

@@ -12,9 +12,9 @@ import (
 	"balsa/raft/node"
 )
 
-// endless is a source with any number of chunks that cost nothing to produce.
+// endless is a reader with any number of chunks that cost nothing to produce.
 type endless struct {
-	generatedSource
+	generatedReader
 	more func() bool
 }
 
@@ -53,10 +53,10 @@ func BenchmarkSnapshot(b *testing.B) {
 			d := newDirectory()
 			start(b, d, 2, &host{}, func(c *Config) { c.Handler = &drain{took: took} })
 			a := start(b, d, 1, &host{}, fullSpeed)
-			source := &endless{generatedSource: *newGenerated(0, node.ChunkSize), more: b.Loop}
+			reader := &endless{generatedReader: *newGenerated(0, node.ChunkSize), more: b.Loop}
 			b.SetBytes(node.ChunkSize)
 			b.ReportAllocs()
-			if err := a.SendSnapshot(b.Context(), offerOf(1, 2, 5), source, nil); err != nil {
+			if err := a.SendSnapshot(b.Context(), offerOf(1, 2, 5), reader, nil); err != nil {
 				b.Fatal(err)
 			}
 		})
@@ -64,7 +64,7 @@ func BenchmarkSnapshot(b *testing.B) {
 }
 
 // BenchmarkDeliverDuringSnapshot measures the one-way latency of a Raft message during
-// a snapshot transfer at different rates, and without one.
+// a snapshot that is sent at different rates, and without one.
 func BenchmarkDeliverDuringSnapshot(b *testing.B) {
 	for _, rate := range []int64{0, 32 << 20, 64 << 20, 128 << 20, -1} {
 		b.Run(fmt.Sprintf("MiB/s=%d", rate>>20), func(b *testing.B) {
@@ -75,8 +75,8 @@ func BenchmarkDeliverDuringSnapshot(b *testing.B) {
 			ctx, cancel := context.WithCancel(b.Context())
 			var sending sync.WaitGroup
 			if rate != 0 {
-				source := &endless{generatedSource: *newGenerated(0, node.ChunkSize), more: func() bool { return true }}
-				sending.Go(func() { a.SendSnapshot(ctx, offerOf(1, 2, 5), source, nil) })
+				reader := &endless{generatedReader: *newGenerated(0, node.ChunkSize), more: func() bool { return true }}
+				sending.Go(func() { a.SendSnapshot(ctx, offerOf(1, 2, 5), reader, nil) })
 			}
 			one := []raft.Message{appendEntries(1, 2, 1, 128)}
 			a.Send(one)

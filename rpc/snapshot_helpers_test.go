@@ -42,9 +42,9 @@ func offerOf(from, to raft.NodeID, id byte) node.SnapshotOffer {
 	}
 }
 
-// generatedSource is a snapshot whose data is generated on demand. It needs memory for
+// generatedReader is a snapshot whose data is generated on demand. It needs memory for
 // one chunk only.
-type generatedSource struct {
+type generatedReader struct {
 	size, chunk uint64
 	// before, if set, is called before each chunk is returned.
 	before func(offset uint64) error
@@ -54,18 +54,18 @@ type generatedSource struct {
 	buf    []byte
 }
 
-func newGenerated(size, chunk uint64) *generatedSource {
-	return &generatedSource{size: size, chunk: chunk, buf: make([]byte, chunk)}
+func newGenerated(size, chunk uint64) *generatedReader {
+	return &generatedReader{size: size, chunk: chunk, buf: make([]byte, chunk)}
 }
 
 // after returns Position.After for an offset of a generated snapshot.
 func after(offset uint64) []byte { return fmt.Appendf(nil, "after %d", offset) }
 
-func (g *generatedSource) Snapshot() raft.Snapshot { return testSnapshot() }
-func (g *generatedSource) Size() uint64            { return g.size }
-func (g *generatedSource) Close() error            { return nil }
+func (g *generatedReader) Snapshot() raft.Snapshot { return testSnapshot() }
+func (g *generatedReader) Size() uint64            { return g.size }
+func (g *generatedReader) Close() error            { return nil }
 
-func (g *generatedSource) Seek(p node.Position) error {
+func (g *generatedReader) Seek(p node.Position) error {
 	if p.Offset > 0 && !bytes.Equal(p.After, after(p.Offset)) {
 		return fmt.Errorf("position %d is after %q", p.Offset, p.After)
 	}
@@ -73,7 +73,7 @@ func (g *generatedSource) Seek(p node.Position) error {
 	return nil
 }
 
-func (g *generatedSource) Next() (node.Chunk, error) {
+func (g *generatedReader) Next() (node.Chunk, error) {
 	if g.before != nil {
 		if err := g.before(g.offset); err != nil {
 			return node.Chunk{}, err
@@ -96,7 +96,7 @@ func fillChunk(c node.Chunk) {
 }
 
 // digest returns the hash of the whole snapshot.
-func (g *generatedSource) digest() []byte {
+func (g *generatedReader) digest() []byte {
 	whole := newGenerated(g.size, g.chunk)
 	h := sha256.New()
 	for {
@@ -128,7 +128,7 @@ type snapshotStore struct {
 	failed   error
 }
 
-// arriving is a snapshot whose transfer is not complete.
+// arriving is a snapshot that has not arrived completely.
 type arriving struct {
 	offset uint64
 	digest hash.Hash
@@ -215,7 +215,7 @@ func (s *snapshotStore) FinishSnapshot(ctx context.Context, id node.SnapshotID) 
 }
 
 // holds reports whether a complete snapshot has this content.
-func (s *snapshotStore) holds(id node.SnapshotID, g *generatedSource) bool {
+func (s *snapshotStore) holds(id node.SnapshotID, g *generatedReader) bool {
 	s.shelfMu.Lock()
 	defer s.shelfMu.Unlock()
 	return slices.Contains(s.finished, id) && bytes.Equal(s.arriving[id].digest.Sum(nil), g.digest())
@@ -381,7 +381,7 @@ func (d *cuttable) cut() {
 }
 
 // sendSnapshot sends a snapshot and fails the test if that returns an error.
-func sendSnapshot(t testing.TB, from *testNode, o node.SnapshotOffer, g *generatedSource) {
+func sendSnapshot(t testing.TB, from *testNode, o node.SnapshotOffer, g *generatedReader) {
 	t.Helper()
 	if err := from.SendSnapshot(t.Context(), o, g, nil); err != nil {
 		t.Fatal(err)

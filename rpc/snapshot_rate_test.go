@@ -40,7 +40,7 @@ func TestPauseKeepsRate(t *testing.T) {
 	}
 }
 
-func TestDelayedTransferDoesNotBurst(t *testing.T) {
+func TestDelayedSnapshotDoesNotBurst(t *testing.T) {
 	p, now := pace{rate: 1000, longest: time.Minute}, time.Unix(1000, 0)
 	p.pause(100, now)
 	now = now.Add(time.Hour)
@@ -126,32 +126,32 @@ func TestSlowSnapshotIsAllowedStalledIsNot(t *testing.T) {
 		}
 	}
 	for _, tt := range []struct {
-		name  string
-		stage string
-		slow  time.Duration
-		fails bool
+		name   string
+		during string
+		slow   time.Duration
+		fails  bool
 	}{
 		{"a slow offer", "offer", nearly, false},
 		{"slow chunks", "chunk", nearly, false},
 		{"a slow end", "finish", nearly, false},
-		{"a slow source", "source", nearly, false},
+		{"a slow reader", "reader", nearly, false},
 		{"an offer that is never answered", "offer", time.Hour, true},
 		{"a chunk that is never taken", "chunk", time.Hour, true},
 		{"an end that never comes", "finish", time.Hour, true},
-		{"a source that hangs", "source", 2 * time.Minute, true},
+		{"a reader that hangs", "reader", 2 * time.Minute, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				d, network := newDirectory(), &pipes{}
 				receiver, g := &host{}, newGenerated(10, 1)
-				switch tt.stage {
+				switch tt.during {
 				case "offer":
 					receiver.onOffer = func(ctx context.Context, _ node.SnapshotOffer) error { return pause(ctx, tt.slow) }
 				case "chunk":
 					receiver.onChunk = func(ctx context.Context, _ node.Chunk) error { return pause(ctx, tt.slow) }
 				case "finish":
 					receiver.onFinish = func(ctx context.Context) error { return pause(ctx, tt.slow) }
-				case "source":
+				case "reader":
 					g.before = func(uint64) error { time.Sleep(tt.slow); return nil }
 				}
 				start(t, d, 2, receiver, network.join)

@@ -16,7 +16,7 @@ import (
 	"balsa/raft/node"
 )
 
-func TestSnapshotTransfer(t *testing.T) {
+func TestSnapshotArrives(t *testing.T) {
 	for _, size := range []uint64{0, 1, 64 << 10, 64<<10 + 1, 1<<20 - 7} {
 		d := newDirectory()
 		receiver := &host{}
@@ -183,7 +183,7 @@ func at(c node.Chunk, offset uint64, err error) error {
 	return nil
 }
 
-func TestSourceErrorsEndTransfer(t *testing.T) {
+func TestReaderErrorsEndSending(t *testing.T) {
 	d := newDirectory()
 	start(t, d, 2, &host{})
 	a := start(t, d, 1, &host{}, fullSpeed)
@@ -191,10 +191,10 @@ func TestSourceErrorsEndTransfer(t *testing.T) {
 	g := newGenerated(100_000, 1000)
 	g.before = func(offset uint64) error { return at(node.Chunk{Offset: offset}, 5000, broken) }
 	if err := a.SendSnapshot(t.Context(), offerOf(1, 2, 5), g, nil); !errors.Is(err, broken) {
-		t.Errorf("a source that fails: %v", err)
+		t.Errorf("a reader that fails: %v", err)
 	}
 	if err := a.SendSnapshot(t.Context(), offerOf(1, 2, 5), failingSeek{g, broken}, nil); !errors.Is(err, broken) {
-		t.Errorf("a source that cannot continue: %v", err)
+		t.Errorf("a reader that cannot continue: %v", err)
 	}
 	if err := a.SendSnapshot(t.Context(), offerOf(1, 2, 6), newGenerated(node.MaxChunk+1, node.MaxChunk+1), nil); !errors.Is(err, raft.ErrTooLarge) {
 		t.Errorf("a chunk over the limit: %v", err)
@@ -282,30 +282,30 @@ func TestSnapshotToUnreachablePeerIsUnsent(t *testing.T) {
 func TestSnapshotHonorsContext(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
-		arrange func(cancel func(), sender *Config, receiver *host, g *generatedSource)
+		arrange func(cancel func(), sender *Config, receiver *host, g *generatedReader)
 	}{
-		{"before it begins", func(cancel func(), _ *Config, _ *host, _ *generatedSource) { cancel() }},
-		{"while dialling", func(cancel func(), c *Config, _ *host, _ *generatedSource) {
+		{"before it begins", func(cancel func(), _ *Config, _ *host, _ *generatedReader) { cancel() }},
+		{"while dialling", func(cancel func(), c *Config, _ *host, _ *generatedReader) {
 			c.Dial = func(ctx context.Context, _ string) (net.Conn, error) {
 				cancel()
 				<-ctx.Done()
 				return nil, ctx.Err()
 			}
 		}},
-		{"while offering", func(cancel func(), _ *Config, h *host, _ *generatedSource) {
+		{"while offering", func(cancel func(), _ *Config, h *host, _ *generatedReader) {
 			h.onOffer = func(ctx context.Context, _ node.SnapshotOffer) error { cancel(); return hang(ctx) }
 		}},
-		{"while the receiver takes a chunk", func(cancel func(), _ *Config, h *host, _ *generatedSource) {
+		{"while the receiver takes a chunk", func(cancel func(), _ *Config, h *host, _ *generatedReader) {
 			h.onChunk = func(ctx context.Context, _ node.Chunk) error { cancel(); return hang(ctx) }
 		}},
-		{"while the receiver reads nothing", func(cancel func(), _ *Config, h *host, g *generatedSource) {
+		{"while the receiver reads nothing", func(cancel func(), _ *Config, h *host, g *generatedReader) {
 			g.size, g.chunk, g.buf = 1<<30, 1<<20, make([]byte, 1<<20)
 			h.onChunk = func(ctx context.Context, _ node.Chunk) error { cancel(); return hang(ctx) }
 		}},
-		{"while finishing", func(cancel func(), _ *Config, h *host, _ *generatedSource) {
+		{"while finishing", func(cancel func(), _ *Config, h *host, _ *generatedReader) {
 			h.onFinish = func(ctx context.Context) error { cancel(); return hang(ctx) }
 		}},
-		{"in a pause", func(cancel func(), c *Config, h *host, _ *generatedSource) {
+		{"in a pause", func(cancel func(), c *Config, h *host, _ *generatedReader) {
 			c.SnapshotRate = 1
 			h.onChunk = func(context.Context, node.Chunk) error { cancel(); return nil }
 		}},

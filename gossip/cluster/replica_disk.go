@@ -81,16 +81,16 @@ type guardedState struct {
 
 func (s guardedState) Flush() error { return s.disk.changeSnapshot(s.StateMachine.Flush) }
 
-func (s guardedState) Receive(offer node.SnapshotOffer) (sink node.SnapshotSink, err error) {
+func (s guardedState) Receive(offer node.SnapshotOffer) (writer node.SnapshotSink, err error) {
 	err = s.disk.changeSnapshot(func() (err error) {
-		sink, err = s.StateMachine.Receive(offer)
+		writer, err = s.StateMachine.Receive(offer)
 		return err
 	})
-	return sink, err
+	return writer, err
 }
 
-func (s guardedState) Install(sink node.SnapshotSink) error {
-	return s.disk.changeSnapshot(func() error { return s.StateMachine.Install(sink) })
+func (s guardedState) Install(writer node.SnapshotSink) error {
+	return s.disk.changeSnapshot(func() error { return s.StateMachine.Install(writer) })
 }
 
 // closePorts ends a shutdown that waits for a missing file. The log stays open until the file is back,

@@ -33,9 +33,9 @@ import (
 // size of the log, and the time to start after a crash. If the disk is full, no further
 // commands arrive to reach these limits, so the compactor does not wait for them.
 //
-// Only the transfer of a snapshot can make the log grow beyond that. The log keeps the
+// Only sending a snapshot can make the log grow beyond that. The log keeps the
 // entries after the snapshot while it is being sent, and afterwards while the follower
-// gains on the leader: see senders.noteStored. If they were deleted earlier, the follower
+// gains on the leader: see snapshotSender.noteStored. If they were deleted earlier, the follower
 // would need another snapshot right after this one.
 //
 // On a full disk, the node keeps no long tail for a member that needs a snapshot: see full_disk.go.
@@ -55,7 +55,7 @@ import (
 // snapshot.
 type compactor struct {
 	node   *Node
-	checks *stage[compactionCheck]
+	checks *worker[compactionCheck]
 
 	// appliedEntries and appliedBytes count what was applied since the last check was
 	// triggered. Only the applier uses them.
@@ -101,7 +101,7 @@ const (
 func newCompactor(n *Node, first, last raft.Index) *compactor {
 	c := &compactor{node: n, saved: newSavedLog(first-1, n.cfg.TailBytes)}
 	c.saved.measure(n.cfg.Log, last)
-	c.checks = newStage(c.check)
+	c.checks = newWorker(c.check)
 	c.checks.add(compactionCheck{}) // an earlier run may have left something to delete
 	return c
 }
@@ -221,12 +221,12 @@ func (l *loop) compact(c compaction) {
 	if diskFull {
 		needed = l.storedByAllThatCanCatchUp(status)
 	}
-	l.node.senders.noteStored(status, diskFull)
+	l.node.snapshotSender.noteStored(status, diskFull)
 	i := min(c.flushed, max(c.longTail, min(c.shortTail, needed)))
-	i = min(i, l.node.senders.keepLogAfter(time.Now()))
+	i = min(i, l.node.snapshotSender.keepLogAfter(time.Now()))
 	if start := l.core.Compact(i); start.Index >= status.FirstIndex {
 		l.slowest.deleted = start.Index
-		l.node.writer.add(writeJob{compact: start})
+		l.node.logWriter.add(writeJob{compact: start})
 	}
 }
 

@@ -264,7 +264,7 @@ func TestFailedCompactionStopsNode(t *testing.T) {
 
 // The log keeps the entries after a snapshot until the follower has stored them.
 // Otherwise the follower would immediately need another snapshot.
-func TestLogIsKeptDuringSnapshotTransfer(t *testing.T) {
+func TestLogIsKeptWhileSnapshotIsSent(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c, leader, behind := lagBehind(t, shortTail)
 		id := behind.cfg.ID
@@ -275,7 +275,7 @@ func TestLogIsKeptDuringSnapshotTransfer(t *testing.T) {
 		for leader.Snapshots() != nil {
 			c.propose(leader, 10, "meanwhile")
 			time.Sleep(20 * time.Millisecond)
-			last = max(last, c.status(behind).LastIndex) // the transfer may have just ended
+			last = max(last, c.status(behind).LastIndex) // sending may have just ended
 			if first := c.logs[leader.cfg.ID].first(); first > last+1 {
 				t.Fatalf("the log begins with entry %d, the follower will need %d", first, last+1)
 			}
@@ -339,7 +339,7 @@ func TestLogIsKeptOnlyWhileFollowerGains(t *testing.T) {
 				to.Store(uint64(id))
 				c.chunkTime = 20 * time.Millisecond
 				c.isolate(id, false)
-				eventually(t, "the transfer has begun", func() bool { return len(behind.Snapshots()) == 1 })
+				eventually(t, "sending has begun", func() bool { return len(behind.Snapshots()) == 1 })
 				last.Store(uint64(leader.Snapshots()[0].Snapshot.Last.Index))
 				c.propose(leader, 300, "backlog")
 				m := c.kvs[id]
@@ -409,7 +409,7 @@ func TestCompactionIsOrderedWithWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := &Node{cfg: cfg, inbox: newInbox(cfg, nil)}
-	n.compactor, n.markerWriter = newCompactor(n, 1, 0), newStage(n.syncMarkers)
+	n.compactor, n.markerWriter = newCompactor(n, 1, 0), newWorker(n.syncMarkers)
 	writes := raft.WriteID(0)
 	entries := func(first, last raft.Index) writeJob {
 		writes++
@@ -426,7 +426,7 @@ func TestCompactionIsOrderedWithWrites(t *testing.T) {
 		reset, entries(21, 25), entries(26, 30),
 		{compact: raft.EntryID{Term: 1, Index: 22}}, {compact: raft.EntryID{Term: 1, Index: 28}},
 	}
-	if err := n.write(jobs); err != nil {
+	if err := n.writeLog(jobs); err != nil {
 		t.Fatal(err)
 	}
 	if log.first() != 29 || log.length() != 2 || len(log.saves) != 2 {

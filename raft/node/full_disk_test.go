@@ -211,7 +211,7 @@ func TestFullLeaderKeepsLogUntilFollowerHasCaughtUpFromSnapshot(t *testing.T) {
 		fillDisks(c.others(leader)...)
 		fillDisks(leader)
 		c.isolate(behind.cfg.ID, false)
-		eventually(t, "the transfer has begun", func() bool { return len(behind.Snapshots()) == 1 })
+		eventually(t, "sending has begun", func() bool { return len(behind.Snapshots()) == 1 })
 		c.propose(leader, 100, "deletion")
 		c.agree(1, 2, 3)
 		if m := c.kvs[behind.cfg.ID]; m.count(&m.installs) != 1 {

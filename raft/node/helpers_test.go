@@ -54,12 +54,12 @@ type testCluster struct {
 
 	// chunkTime is the time to send a chunk of a snapshot. onChunk, if set, may return
 	// an error to fail it. chunks are the offsets of the chunks that arrived, and
-	// transfers is the number of transfers in progress.
-	chunkTime     time.Duration
-	onChunk       func(SnapshotOffer, Chunk) error
-	chunks        []uint64
-	transfers     int
-	mostTransfers int
+	// sending is the number of snapshots that are being sent.
+	chunkTime   time.Duration
+	onChunk     func(SnapshotOffer, Chunk) error
+	chunks      []uint64
+	sending     int
+	mostSending int
 }
 
 func newCluster(t *testing.T, n int) *testCluster {
@@ -226,7 +226,7 @@ func (c *testCluster) load(clients int) *load {
 	for client := range clients {
 		l.wg.Go(func() {
 			for i := 0; ; i++ {
-				if !l.write(c, fmt.Sprintf("%d/%d", client, i)) {
+				if !l.writeCommand(c, fmt.Sprintf("%d/%d", client, i)) {
 					return
 				}
 				time.Sleep(time.Millisecond)
@@ -236,9 +236,9 @@ func (c *testCluster) load(clients int) *load {
 	return l
 }
 
-// write writes a command, and retries until it succeeds or its outcome is unknown. It
+// writeCommand writes a command, and retries until it succeeds or its outcome is unknown. It
 // returns false when the load must stop.
-func (l *load) write(c *testCluster, command string) bool {
+func (l *load) writeCommand(c *testCluster, command string) bool {
 	for {
 		select {
 		case <-l.stop:
@@ -273,7 +273,7 @@ func (c *testCluster) leading() *Node {
 }
 
 // end stops the load and checks that the given nodes have applied every acknowledged
-// write exactly once.
+// writeCommand exactly once.
 func (l *load) end(c *testCluster, ids ...raft.NodeID) {
 	c.t.Helper()
 	close(l.stop)
@@ -316,16 +316,16 @@ func (t testTransport) Send(messages []raft.Message) {
 
 var errConnection = errors.New("connection reset by peer")
 
-func (t testTransport) SendSnapshot(ctx context.Context, offer SnapshotOffer, source SnapshotSource, sent func(uint64)) error {
+func (t testTransport) SendSnapshot(ctx context.Context, offer SnapshotOffer, reader SnapshotSource, sent func(uint64)) error {
 	c := t.c
 	c.mu.Lock()
-	c.transfers++
-	c.mostTransfers = max(c.mostTransfers, c.transfers)
+	c.sending++
+	c.mostSending = max(c.mostSending, c.sending)
 	c.mu.Unlock()
 	defer func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.transfers--
+		c.sending--
 	}()
 	to := c.reach(t.from, offer.To)
 	if to == nil {
@@ -336,11 +336,11 @@ func (t testTransport) SendSnapshot(ctx context.Context, offer SnapshotOffer, so
 		return err
 	}
 	sent(position.Offset)
-	if err := source.Seek(position); err != nil {
+	if err := reader.Seek(position); err != nil {
 		return err
 	}
 	for last := false; !last; {
-		chunk, err := source.Next()
+		chunk, err := reader.Next()
 		if err != nil {
 			return err
 		}

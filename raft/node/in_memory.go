@@ -40,7 +40,7 @@ type InMemory struct {
 
 	// disk is held while files are written, and guards the next fields. It is locked before mu.
 	disk      sync.Mutex
-	receiving *inMemorySink
+	receiving *snapshotWriter
 	claim     func(bytes int) error // see in_memory_space.go
 	refused   refusedFlush
 
@@ -221,7 +221,7 @@ func (s *InMemory) Flush() error {
 	}
 	applied, data, err := s.encode(false, nil)
 	if err == nil {
-		err = s.write(flushSuffix, data)
+		err = s.writeSnapshot(flushSuffix, data)
 	}
 	if lacksSpace(err) {
 		s.refused = refusedFlush{applied.Last.Index, len(data)}
@@ -241,28 +241,28 @@ func (s *InMemory) Snapshot() (SnapshotSource, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &inMemorySource{snapshot: applied, data: data}, nil
+	return &snapshotReader{snapshot: applied, data: data}, nil
 }
 
-// Receive implements [StateMachine]. A transfer resumes after a broken connection. After a restart
+// Receive implements [StateMachine]. Receiving resumes after a broken connection. After a restart
 // it begins again, because the chunks are collected in memory.
 func (s *InMemory) Receive(offer SnapshotOffer) (SnapshotSink, error) {
 	s.disk.Lock()
 	defer s.disk.Unlock()
-	sink := &inMemorySink{state: s, offer: offer}
+	writer := &snapshotWriter{state: s, offer: offer}
 	if old := s.receiving; old != nil && old.offer.ID == offer.ID {
-		sink.data, sink.offset = old.data, old.offset
+		writer.data, writer.offset = old.data, old.offset
 	}
-	s.receiving = sink
-	return sink, errors.Join(s.file.remove(receiveSuffix), s.file.remove(flushSuffix)) // a crash may have left either
+	s.receiving = writer
+	return writer, errors.Join(s.file.remove(receiveSuffix), s.file.remove(flushSuffix)) // a crash may have left either
 }
 
 // Install implements [StateMachine]. It replaces the file only if the machine accepts the snapshot.
-func (s *InMemory) Install(sink SnapshotSink) error {
+func (s *InMemory) Install(writer SnapshotSink) error {
 	s.disk.Lock()
 	defer s.disk.Unlock()
 	received := s.receiving
-	if received == nil || sink != SnapshotSink(received) || !received.finished {
+	if received == nil || writer != SnapshotSink(received) || !received.finished {
 		return errors.New("the snapshot was not received completely")
 	}
 	s.receiving = nil

@@ -96,7 +96,7 @@ const (
 	receiveSuffix = ".received"
 )
 
-func (f snapshotFile) write(suffix string, data []byte, claim func(bytes int) error) error {
+func (f snapshotFile) writeTemporary(suffix string, data []byte, claim func(bytes int) error) error {
 	file, err := f.Create(f.name + suffix)
 	if err != nil {
 		return err

@@ -41,9 +41,9 @@ func (s *InMemory) claimSpace(bytes int) error {
 	return nil
 }
 
-// write writes a snapshot under the name with this suffix, if it fits. The caller holds disk.
-func (s *InMemory) write(suffix string, data []byte) error {
-	err := s.file.write(suffix, data, s.claimSpace)
+// writeSnapshot writes a snapshot under the name with this suffix, if it fits. The caller holds disk.
+func (s *InMemory) writeSnapshot(suffix string, data []byte) error {
+	err := s.file.writeTemporary(suffix, data, s.claimSpace)
 	needed := 0
 	if lacksSpace(err) {
 		needed = len(data)

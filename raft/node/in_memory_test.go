@@ -83,26 +83,26 @@ func reopenText(t *testing.T, s *InMemory) string {
 }
 
 // sendText sends the rest of a snapshot.
-func sendText(source SnapshotSource, to *InMemory) (SnapshotSink, error) {
-	sink, err := to.Receive(SnapshotOffer{ID: SnapshotID{1}, Snapshot: source.Snapshot()})
+func sendText(reader SnapshotSource, to *InMemory) (SnapshotSink, error) {
+	writer, err := to.Receive(SnapshotOffer{ID: SnapshotID{1}, Snapshot: reader.Snapshot()})
 	if err == nil {
-		err = source.Seek(sink.Position())
+		err = reader.Seek(writer.Position())
 	}
 	for c := (Chunk{}); err == nil && !c.Last; {
-		if c, err = source.Next(); err == nil {
-			err = sink.Write(c)
+		if c, err = reader.Next(); err == nil {
+			err = writer.Write(c)
 		}
 	}
 	if err == nil {
-		err = sink.Finish()
+		err = writer.Finish()
 	}
-	return sink, err
+	return writer, err
 }
 
 func snapshotOf(t testing.TB, commands ...string) SnapshotSource {
-	source, err := newText(t, commands...).Snapshot()
+	reader, err := newText(t, commands...).Snapshot()
 	check(t, err)
-	return source
+	return reader
 }
 
 // crashingFiles calls before at the beginning of each operation, which fails with its error.
@@ -171,7 +171,7 @@ func (f crashingFile) Write(b []byte) (n int, err error) {
 // At each file operation, the power fails, or the operation does. The file then has the state from
 // before the step or after it, and never less than FlushedIndex has promised.
 func TestInMemorySurvivesCrashAtEveryOperation(t *testing.T) {
-	source := snapshotOf(t, "w", "x", "y", "z")
+	reader := snapshotOf(t, "w", "x", "y", "z")
 	flush := func(command string) func(*InMemory) error {
 		return func(s *InMemory) error { return errors.Join(applyText(s, command), s.Flush()) }
 	}
@@ -182,11 +182,11 @@ func TestInMemorySurvivesCrashAtEveryOperation(t *testing.T) {
 		{flush("a"), "2 false a"},
 		{flush("b"), "3 false ab"},
 		{func(s *InMemory) error {
-			sink, err := sendText(source, s)
+			writer, err := sendText(reader, s)
 			if err != nil {
 				return err
 			}
-			return s.Install(sink)
+			return s.Install(writer)
 		}, "5 true wxyz"},
 		{(*InMemory).Flush, "5 true wxyz"},
 		{flush("c"), "6 false wxyzc"},
@@ -240,9 +240,9 @@ func TestSnapshotSizeIsThatOfFile(t *testing.T) {
 	reopened, err := openInMemory(s.file, new(text))
 	check(t, err)
 	want(reopened)
-	sink, err := sendText(snapshotOf(t, "x", "y"), s)
+	writer, err := sendText(snapshotOf(t, "x", "y"), s)
 	check(t, err)
-	check(t, s.Install(sink))
+	check(t, s.Install(writer))
 	want(s)
 	for _, limited := range []Config{{StateMachine: s, MaxLogBytes: 1 << 30}, {StateMachine: s, MaxLogEntries: 1 << 30}} {
 		if cfg, _ := limited.withDefaults(); cfg.SnapshotSize != nil {
@@ -251,17 +251,17 @@ func TestSnapshotSizeIsThatOfFile(t *testing.T) {
 	}
 }
 
-func TestInMemoryResumesTransfer(t *testing.T) {
+func TestInMemoryResumesReceiving(t *testing.T) {
 	large := strings.Repeat("x", 2*ChunkSize+10)
 	for chunks := range 4 { // up to all of them
-		source, s := snapshotOf(t, "a", large), newText(t)
-		old, err := s.Receive(SnapshotOffer{ID: SnapshotID{1}, Snapshot: source.Snapshot()})
+		reader, s := snapshotOf(t, "a", large), newText(t)
+		old, err := s.Receive(SnapshotOffer{ID: SnapshotID{1}, Snapshot: reader.Snapshot()})
 		check(t, err)
 		for range chunks {
 			if old.Finish() == nil || s.Install(old) == nil {
 				t.Fatal("an incomplete snapshot was accepted")
 			}
-			c, err := source.Next()
+			c, err := reader.Next()
 			check(t, err)
 			damaged := Chunk{Offset: c.Offset, Data: append([]byte{c.Data[0] + 1}, c.Data[1:]...)}
 			if old.Write(damaged) == nil || old.Write(c) != nil || old.Write(c) == nil {
@@ -271,11 +271,11 @@ func TestInMemoryResumesTransfer(t *testing.T) {
 		resumed, err := s.Receive(SnapshotOffer{ID: SnapshotID{1}})
 		check(t, err)
 		if got := resumed.Position().Offset; got != old.Position().Offset || old.Discard() == nil {
-			t.Fatalf("the transfer resumes at %d, want %d, and an invalid old sink", got, old.Position().Offset)
+			t.Fatalf("the snapshot resumes at %d, want %d, and an invalid old writer", got, old.Position().Offset)
 		}
-		sink, err := sendText(source, s)
+		writer, err := sendText(reader, s)
 		check(t, err)
-		check(t, s.Install(sink))
+		check(t, s.Install(writer))
 		if got := reopenText(t, s); got != "3 true a"+large {
 			t.Errorf("after %d chunks, the state is %.20q with %d bytes", chunks, got, len(got))
 		}
@@ -285,11 +285,11 @@ func TestInMemoryResumesTransfer(t *testing.T) {
 // A Flush that has begun must not put its older state in the place of an installed one.
 func TestInMemoryFlushesDuringInstall(t *testing.T) {
 	s := newText(t, "a")
-	sink, err := sendText(snapshotOf(t, "x", "y"), s)
+	writer, err := sendText(snapshotOf(t, "x", "y"), s)
 	check(t, err)
 	installed := make(chan error, 1)
 	s.file.fileSystem = slowCreate{before: func() {
-		go func() { installed <- s.Install(sink) }()
+		go func() { installed <- s.Install(writer) }()
 		select {
 		case err := <-installed:
 			installed <- err
@@ -316,9 +316,9 @@ func TestFailedMachineIsNeitherReadNorSaved(t *testing.T) {
 	for want, fail := range map[string]func(*InMemory) error{
 		"entry 4: Apply of the state machine panicked: no shouting": func(s *InMemory) error { return applyText(s, "b", "c!") },
 		"UnmarshalBinary of the state machine failed: no questions": func(s *InMemory) error {
-			sink, err := sendText(snapshotOf(t, "x", "y?"), s)
+			writer, err := sendText(snapshotOf(t, "x", "y?"), s)
 			check(t, err)
-			return s.Install(sink)
+			return s.Install(writer)
 		},
 	} {
 		s := newText(t, "a")
@@ -345,7 +345,7 @@ func TestSnapshotFileOpensOnlyIfIntact(t *testing.T) {
 	open := func(data []byte) (*InMemory, error) {
 		mem := vfs.NewMem()
 		file := snapshotFile{"/snapshot", crashingFiles{mem, func() error { return nil }}}
-		check(t, file.write("", data, new(InMemory).claimSpace))
+		check(t, file.writeTemporary("", data, new(InMemory).claimSpace))
 		return openInMemory(file, new(text))
 	}
 	if s, err := open(good); err != nil || describeText(s) != "3 false ab" || len(s.applied.Configuration.Configuration.Members) != 1 {

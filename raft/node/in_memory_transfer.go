@@ -11,8 +11,8 @@ import (
 // An [InMemory] sends the content of the file that the receiver will have. Each chunk is a part of
 // it and the CRC-32 of that part. Position.After is the length of the received content, in 8 bytes.
 
-// inMemorySource is the [SnapshotSource] of an [InMemory].
-type inMemorySource struct {
+// snapshotReader is the [SnapshotSource] of an [InMemory].
+type snapshotReader struct {
 	snapshot raft.Snapshot
 	data     []byte
 	// sent counts the bytes of data, and offset those of the chunks.
@@ -20,11 +20,11 @@ type inMemorySource struct {
 	chunk        []byte // reused
 }
 
-func (s *inMemorySource) Snapshot() raft.Snapshot { return s.snapshot }
-func (s *inMemorySource) Size() uint64            { return uint64(len(s.data)) }
-func (s *inMemorySource) Close() error            { return nil }
+func (s *snapshotReader) Snapshot() raft.Snapshot { return s.snapshot }
+func (s *snapshotReader) Size() uint64            { return uint64(len(s.data)) }
+func (s *snapshotReader) Close() error            { return nil }
 
-func (s *inMemorySource) Seek(p Position) error {
+func (s *snapshotReader) Seek(p Position) error {
 	var sent uint64
 	if len(p.After) == 8 {
 		sent = binary.LittleEndian.Uint64(p.After)
@@ -36,7 +36,7 @@ func (s *inMemorySource) Seek(p Position) error {
 	return nil
 }
 
-func (s *inMemorySource) Next() (Chunk, error) {
+func (s *snapshotReader) Next() (Chunk, error) {
 	end := min(s.sent+ChunkSize, s.Size())
 	s.chunk = appendChecksum(append(s.chunk[:0], s.data[s.sent:end]...))
 	chunk := Chunk{Offset: s.offset, Data: s.chunk, Last: end == s.Size()}
@@ -44,8 +44,8 @@ func (s *inMemorySource) Next() (Chunk, error) {
 	return chunk, nil
 }
 
-// inMemorySink is the [SnapshotSink] of an [InMemory]. Only the valid one may use the files.
-type inMemorySink struct {
+// snapshotWriter is the [SnapshotSink] of an [InMemory]. Only the valid one may use the files.
+type snapshotWriter struct {
 	state    *InMemory
 	offer    SnapshotOffer
 	data     []byte
@@ -53,8 +53,8 @@ type inMemorySink struct {
 	finished bool
 }
 
-// use calls f, unless the sink is no longer valid.
-func (s *inMemorySink) use(f func() error) error {
+// use calls f, unless the writer is no longer valid.
+func (s *snapshotWriter) use(f func() error) error {
 	s.state.disk.Lock()
 	defer s.state.disk.Unlock()
 	if s.state.receiving != s {
@@ -63,11 +63,11 @@ func (s *inMemorySink) use(f func() error) error {
 	return f()
 }
 
-func (s *inMemorySink) Position() Position {
+func (s *snapshotWriter) Position() Position {
 	return Position{Offset: s.offset, After: binary.LittleEndian.AppendUint64(nil, uint64(len(s.data)))}
 }
 
-func (s *inMemorySink) Write(c Chunk) error {
+func (s *snapshotWriter) Write(c Chunk) error {
 	return s.use(func() error {
 		part, ok := cutChecksum(c.Data)
 		switch {
@@ -76,7 +76,7 @@ func (s *inMemorySink) Write(c Chunk) error {
 		case !ok:
 			return fmt.Errorf("%w: the checksum of the chunk at offset %d does not match", raft.ErrCorrupt, c.Offset)
 		case len(part) == 0:
-			// The transfer has resumed at its end, because Finish has failed. If this counted as progress,
+			// The leader has resumed at the end, because Finish has failed. If this counted as progress,
 			// the leader would never give up, and would keep its log for good.
 			return nil
 		}
@@ -85,7 +85,7 @@ func (s *inMemorySink) Write(c Chunk) error {
 	})
 }
 
-func (s *inMemorySink) Finish() error {
+func (s *snapshotWriter) Finish() error {
 	return s.use(func() error {
 		content, err := decodeSnapshotContent(s.data)
 		if err != nil {
@@ -94,13 +94,13 @@ func (s *inMemorySink) Finish() error {
 		if content.snapshot.Last != s.offer.Snapshot.Last {
 			return fmt.Errorf("the snapshot ends with %s, but its offer with %s", content.snapshot.Last, s.offer.Snapshot.Last)
 		}
-		err = s.state.write(receiveSuffix, s.data)
+		err = s.state.writeSnapshot(receiveSuffix, s.data)
 		s.finished = err == nil
 		return err
 	})
 }
 
-func (s *inMemorySink) Discard() error {
+func (s *snapshotWriter) Discard() error {
 	return s.use(func() error {
 		s.state.receiving = nil
 		_ = s.state.claimSpace(s.state.refused.bytes)

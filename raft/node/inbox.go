@@ -40,7 +40,7 @@ type inputs struct {
 
 	received  []*incomingSnapshot // snapshots that were received completely
 	installed bool                // the installation of a snapshot is complete
-	ended     []*outgoingSnapshot // snapshots whose transfer has ended, successfully or not
+	ended     []*outgoingSnapshot // snapshots whose sending has ended, successfully or not
 	compact   compaction          // how far the log can be compacted
 
 	room *raft.Room // how much more this node can store, if that has changed

@@ -55,9 +55,9 @@ type Transport interface {
 	//
 	// It returns ErrSnapshotRefused if the receiver does not need the snapshot (any
 	// more). After any other error, such as a broken connection, the caller may repeat
-	// the same offer, and the transfer resumes where it stopped. After ctx has ended,
+	// the same offer, and sending resumes where it stopped. After ctx has ended,
 	// the next call for the same receiver may begin before this one has returned.
-	SendSnapshot(ctx context.Context, offer SnapshotOffer, source SnapshotSource, sent func(offset uint64)) error
+	SendSnapshot(ctx context.Context, offer SnapshotOffer, reader SnapshotSource, sent func(offset uint64)) error
 }
 
 // StateMachine is the replicated state machine. One goroutine, the applier, calls Apply
@@ -85,15 +85,15 @@ type StateMachine interface {
 	// that are applied later do not change it.
 	Snapshot() (SnapshotSource, error)
 	// Receive prepares to receive a snapshot. If a part of the same snapshot (the same
-	// ID) is stored from before a broken connection or a restart, the transfer resumes
+	// ID) is stored from before a broken connection or a restart, receiving resumes
 	// after it. Receive deletes any other snapshot that was received but not installed.
 	// On a full disk, the node calls it with the zero offer for that effect alone.
-	// Only one sink is in use at a time: Receive invalidates the previous one.
+	// Only one writer is in use at a time: Receive invalidates the previous one.
 	Receive(offer SnapshotOffer) (SnapshotSink, error)
 	// Install replaces the state with a snapshot that was received completely:
-	// atomically, and durably when it returns. The sink must not be used again. An
+	// atomically, and durably when it returns. The writer must not be used again. An
 	// error means that the state machine cannot continue, and the node stops.
-	Install(sink SnapshotSink) error
+	Install(writer SnapshotSink) error
 }
 
 // Proposer is the part of a node that a replicated service needs.

@@ -143,7 +143,7 @@ func (l *loop) carryOut(out raft.Output) {
 		l.node.cfg.Transport.Send(out.Send)
 	}
 	if out.Write != nil || len(out.SendAfterWrite) > 0 {
-		l.node.writer.add(writeJob{write: out.Write, after: out.SendAfterWrite})
+		l.node.logWriter.add(writeJob{write: out.Write, after: out.SendAfterWrite})
 	}
 	l.waiters.drop(l.core)
 	if out.Apply.First != 0 {

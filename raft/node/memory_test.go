@@ -183,7 +183,7 @@ type machine struct {
 	err           error // returned by Apply
 
 	installed bool
-	received  *memorySink // the snapshot that is being received, or nil
+	received  *memoryWriter // the snapshot that is being received, or nil
 
 	// FlushedIndex returns the applied index or, if flushing is lazy, the index at the
 	// last Flush.
@@ -192,7 +192,7 @@ type machine struct {
 	flushErr error // returned by FlushedIndex and Flush
 
 	snapshotErr error  // returned by Snapshot
-	sinkErr     error  // returned by the sink's Write
+	sinkErr     error  // returned by the writer's Write
 	onWrite     func() // called before a chunk is written
 	onInstall   func() // called after a snapshot was installed
 
@@ -258,7 +258,7 @@ func (m *machine) Snapshot() (SnapshotSource, error) {
 	}
 	m.snapshots++
 	m.open++
-	return &memorySource{
+	return &memoryReader{
 		m:        m,
 		snapshot: raft.Snapshot{Last: m.applied, Configuration: m.configuration},
 		commands: slices.Clone(m.commands),
@@ -270,14 +270,14 @@ func (m *machine) Receive(offer SnapshotOffer) (SnapshotSink, error) {
 	defer m.mu.Unlock()
 	m.receives++
 	if m.received == nil || m.received.offer.ID != offer.ID {
-		m.received = &memorySink{m: m, offer: offer}
+		m.received = &memoryWriter{m: m, offer: offer}
 	}
 	return m.received, nil
 }
 
-func (m *machine) Install(sink SnapshotSink) error {
+func (m *machine) Install(writer SnapshotSink) error {
 	m.mu.Lock()
-	s := sink.(*memorySink)
+	s := writer.(*memoryWriter)
 	if m.received != s || !s.finished {
 		m.mu.Unlock()
 		return errors.New("a snapshot is installed that is not complete, or not the last one")
@@ -321,8 +321,8 @@ func (m *machine) count(counter *int) int {
 	return *counter
 }
 
-// memorySource is a snapshot of a machine. A chunk is one command.
-type memorySource struct {
+// memoryReader is a snapshot of a machine. A chunk is one command.
+type memoryReader struct {
 	m        *machine
 	snapshot raft.Snapshot
 	commands []string
@@ -330,9 +330,9 @@ type memorySource struct {
 	offset   uint64
 }
 
-func (s *memorySource) Snapshot() raft.Snapshot { return s.snapshot }
+func (s *memoryReader) Snapshot() raft.Snapshot { return s.snapshot }
 
-func (s *memorySource) Size() uint64 {
+func (s *memoryReader) Size() uint64 {
 	n := 0
 	for _, command := range s.commands {
 		n += len(command)
@@ -340,7 +340,7 @@ func (s *memorySource) Size() uint64 {
 	return uint64(n)
 }
 
-func (s *memorySource) Seek(p Position) error {
+func (s *memoryReader) Seek(p Position) error {
 	s.next, s.offset = 0, 0
 	if len(p.After) > 0 {
 		_, _ = fmt.Sscan(string(p.After), &s.next)
@@ -349,7 +349,7 @@ func (s *memorySource) Seek(p Position) error {
 	return nil
 }
 
-func (s *memorySource) Next() (Chunk, error) {
+func (s *memoryReader) Next() (Chunk, error) {
 	if s.next >= len(s.commands) {
 		return Chunk{Offset: s.offset, Last: true}, nil
 	}
@@ -359,15 +359,15 @@ func (s *memorySource) Next() (Chunk, error) {
 	return chunk, nil
 }
 
-func (s *memorySource) Close() error {
+func (s *memoryReader) Close() error {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
 	s.m.open--
 	return nil
 }
 
-// memorySink is a snapshot that is being received.
-type memorySink struct {
+// memoryWriter is a snapshot that is being received.
+type memoryWriter struct {
 	m        *machine
 	offer    SnapshotOffer
 	commands []string
@@ -375,7 +375,7 @@ type memorySink struct {
 	finished bool
 }
 
-func (s *memorySink) Position() Position {
+func (s *memoryWriter) Position() Position {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
 	if len(s.commands) == 0 {
@@ -384,7 +384,7 @@ func (s *memorySink) Position() Position {
 	return Position{Offset: s.offset, After: fmt.Append(nil, len(s.commands))}
 }
 
-func (s *memorySink) Write(c Chunk) error {
+func (s *memoryWriter) Write(c Chunk) error {
 	s.m.mu.Lock()
 	writing := s.m.onWrite
 	s.m.mu.Unlock()
@@ -406,14 +406,14 @@ func (s *memorySink) Write(c Chunk) error {
 	return nil
 }
 
-func (s *memorySink) Finish() error {
+func (s *memoryWriter) Finish() error {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
 	s.finished = true
 	return nil
 }
 
-func (s *memorySink) Discard() error {
+func (s *memoryWriter) Discard() error {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
 	s.m.discards++

@@ -53,17 +53,17 @@ import (
 
 // Node is a running member of a cluster. Its methods are safe for concurrent use.
 type Node struct {
-	cfg          Config
-	inbox        *inbox
-	loop         *loop
-	writer       *stage[writeJob]
-	markerWriter *stage[markerJob]
-	apply        *stage[applyJob]
-	load         *stage[raft.Load]
-	comparer     *stage[indexRange]
-	compactor    *compactor
-	senders      *senders
-	receiver     *receiver
+	cfg            Config
+	inbox          *inbox
+	loop           *loop
+	logWriter      *worker[writeJob]
+	markerWriter   *worker[markerJob]
+	apply          *worker[applyJob]
+	load           *worker[raft.Load]
+	comparer       *worker[indexRange]
+	compactor      *compactor
+	snapshotSender *snapshotSender
+	receiver       *receiver
 
 	// State that can be read without asking the loop; see view.go.
 	view        atomic.Pointer[view]
@@ -158,18 +158,18 @@ func Start(cfg Config) (*Node, error) {
 	n.commitIndex.Store(uint64(status.CommitIndex))
 	n.appliedIndex.Store(uint64(status.LastApplied))
 	n.view.Store(newView(core))
-	n.writer = newStage(n.write)
-	n.markerWriter = newStage(n.syncMarkers)
-	n.apply = newStage(n.applyJobs)
-	n.load = newStage(n.loadEntries)
-	n.comparer = newStage(n.readStored)
+	n.logWriter = newWorker(n.writeLog)
+	n.markerWriter = newWorker(n.syncMarkers)
+	n.apply = newWorker(n.applyJobs)
+	n.load = newWorker(n.loadEntries)
+	n.comparer = newWorker(n.readStored)
 	n.compactor = newCompactor(n, status.FirstIndex, status.LastIndex)
-	n.senders = newSenders(n)
+	n.snapshotSender = newSnapshotSender(n)
 	n.receiver = newReceiver(n)
 	n.loop = newLoop(n, core)
 	n.hideFirstEntry(core)
 
-	for _, run := range []func() error{n.loop.run, n.writer.run, n.markerWriter.run, n.apply.run, n.load.run, n.comparer.run, n.compactor.checks.run} {
+	for _, run := range []func() error{n.loop.run, n.logWriter.run, n.markerWriter.run, n.apply.run, n.load.run, n.comparer.run, n.compactor.checks.run} {
 		n.goroutines.Go(func() {
 			if err := run(); err != nil {
 				n.stop(err)
@@ -310,7 +310,7 @@ func (n *Node) stop(err error) {
 		}
 		n.endRunning()
 		n.inbox.close()
-		n.writer.close()
+		n.logWriter.close()
 		n.markerWriter.close()
 		n.apply.close()
 		n.load.close()

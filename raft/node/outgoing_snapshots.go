@@ -11,11 +11,11 @@ import (
 	"balsa/raft"
 )
 
-// senders are the snapshots that this node, as leader, sends to followers that need
-// entries which the log no longer holds (§7). The loop starts one goroutine for each.
-// The core is only told when the transfer has ended, not whether it succeeded: the
+// snapshotSender sends snapshots, as the leader, to followers that need entries which
+// the log no longer holds (§7). The loop starts one goroutine for each.
+// The core is only told when the sending has ended, not whether it succeeded: the
 // follower's reply to the next heartbeat shows that.
-type senders struct {
+type snapshotSender struct {
 	node  *Node
 	slots chan struct{} // holds one token for each snapshot that is being sent
 
@@ -40,7 +40,7 @@ type outgoingSnapshot struct {
 	// took is how long the state machine needed to take the snapshot.
 	took time.Duration
 
-	// The following fields are guarded by senders.mu.
+	// The following fields are guarded by snapshotSender.mu.
 
 	// progress.Snapshot is zero until the snapshot is taken.
 	progress SnapshotProgress
@@ -78,16 +78,16 @@ const (
 	keepLogAfterInstall = time.Minute
 )
 
-func newSenders(n *Node) *senders {
-	return &senders{
+func newSnapshotSender(n *Node) *snapshotSender {
+	return &snapshotSender{
 		node: n, slots: make(chan struct{}, n.cfg.MaxSnapshots),
 		current: map[raft.NodeID]*outgoingSnapshot{}, recentInstalls: map[raft.NodeID]recentInstall{},
 	}
 }
 
-// ended records that the transfer of a snapshot has ended, and reports whether the core
+// ended records that the sending of a snapshot has ended, and reports whether the core
 // still waits for it. Only the loop calls it.
-func (s *senders) ended(x *outgoingSnapshot) bool {
+func (s *snapshotSender) ended(x *outgoingSnapshot) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.current[x.to] != x {
@@ -103,9 +103,9 @@ func (s *senders) ended(x *outgoingSnapshot) bool {
 // Only the loop calls it, when the role, leader or configuration has changed, and
 // before any entry that is committed by that change is applied. So a snapshot that was
 // not cancelled after it was taken contains nothing that a later leader has committed.
-// The call does not wait for the transfers to end: a cancelled one may briefly overlap
+// The call does not wait for their goroutines to end: a cancelled one may briefly overlap
 // with its successor.
-func (s *senders) cancelUnless(core *raft.Core) {
+func (s *snapshotSender) cancelUnless(core *raft.Core) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	leads := core.Role() == raft.Leader
@@ -123,7 +123,7 @@ func (s *senders) cancelUnless(core *raft.Core) {
 
 // keepLogAfter returns the index after which the log must be kept, for followers that
 // are receiving a snapshot or have just received one.
-func (s *senders) keepLogAfter(now time.Time) raft.Index {
+func (s *snapshotSender) keepLogAfter(now time.Time) raft.Index {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	needed := ^raft.Index(0)
@@ -145,11 +145,11 @@ func (s *senders) keepLogAfter(now time.Time) raft.Index {
 // noteStored stops keeping the entries that followers have stored since their snapshots. If the disk has
 // space, it keeps the rest for longer for a follower that gains on the leader. Storing entries is not enough:
 // a follower that is slower than the clients would make the log grow forever.
-func (s *senders) noteStored(status raft.Status, diskFull bool) {
+func (s *snapshotSender) noteStored(status raft.Status, diskFull bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range status.Peers {
-		if x, ok := s.current[p.ID]; ok { // a finished transfer stays in current during the pause that follows it
+		if x, ok := s.current[p.ID]; ok { // a sent snapshot stays in current during the pause that follows it
 			x.keepAfter = max(x.keepAfter, p.MatchIndex)
 		}
 		r, ok := s.recentInstalls[p.ID]
@@ -166,7 +166,7 @@ func (s *senders) noteStored(status raft.Status, diskFull bool) {
 }
 
 // progress returns the progress of all snapshots, sorted by follower.
-func (s *senders) progress() []SnapshotProgress {
+func (s *snapshotSender) progress() []SnapshotProgress {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var all []SnapshotProgress
@@ -178,7 +178,7 @@ func (s *senders) progress() []SnapshotProgress {
 }
 
 // taking reports whether a follower waits for the state machine to take a snapshot.
-func (s *senders) taking() bool {
+func (s *snapshotSender) taking() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, x := range s.current {
@@ -190,26 +190,26 @@ func (s *senders) taking() bool {
 }
 
 // change changes an outgoingSnapshot under the lock.
-func (s *senders) change(alter func()) {
+func (s *snapshotSender) change(alter func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	alter()
 }
 
 // beginTaking makes the log keep the entries that the snapshot will not contain, and returns the time.
-func (s *senders) beginTaking(x *outgoingSnapshot) time.Time {
+func (s *snapshotSender) beginTaking(x *outgoingSnapshot) time.Time {
 	s.change(func() { x.keepsLog, x.keepAfter = true, raft.Index(s.node.appliedIndex.Load()) })
 	return time.Now()
 }
 
 // endTaking records that the state machine has taken the snapshot, or has failed to.
-func (s *senders) endTaking(x *outgoingSnapshot, began time.Time) {
+func (s *snapshotSender) endTaking(x *outgoingSnapshot, began time.Time) {
 	x.took = time.Since(began)
 	s.change(func() { x.taken = true })
 }
 
-// beginTransfer records which snapshot is sent, and returns the time.
-func (s *senders) beginTransfer(x *outgoingSnapshot, offer SnapshotOffer) time.Time {
+// beginSending records which snapshot is sent, and returns the time.
+func (s *snapshotSender) beginSending(x *outgoingSnapshot, offer SnapshotOffer) time.Time {
 	s.change(func() {
 		x.keepAfter = offer.Snapshot.Last.Index
 		x.progress.Snapshot, x.progress.Size = offer.Snapshot, offer.Size
@@ -219,9 +219,9 @@ func (s *senders) beginTransfer(x *outgoingSnapshot, offer SnapshotOffer) time.T
 	return time.Now()
 }
 
-// endTransfer logs the result of a transfer. If the follower may have the snapshot, the log keeps the entries
+// endSending logs the result of sending a snapshot. If the follower may have it, the log keeps the entries
 // after it for a while.
-func (s *senders) endTransfer(ctx context.Context, x *outgoingSnapshot, last raft.Index, began time.Time, err error) {
+func (s *snapshotSender) endSending(ctx context.Context, x *outgoingSnapshot, last raft.Index, began time.Time, err error) {
 	log := s.node.cfg.Logger.With("to", x.to, "last", last)
 	switch {
 	case err == nil:

@@ -8,13 +8,13 @@ import (
 	"balsa/raft"
 )
 
-// stage is a goroutine with a queue. It processes everything in the queue as one batch,
-// so a slower stage works in larger batches.
+// worker is a goroutine with a queue. It processes everything in the queue as one batch,
+// so a slower worker works in larger batches.
 //
 // The queues need no limit of their own. The core has at most one Apply, and one Load
 // per follower, in progress. Its writes are limited by MaxUnappliedBytes on a leader
 // and by the inbox on a follower.
-type stage[T any] struct {
+type worker[T any] struct {
 	work func(batch []T) error
 
 	mu     sync.Mutex
@@ -23,46 +23,46 @@ type stage[T any] struct {
 	closed bool
 }
 
-func newStage[T any](work func([]T) error) *stage[T] {
-	s := &stage[T]{work: work}
-	s.cond.L = &s.mu
-	return s
+func newWorker[T any](work func([]T) error) *worker[T] {
+	w := &worker[T]{work: work}
+	w.cond.L = &w.mu
+	return w
 }
 
-func (s *stage[T]) add(item T) {
-	s.mu.Lock()
-	s.queue = append(s.queue, item)
-	s.mu.Unlock()
-	s.cond.Signal()
+func (w *worker[T]) add(item T) {
+	w.mu.Lock()
+	w.queue = append(w.queue, item)
+	w.mu.Unlock()
+	w.cond.Signal()
 }
 
-// run processes batches until the stage is closed or work fails. It then drops the
+// run processes batches until the worker is closed or work fails. It then drops the
 // items that are still queued.
-func (s *stage[T]) run() error {
+func (w *worker[T]) run() error {
 	var batch []T
 	for {
-		s.mu.Lock()
-		for len(s.queue) == 0 && !s.closed {
-			s.cond.Wait()
+		w.mu.Lock()
+		for len(w.queue) == 0 && !w.closed {
+			w.cond.Wait()
 		}
-		if s.closed {
-			s.mu.Unlock()
+		if w.closed {
+			w.mu.Unlock()
 			return nil
 		}
 		clear(batch)
-		batch, s.queue = s.queue, batch[:0]
-		s.mu.Unlock()
-		if err := s.work(batch); err != nil {
+		batch, w.queue = w.queue, batch[:0]
+		w.mu.Unlock()
+		if err := w.work(batch); err != nil {
 			return err
 		}
 	}
 }
 
-func (s *stage[T]) close() {
-	s.mu.Lock()
-	s.closed = true
-	s.mu.Unlock()
-	s.cond.Signal()
+func (w *worker[T]) close() {
+	w.mu.Lock()
+	w.closed = true
+	w.mu.Unlock()
+	w.cond.Signal()
 }
 
 // writeJob is a write, with the messages that must wait until it and all earlier writes
@@ -80,10 +80,10 @@ type markerJob struct {
 	toPeers, toSelf []raft.Message
 }
 
-// write is the log writer. It saves all queued writes with one sync and passes them on
+// writeLog is the log writer. It saves all queued writes with one sync and passes them on
 // to the marker writer. A compaction keeps its place among the writes, so that it
 // applies to the same log that the core saw when it requested it.
-func (n *Node) write(jobs []writeJob) error {
+func (n *Node) writeLog(jobs []writeJob) error {
 	for len(jobs) > 0 {
 		compaction := slices.IndexFunc(jobs, func(job writeJob) bool { return job.compact.Index != 0 })
 		if compaction < 0 {

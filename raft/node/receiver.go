@@ -30,9 +30,9 @@ type receiver struct {
 
 // incomingSnapshot is a snapshot that is being received or was received completely.
 type incomingSnapshot struct {
-	offer SnapshotOffer
-	sink  SnapshotSink
-	// failed is the error of the sink, if any. The cause may have been temporary, such
+	offer  SnapshotOffer
+	writer SnapshotSink
+	// failed is the error of the writer, if any. The cause may have been temporary, such
 	// as a full disk: the next offer asks the state machine how much of the snapshot it
 	// has.
 	failed error
@@ -110,11 +110,11 @@ func (r *receiver) find(id SnapshotID) (*incomingSnapshot, error) {
 	}
 }
 
-// fail records an error of the sink.
+// fail records an error of the writer.
 func (r *receiver) fail(c *incomingSnapshot, err error) error {
 	c.failed = fmt.Errorf("node: receiving a snapshot failed: %w", err)
-	r.node.cfg.Logger.Warn("receiving a snapshot failed; the transfer resumes when the leader offers the snapshot again",
-		"from", c.offer.From, "offset", c.sink.Position().Offset, "error", err)
+	r.node.cfg.Logger.Warn("receiving a snapshot failed; it resumes when the leader offers the snapshot again",
+		"from", c.offer.From, "offset", c.writer.Position().Offset, "error", err)
 	r.report()
 	return c.failed
 }
@@ -124,19 +124,19 @@ func (r *receiver) report() {
 	c := r.current
 	r.progress.Store(&SnapshotProgress{
 		From: c.offer.From, Snapshot: c.offer.Snapshot,
-		Offset: c.sink.Position().Offset, Size: c.offer.Size, Err: c.failed,
+		Offset: c.writer.Position().Offset, Size: c.offer.Size, Err: c.failed,
 	})
 }
 
 // discard deletes a snapshot that the core does not need.
 func (r *receiver) discard(c *incomingSnapshot) {
-	if err := c.sink.Discard(); err != nil {
+	if err := c.writer.Discard(); err != nil {
 		r.node.cfg.Logger.Warn("cannot delete a snapshot that is not needed", "error", err)
 	}
 	r.finished()
 }
 
-// discardStalled deletes what an interrupted transfer has left, even before a restart. If that fills the
+// discardStalled deletes what an interrupted snapshot has left, even before a restart. If that fills the
 // disk, no leader offers the snapshot that would replace it.
 func (r *receiver) discardStalled() {
 	select {
@@ -149,8 +149,8 @@ func (r *receiver) discardStalled() {
 		return
 	}
 	r.current, r.lastCall = nil, time.Time{}
-	if sink, err := r.node.cfg.StateMachine.Receive(SnapshotOffer{}); err == nil { // it deletes any other snapshot
-		r.discard(&incomingSnapshot{sink: sink})
+	if writer, err := r.node.cfg.StateMachine.Receive(SnapshotOffer{}); err == nil { // it deletes any other snapshot
+		r.discard(&incomingSnapshot{writer: writer})
 	}
 }
 
@@ -172,8 +172,8 @@ func (r *receiver) close() {
 // receiving. One that waits for its turn to be sent has neither Snapshot nor Size. The
 // call does not block.
 func (n *Node) Snapshots() []SnapshotProgress {
-	all := n.senders.progress()
-	// Skip an interrupted transfer if the log has caught up in the meantime.
+	all := n.snapshotSender.progress()
+	// Skip an interrupted snapshot if the log has caught up in the meantime.
 	if p := n.receiver.progress.Load(); p != nil && p.Snapshot.Last.Index > raft.Index(n.commitIndex.Load()) {
 		all = append(all, *p)
 	}

@@ -41,9 +41,9 @@ func (m *slowMachine) Snapshot() (SnapshotSource, error) {
 	return m.machine.Snapshot()
 }
 
-func (m *slowMachine) Install(sink SnapshotSink) error {
+func (m *slowMachine) Install(writer SnapshotSink) error {
 	time.Sleep(time.Duration(m.perInstall.Load()))
-	return m.machine.Install(sink)
+	return m.machine.Install(writer)
 }
 
 // slowCluster has three nodes, of which node 1 leads at first.

@@ -44,7 +44,7 @@ const (
 type Position struct {
 	// Offset is the number of bytes of data received.
 	Offset uint64
-	// After tells the source where to resume. Only the state machine knows its format.
+	// After tells the reader where to resume. Only the state machine knows its format.
 	// It has at most [MaxPosition] bytes.
 	After []byte
 }
@@ -60,7 +60,7 @@ type SnapshotSource interface {
 	Snapshot() raft.Snapshot
 	// Size estimates the total size of the chunks in bytes.
 	Size() uint64
-	// Seek makes Next return the chunk at a position that a sink of the same snapshot
+	// Seek makes Next return the chunk at a position that a writer of the same snapshot
 	// has returned. The zero Position is the beginning.
 	Seek(Position) error
 	// Next returns the next chunk. Its data is valid until the next call.
@@ -75,7 +75,7 @@ type SnapshotSink interface {
 	Position() Position
 	// Write stores the next chunk. A chunk that is damaged or not at the current
 	// position is rejected with an error. After any error, including a full disk, the
-	// position is unchanged. The sink does not keep the data after Write returns.
+	// position is unchanged. The writer does not keep the data after Write returns.
 	Write(Chunk) error
 	// Finish returns when the whole snapshot is on disk and ready to be installed.
 	Finish() error

@@ -27,15 +27,15 @@ func (n *Node) OfferSnapshot(ctx context.Context, offer SnapshotOffer) (Position
 		return Position{}, err
 	}
 	if c := r.current; c != nil && c.offer.ID == offer.ID && c.failed == nil {
-		return c.sink.Position(), nil
+		return c.writer.Position(), nil
 	}
-	r.current = nil // Receive invalidates its sink
-	sink, err := n.cfg.StateMachine.Receive(offer)
+	r.current = nil // Receive invalidates its writer
+	writer, err := n.cfg.StateMachine.Receive(offer)
 	if err != nil {
 		return Position{}, fmt.Errorf("node: cannot receive a snapshot: %w", err)
 	}
-	r.current = &incomingSnapshot{offer: offer, sink: sink}
-	position := sink.Position()
+	r.current = &incomingSnapshot{offer: offer, writer: writer}
+	position := writer.Position()
 	r.report()
 	n.cfg.Logger.Info("receiving a snapshot", "from", offer.From, "last", offer.Snapshot.Last.Index,
 		"offset", position.Offset, "bytes", offer.Size)
@@ -44,7 +44,7 @@ func (n *Node) OfferSnapshot(ctx context.Context, offer SnapshotOffer) (Position
 
 // SnapshotChunk stores the next chunk of the snapshot that was accepted last; see
 // [SnapshotReceiver]. It returns ErrSnapshotRefused, ErrStopped, or an error of the
-// state machine's sink. After an error of the sink, the snapshot must be offered again.
+// state machine's writer. After an error of the writer, the snapshot must be offered again.
 func (n *Node) SnapshotChunk(ctx context.Context, id SnapshotID, chunk Chunk) error {
 	r := n.receiver
 	if err := r.enter(ctx); err != nil {
@@ -58,14 +58,14 @@ func (n *Node) SnapshotChunk(ctx context.Context, id SnapshotID, chunk Chunk) er
 	if len(chunk.Data) > MaxChunk {
 		return fmt.Errorf("node: a chunk has %d bytes, more than %d", len(chunk.Data), MaxChunk)
 	}
-	if err := c.sink.Write(chunk); err != nil {
+	if err := c.writer.Write(chunk); err != nil {
 		return r.fail(c, err)
 	}
 	r.report()
 	return nil
 }
 
-// FinishSnapshot completes the transfer after the last chunk; see [SnapshotReceiver].
+// FinishSnapshot completes the snapshot after the last chunk; see [SnapshotReceiver].
 // It returns the same errors as SnapshotChunk.
 func (n *Node) FinishSnapshot(ctx context.Context, id SnapshotID) error {
 	r := n.receiver
@@ -77,7 +77,7 @@ func (n *Node) FinishSnapshot(ctx context.Context, id SnapshotID) error {
 	if err != nil {
 		return err
 	}
-	if err := c.sink.Finish(); err != nil {
+	if err := c.writer.Finish(); err != nil {
 		return r.fail(c, err)
 	}
 	r.current = nil // the loop owns it from here on
@@ -114,7 +114,7 @@ func (l *loop) install(snapshot *raft.Snapshot) {
 
 // installSnapshot replaces the state machine's state. The applier calls it.
 func (n *Node) installSnapshot(c *incomingSnapshot) error {
-	if err := n.cfg.StateMachine.Install(c.sink); err != nil {
+	if err := n.cfg.StateMachine.Install(c.writer); err != nil {
 		return fmt.Errorf("installing a snapshot failed: %w", err)
 	}
 	n.appliedIndex.Store(uint64(c.offer.Snapshot.Last.Index))

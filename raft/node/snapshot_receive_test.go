@@ -14,13 +14,13 @@ import (
 // offerOf returns an offer of a snapshot of n's state machine, and the snapshot.
 func (c *testCluster) offerOf(n *Node, to raft.NodeID, id byte) (SnapshotOffer, SnapshotSource) {
 	c.t.Helper()
-	source, err := c.kvs[n.cfg.ID].Snapshot()
+	reader, err := c.kvs[n.cfg.ID].Snapshot()
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	return SnapshotOffer{
-		ID: SnapshotID{id}, From: n.cfg.ID, To: to, Term: c.status(n).CurrentTerm, Snapshot: source.Snapshot(),
-	}, source
+		ID: SnapshotID{id}, From: n.cfg.ID, To: to, Term: c.status(n).CurrentTerm, Snapshot: reader.Snapshot(),
+	}, reader
 }
 
 // follow makes a node follow a leader that is not part of the test.
@@ -95,7 +95,7 @@ func TestNewerSnapshotOfferReplacesOlder(t *testing.T) {
 	})
 }
 
-// During the transfer of a snapshot, the follower receives the same entries through the
+// While a snapshot is sent, the follower receives the same entries through the
 // log. It discards the complete snapshot and accepts the next offer.
 func TestObsoleteSnapshotIsDiscarded(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
@@ -105,12 +105,12 @@ func TestObsoleteSnapshotIsDiscarded(t *testing.T) {
 		id := follower.cfg.ID
 		c.isolate(id, true)
 		c.propose(leader, 20, "x")
-		offer, source := c.offerOf(leader, id, 1)
+		offer, reader := c.offerOf(leader, id, 1)
 		if _, err := follower.OfferSnapshot(t.Context(), offer); err != nil {
 			t.Fatal(err)
 		}
 		for last := false; !last; {
-			chunk, _ := source.Next()
+			chunk, _ := reader.Next()
 			if err := follower.SnapshotChunk(t.Context(), offer.ID, chunk); err != nil {
 				t.Fatal(err)
 			}
@@ -161,7 +161,7 @@ func TestSnapshotAlreadyInLogOnlyCommits(t *testing.T) {
 		time.Sleep(5 * time.Millisecond)
 		c.isolate(id, true)
 		time.Sleep(15 * time.Millisecond)
-		offer, source := c.offerOf(leader, id, 1)
+		offer, reader := c.offerOf(leader, id, 1)
 		if offer.Snapshot.Last.Index <= c.status(follower).CommitIndex || offer.Snapshot.Last.Index != c.status(follower).LastIndex {
 			t.Fatalf("offer of entry %d to %+v", offer.Snapshot.Last.Index, c.status(follower))
 		}
@@ -169,7 +169,7 @@ func TestSnapshotAlreadyInLogOnlyCommits(t *testing.T) {
 			t.Fatal(err)
 		}
 		for last := false; !last; {
-			chunk, _ := source.Next()
+			chunk, _ := reader.Next()
 			if err := follower.SnapshotChunk(t.Context(), offer.ID, chunk); err != nil {
 				t.Fatal(err)
 			}
@@ -271,7 +271,7 @@ func TestSnapshotCompletesWaitingRead(t *testing.T) {
 	})
 }
 
-// After an error of the sink, the next offer asks the state machine what it has
+// After an error of the writer, the next offer asks the state machine what it has
 // received. Chunks in flight fail with the error, not with ErrSnapshotRefused, because
 // the snapshot is still needed.
 func TestOfferIsRetriedAfterReceiveError(t *testing.T) {
@@ -286,7 +286,7 @@ func TestOfferIsRetriedAfterReceiveError(t *testing.T) {
 			}
 		}
 		if got := m.count(&m.receives); got != 1 {
-			t.Errorf("asked %d times for the same sink", got)
+			t.Errorf("asked %d times for the same writer", got)
 		}
 		if err := send(Chunk{Data: []byte("abc")}); err != nil {
 			t.Fatal(err)

@@ -9,18 +9,18 @@ import (
 	"balsa/raft"
 )
 
-// Sending a snapshot to a follower that needs entries which the log no longer holds (§7). senders.go keeps
-// track of the transfers.
+// Sending a snapshot to a follower that needs entries which the log no longer holds (§7).
+// outgoing_snapshots.go keeps track of the snapshots in progress.
 
 // sendSnapshots starts to send the snapshots that the core requests.
 func (l *loop) sendSnapshots(to []raft.NodeID) {
 	for _, id := range to {
-		l.node.senders.start(id, l.core.Term())
+		l.node.snapshotSender.start(id, l.core.Term())
 	}
 }
 
 // start begins to send a snapshot. Only the loop calls it.
-func (s *senders) start(to raft.NodeID, term raft.Term) {
+func (s *snapshotSender) start(to raft.NodeID, term raft.Term) {
 	ctx, cancel := context.WithCancel(s.node.running)
 	x := &outgoingSnapshot{to: to, term: term, cancel: cancel, progress: SnapshotProgress{To: to}}
 	s.mu.Lock()
@@ -38,7 +38,7 @@ func (s *senders) start(to raft.NodeID, term raft.Term) {
 }
 
 // send waits for its turn, takes a snapshot and sends it.
-func (s *senders) send(ctx context.Context, x *outgoingSnapshot) {
+func (s *snapshotSender) send(ctx context.Context, x *outgoingSnapshot) {
 	select {
 	case s.slots <- struct{}{}:
 		defer func() { <-s.slots }()
@@ -47,7 +47,7 @@ func (s *senders) send(ctx context.Context, x *outgoingSnapshot) {
 	}
 	log := s.node.cfg.Logger.With("to", x.to)
 	began := s.beginTaking(x)
-	source, err := s.node.cfg.StateMachine.Snapshot()
+	reader, err := s.node.cfg.StateMachine.Snapshot()
 	s.endTaking(x, began)
 	if err != nil {
 		if ctx.Err() == nil {
@@ -56,29 +56,29 @@ func (s *senders) send(ctx context.Context, x *outgoingSnapshot) {
 		return
 	}
 	defer func() {
-		if err := source.Close(); err != nil {
+		if err := reader.Close(); err != nil {
 			log.Warn("cannot close a snapshot", "error", err)
 		}
 	}()
 	offer := SnapshotOffer{
 		From: s.node.cfg.ID, To: x.to, Term: x.term,
-		Snapshot: source.Snapshot(), Size: source.Size(),
+		Snapshot: reader.Snapshot(), Size: reader.Size(),
 	}
 	if ctx.Err() != nil {
 		return // cancelled: the snapshot may contain entries that a later leader has committed
 	}
 	_, _ = rand.Read(offer.ID[:]) // never fails
-	started := s.beginTransfer(x, offer)
-	err = s.offerUntilAccepted(ctx, x, offer, source)
-	s.endTransfer(ctx, x, offer.Snapshot.Last.Index, started, err)
+	started := s.beginSending(x, offer)
+	err = s.offerUntilAccepted(ctx, x, offer, reader)
+	s.endSending(ctx, x, offer.Snapshot.Last.Index, started, err)
 }
 
 // offerUntilAccepted repeats the offer until the follower has the snapshot or refuses
 // it, or until sendAttempts offers in a row have made no progress.
-func (s *senders) offerUntilAccepted(ctx context.Context, x *outgoingSnapshot, offer SnapshotOffer, source SnapshotSource) error {
+func (s *snapshotSender) offerUntilAccepted(ctx context.Context, x *outgoingSnapshot, offer SnapshotOffer, reader SnapshotSource) error {
 	for attempt := 1; ; attempt++ {
 		before := x.maxOffset
-		err := s.node.cfg.Transport.SendSnapshot(ctx, offer, source, func(offset uint64) {
+		err := s.node.cfg.Transport.SendSnapshot(ctx, offer, reader, func(offset uint64) {
 			x.maxOffset = max(x.maxOffset, offset)
 			s.change(func() { x.progress.Offset = offset })
 		})
@@ -101,10 +101,10 @@ func (s *senders) offerUntilAccepted(ctx context.Context, x *outgoingSnapshot, o
 	}
 }
 
-// snapshotsEnded tells the core which transfers have ended.
+// snapshotsEnded tells the core which snapshots are no longer being sent.
 func (l *loop) snapshotsEnded(ended []*outgoingSnapshot) {
 	for _, x := range ended {
-		if l.node.senders.ended(x) {
+		if l.node.snapshotSender.ended(x) {
 			l.core.SnapshotSent(x.to)
 		}
 	}

@@ -50,12 +50,12 @@ func TestLaggingFollowerCatchesUpBySnapshot(t *testing.T) {
 			t.Errorf("%d snapshots of the state were not closed", m.open)
 		}
 		if got := append(leader.Snapshots(), behind.Snapshots()...); len(got) != 0 {
-			t.Errorf("Snapshots reports a transfer: %v", got)
+			t.Errorf("Snapshots reports a snapshot: %v", got)
 		}
 	})
 }
 
-func TestSnapshotTransferResumes(t *testing.T) {
+func TestSendingSnapshotResumes(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c, leader, behind := lagBehind(t, shortTail)
 		breaks := 3
@@ -80,9 +80,9 @@ func TestSnapshotTransferResumes(t *testing.T) {
 	})
 }
 
-// The receiver restarts during a transfer. The transfer resumes after the part that is
+// The receiver restarts while a snapshot is sent. Sending resumes after the part that is
 // on its disk.
-func TestSnapshotTransferSurvivesReceiverRestart(t *testing.T) {
+func TestSendingSnapshotSurvivesReceiverRestart(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c, leader, behind := lagBehind(t, shortTail)
 		id := behind.cfg.ID
@@ -97,7 +97,7 @@ func TestSnapshotTransferSurvivesReceiverRestart(t *testing.T) {
 		behind = c.startNode(id)
 		c.agree(1, 2, 3)
 		if !slices.IsSorted(c.chunks) {
-			t.Error("the transfer began again")
+			t.Error("sending began again")
 		}
 		if m := c.kvs[leader.cfg.ID]; m.count(&m.snapshots) != 1 {
 			t.Errorf("%d snapshots were taken, want 1", m.snapshots)
@@ -129,9 +129,9 @@ func TestSnapshotProgressOnBothSides(t *testing.T) {
 	})
 }
 
-// The leader is deposed during a transfer. It stops sending, and the next leader's
+// The leader is deposed while a snapshot is sent. It stops sending, and the next leader's
 // snapshot replaces the received part.
-func TestSnapshotTransferSurvivesLeaderChange(t *testing.T) {
+func TestSendingSnapshotSurvivesLeaderChange(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c, leader, behind := lagBehind(t, shortTail)
 		c.chunkTime = 20 * time.Millisecond
@@ -158,15 +158,15 @@ func TestSnapshotTransferSurvivesLeaderChange(t *testing.T) {
 	})
 }
 
-// A temporarily full disk only delays the transfer.
+// A temporarily full disk only delays the snapshot.
 //
 // Fault 25.
 func TestReceiverCatchesUpAfterDiskFull(t *testing.T) {
-	for name, full := range map[string]time.Duration{"shortly": 2 * time.Second, "for longer than one transfer is tried": 30 * time.Second} {
+	for name, full := range map[string]time.Duration{"shortly": 2 * time.Second, "for longer than one snapshot is tried": 30 * time.Second} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
 				c, leader, behind := lagBehind(t, shortTail)
-				m, source := c.kvs[behind.cfg.ID], c.kvs[leader.cfg.ID]
+				m, reader := c.kvs[behind.cfg.ID], c.kvs[leader.cfg.ID]
 				c.chunkTime = time.Millisecond
 				c.isolate(behind.cfg.ID, false)
 				eventually(t, "the follower has received a part of the snapshot", func() bool { return len(behind.Snapshots()) == 1 })
@@ -176,7 +176,7 @@ func TestReceiverCatchesUpAfterDiskFull(t *testing.T) {
 				m.set(func() { m.sinkErr = nil })
 				c.agree(1, 2, 3)
 				again := full > 20*time.Second
-				if got := source.count(&source.snapshots); (got > 1) != again {
+				if got := reader.count(&reader.snapshots); (got > 1) != again {
 					t.Errorf("%d snapshots were taken in %v", got, full)
 				}
 			})
@@ -227,13 +227,13 @@ func TestConcurrentSnapshotsAreLimited(t *testing.T) {
 			t.Errorf("%d wait for their turn, want 1: %v", waiting, leader.Snapshots())
 		}
 		c.agree(1, 2, 3, 4, 5)
-		if c.mostTransfers != 1 {
-			t.Errorf("%d snapshots were sent at the same time", c.mostTransfers)
+		if c.mostSending != 1 {
+			t.Errorf("%d snapshots were sent at the same time", c.mostSending)
 		}
 	})
 }
 
-// A follower is removed during a transfer. The leader stops sending.
+// A follower is removed while a snapshot is sent. The leader stops sending.
 func TestSnapshotToRemovedServerIsCanceled(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c, leader, behind := lagBehind(t, shortTail)
@@ -246,7 +246,7 @@ func TestSnapshotToRemovedServerIsCanceled(t *testing.T) {
 		arrived := len(c.chunks)
 		time.Sleep(time.Second)
 		if got := leader.Snapshots(); len(got) != 0 || len(c.chunks) > arrived+1 {
-			t.Errorf("%d more chunks, transfers %v", len(c.chunks)-arrived, got)
+			t.Errorf("%d more chunks, snapshots %v", len(c.chunks)-arrived, got)
 		}
 		if m := c.kvs[leader.cfg.ID]; m.count(&m.open) != 0 {
 			t.Error("the snapshot was not closed")
@@ -254,12 +254,12 @@ func TestSnapshotToRemovedServerIsCanceled(t *testing.T) {
 	})
 }
 
-func TestStopCancelsSnapshotTransfers(t *testing.T) {
+func TestStopCancelsSnapshots(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c, leader, behind := lagBehind(t, shortTail)
 		c.chunkTime = time.Minute
 		c.isolate(behind.cfg.ID, false)
-		eventually(t, "the transfer has begun", func() bool { return len(behind.Snapshots()) == 1 })
+		eventually(t, "sending has begun", func() bool { return len(behind.Snapshots()) == 1 })
 		started := time.Now()
 		for _, n := range c.nodes {
 			if err := n.Stop(); err != nil {

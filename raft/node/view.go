@@ -52,7 +52,7 @@ func (l *loop) publish() {
 	}
 	n.view.Store(newView(l.core))
 	close(old.changed)
-	n.senders.cancelUnless(l.core)
+	n.snapshotSender.cancelUnless(l.core)
 }
 
 // Leader returns the leader that this node follows, itself if it leads, or raft.None.

@@ -51,7 +51,7 @@ func TestLeaderAndConfigurationChangesAreSignaled(t *testing.T) {
 func TestReplacedConfigurationIsSignaled(t *testing.T) {
 	core := followerCore(t, raft.Configuration{Members: []raft.Member{voter(1), voter(2), learner(8)}})
 	n := &Node{cfg: Config{Logger: slog.New(slog.DiscardHandler)}}
-	n.senders = newSenders(n)
+	n.snapshotSender = newSnapshotSender(n)
 	n.view.Store(newView(core))
 	l := &loop{node: n, core: core}
 	changed := n.Changed()

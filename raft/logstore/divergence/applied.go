@@ -68,7 +68,7 @@ func (s *recordedState) Receive(offer node.SnapshotOffer) (node.SnapshotSink, er
 }
 
 // Install installs the snapshot that was offered last: a node refuses further offers until then.
-func (s *recordedState) Install(sink node.SnapshotSink) error {
+func (s *recordedState) Install(writer node.SnapshotSink) error {
 	s.last.Store(s.offered.Load())
-	return s.StateMachine.Install(sink)
+	return s.StateMachine.Install(writer)
 }
