@@ -26,42 +26,48 @@ func (t *Transport) Forward(ctx context.Context, to raft.NodeID, command []byte)
 	return t.forward(ctx, to, methodExecute, command, false)
 }
 
+// forward makes one call of net/rpc, and waits for its result.
 func (t *Transport) forward(ctx context.Context, to raft.NodeID, method string, payload []byte, reserved bool) (reply []byte, sent bool, err error) {
 	if err := raft.CheckSize("the command", len(payload), MaxCommand); err != nil {
 		return nil, false, err
 	}
-	deadline := time.Now().Add(t.limits.Command)
-	if d, ok := ctx.Deadline(); ok && d.Before(deadline) {
-		deadline = d
-	} else {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, deadline)
-		defer cancel()
-	}
+	ctx, cancel := t.limitCommand(ctx)
+	defer cancel()
 	p := t.peer(to)
 	if p == nil || t.ctx.Err() != nil {
 		return nil, false, node.ErrStopped
 	}
-	codec, abandoned, err := p.forwarder.connection(ctx)
+	c, abandoned, err := p.forwarder.connection(ctx)
 	if err != nil {
 		return nil, false, err
 	}
-	return codec.forward(ctx, abandoned, deadline, method, payload, reserved)
-}
-
-// forward makes one call. net/rpc's error only tells whether the request was sent; the
-// cause of the connection tells what went wrong.
-func (c *forwardConn) forward(ctx context.Context, abandoned <-chan struct{}, deadline time.Time, method string, payload []byte, reserved bool) (reply []byte, sent bool, err error) {
-	request, err := c.admit(ctx, deadline, payload, reserved)
+	request, err := c.admit(ctx, payload, reserved)
 	if err != nil {
 		return nil, false, err
 	}
-	answer := result{cost: cost(payload)}
-	call := c.client.Go(method, request, &answer, make(chan *netrpc.Call, 1))
+	call := c.client.Go(method, request, &result{cost: cost(payload)}, make(chan *netrpc.Call, 1))
 	// The write buffer has a copy now. A call that is abandoned stays in memory until after its
 	// deadline, and no limit would count its command.
 	request.Payload = nil
-	limit := request.Timeout + c.limits.Stall
+	return c.await(ctx, abandoned, call, request.Timeout)
+}
+
+// limitCommand returns a context with a deadline that is at most [Limits.Command] away.
+func (t *Transport) limitCommand(ctx context.Context) (context.Context, context.CancelFunc) {
+	limit := time.Now().Add(t.limits.Command)
+	if deadline, ok := ctx.Deadline(); ok && deadline.Before(limit) {
+		return ctx, func() {} // saves the allocations of a new context
+	}
+	return context.WithDeadline(ctx, limit)
+}
+
+// await waits for the result of a call. net/rpc's error only tells whether the request was sent; the
+// cause of the connection tells what went wrong.
+func (c *forwardConn) await(
+	ctx context.Context, abandoned <-chan struct{}, call *netrpc.Call, timeout time.Duration,
+) (reply []byte, sent bool, err error) {
+	deadline, _ := ctx.Deadline()
+	limit := timeout + c.limits.Stall
 	select {
 	case <-call.Done:
 	case <-ctx.Done():
@@ -73,6 +79,7 @@ func (c *forwardConn) forward(ctx context.Context, abandoned <-chan struct{}, de
 		c.closeIfOverdue(call, time.Until(deadline)+c.limits.Stall, limit)
 		return nil, true, lostAfterSending(errAbandoned)
 	}
+	answer := call.Reply.(*result)
 	_, unsent := errors.AsType[unsentError](call.Error)
 	switch {
 	case call.Error == nil && answer.Status == statusReplyTooLarge:
@@ -80,7 +87,7 @@ func (c *forwardConn) forward(ctx context.Context, abandoned <-chan struct{}, de
 	case call.Error == nil:
 		return answer.Payload, true, nil
 	case errors.Is(call.Error, errFull):
-		c.inflight.release(cost(payload))
+		c.inflight.release(answer.cost)
 		return nil, false, raft.ErrBusy
 	case unsent, call.Error == netrpc.ErrShutdown:
 		return nil, false, fmt.Errorf("%w: %w", ErrUnreachable, c.reason())

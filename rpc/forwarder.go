@@ -146,7 +146,8 @@ func newForwardConn(c *conn, limits Limits) *forwardConn {
 }
 
 // admit returns the request for a command, unless its time is up or the connection has too many.
-func (c *forwardConn) admit(ctx context.Context, deadline time.Time, payload []byte, reserved bool) (*command, error) {
+func (c *forwardConn) admit(ctx context.Context, payload []byte, reserved bool) (*command, error) {
+	deadline, _ := ctx.Deadline()
 	timeout, reserve := time.Until(deadline), 0
 	if reserved {
 		reserve = c.limits.ReservedCommands

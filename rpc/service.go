@@ -47,19 +47,23 @@ type commandService struct{ in *inbound }
 // Execute executes a forwarded client command.
 func (s commandService) Execute(c *command, r *result) (err error) {
 	defer s.in.t.recoverPanic(s.in.conn, methodExecute, &err)
-	s.run(s.in.t.config.Handler.Execute, c, r)
+	ctx, cancel := s.begin(c, r)
+	defer cancel()
+	setPayload(r, s.in.t.config.Handler.Execute(ctx, c.Payload))
 	return nil
 }
 
 // ChangeMembers executes a forwarded membership change.
 func (s commandService) ChangeMembers(c *command, r *result) (err error) {
 	defer s.in.t.recoverPanic(s.in.conn, methodChangeMembers, &err)
-	s.run(s.in.t.config.Handler.ChangeMembers, c, r)
+	ctx, cancel := s.begin(c, r)
+	defer cancel()
+	setPayload(r, s.in.t.config.Handler.ChangeMembers(ctx, c.Payload))
 	return nil
 }
 
-// run calls the handler with the caller's timeout.
-func (s commandService) run(execute func(context.Context, []byte) []byte, c *command, r *result) {
+// begin counts a command, and returns a context with the caller's timeout.
+func (s commandService) begin(c *command, r *result) (context.Context, context.CancelFunc) {
 	t := s.in.t
 	t.received.commands.Add(1)
 	r.cost = cost(c.Payload)
@@ -67,12 +71,16 @@ func (s commandService) run(execute func(context.Context, []byte) []byte, c *com
 	if timeout < 0 || timeout > t.limits.Command {
 		timeout = t.limits.Command
 	}
-	ctx, cancel := context.WithTimeout(s.in.ctx, timeout)
-	defer cancel()
-	r.Payload = execute(ctx, c.Payload)
-	if len(r.Payload) > MaxCommand {
-		r.Status, r.Payload = statusReplyTooLarge, nil
+	return context.WithTimeout(s.in.ctx, timeout)
+}
+
+// setPayload sets the handler's reply, unless it is too large to send.
+func setPayload(r *result, reply []byte) {
+	if len(reply) > MaxCommand {
+		r.Status = statusReplyTooLarge
+		return
 	}
+	r.Payload = reply
 }
 
 // questionService is the service for questions, which nodes of no cluster may also
