@@ -27,6 +27,7 @@ func (s *server) nodeStopped(n *node.Node) {
 		return
 	}
 	s.diverged.Store(new(conflict.Error()))
+	s.cluster.SetService(service{s, noStore{}})
 	m := s.member.Swap(nil)
 	s.cluster.StopNode()
 	m.tasks.end()

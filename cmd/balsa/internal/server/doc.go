@@ -28,7 +28,7 @@
 //	config.go      the settings and their validation
 //	server.go      starting and stopping
 //	raft_node.go   the Raft node and its store, once this server is a member
-//	peers.go       requests from other nodes
+//	service.go     requests from other nodes
 //	listen.go      opening the ports for HTTP
 //	descriptors.go dividing the file descriptors among files and connections
 //	memory.go      dividing the memory; garbage.go and malloc.go limit the process

@@ -135,7 +135,7 @@ func (s *server) removeOnLeader(ctx context.Context, id uint64) (wire.MemberResu
 
 // ChangeMembers carries out a memberRequest forwarded by another node. As with Execute, the
 // case without a Raft node does not occur in practice.
-func (s inbound) ChangeMembers(ctx context.Context, encoded []byte) []byte {
+func (s service) ChangeMembers(ctx context.Context, encoded []byte) []byte {
 	m := s.member.Load()
 	if m == nil {
 		return nil

@@ -55,7 +55,7 @@ func (s *server) survey(ctx context.Context) (overview.Input, error) {
 }
 
 // Report returns the report of this node to another member.
-func (s inbound) Report(ctx context.Context) []byte {
+func (s service) Report(ctx context.Context) []byte {
 	report, err := s.report(ctx)
 	if err != nil {
 		return nil // the node is stopping

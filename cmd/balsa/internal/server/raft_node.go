@@ -76,6 +76,7 @@ func (s *server) startMember() error {
 		clusterID: gossip.UUID(identity.ClusterID).String(), state: state, node: n, store: store, explained: &explainingStore{store, s},
 		autopilot: pilot, tasks: newBackground(s.background.ctx),
 	}
+	s.cluster.SetService(service{s, store})
 	s.member.Store(m)
 	m.tasks.run(func(ctx context.Context) { s.stopIfWrongCluster(ctx, m) })
 	m.tasks.run(func(ctx context.Context) { s.freeSpace(ctx, state) })

@@ -13,7 +13,7 @@ import (
 const freeSpaceInterval = 2 * time.Second
 
 // Quota implements [cluster.Service].
-func (s inbound) Quota() (size, limit uint64) {
+func (s service) Quota() (size, limit uint64) {
 	if state := s.state.Load(); state != nil && s.cfg.StorageQuota != 0 {
 		size = state.Size()
 	}
@@ -21,7 +21,7 @@ func (s inbound) Quota() (size, limit uint64) {
 }
 
 // SetRoom implements [cluster.Service].
-func (s inbound) SetRoom(room raft.Room, reason string) {
+func (s service) SetRoom(room raft.Room, reason string) {
 	if room != s.room {
 		s.room = room
 		s.history.room(time.Now(), room, reason)

@@ -27,7 +27,7 @@ func TestQuotaAppliesWhileRaftNodeStarts(t *testing.T) {
 	cfg.StorageQuota = 1 << 30
 	// The Raft node consults its logger during its start, which lets the test look at that moment.
 	cfg.Logger = slog.New(callingHandler{slog.DiscardHandler, func() {
-		if size, _ := (inbound{s}).Quota(); size > 0 && s.member.Load() == nil {
+		if size, _ := (service{s, noStore{}}).Quota(); size > 0 && s.member.Load() == nil {
 			sizeKnownEarly.Store(true)
 		}
 	}})
