@@ -96,6 +96,8 @@ type Config struct {
 	// isImportant. An event is dropped if the channel is full, because the loop must not
 	// wait.
 	Events chan<- raft.Event
+	// OnOutcome, if set, receives the error of each proposal, or nil, in the goroutine that has proposed it.
+	OnOutcome func(err error)
 }
 
 // Validate returns the error that [Start] returns for an invalid optional setting.

@@ -100,16 +100,18 @@ func (n *Node) ProposeAll(ctx context.Context, commands [][]byte) []Outcome {
 	for i, command := range commands {
 		proposals[i] = n.proposals.get(ctx, command)
 	}
-	if err := n.inbox.propose(proposals); err != nil {
-		for i := range outcomes {
-			outcomes[i].Err = err
-		}
-		return outcomes
-	}
+	err := n.inbox.propose(proposals)
 	// Commands are usually applied in their order. If this goroutine waits for the last one
 	// first, it wakes up only once.
 	for i, p := range slices.Backward(proposals) {
-		outcomes[i] = n.proposals.await(p)
+		if err != nil {
+			outcomes[i].Err = err
+		} else {
+			outcomes[i] = n.proposals.await(p)
+		}
+		if n.cfg.OnOutcome != nil {
+			n.cfg.OnOutcome(outcomes[i].Err)
+		}
 	}
 	return outcomes
 }

@@ -23,6 +23,7 @@ import (
 type metrics struct {
 	registry      *prometheus.Registry
 	proposals     *prometheus.CounterVec
+	outcomes      proposalCounters // the children of proposals
 	requests      *prometheus.HistogramVec
 	syncs         prometheus.Histogram
 	leaderChanges prometheus.Counter
@@ -99,9 +100,9 @@ func (m *metrics) observeLeader(status raft.Status) {
 	}
 }
 
-// count returns a proposer that counts the proposals by outcome.
-func (m *metrics) count(n *node.Node) node.Proposer {
-	counted := &countedProposer{Node: n}
+// addProposalCounters must be called before the first proposal.
+func (m *metrics) addProposalCounters() {
+	counted := &m.outcomes
 	for _, outcome := range []struct {
 		label string
 		field *prometheus.Counter
@@ -115,23 +116,17 @@ func (m *metrics) count(n *node.Node) node.Proposer {
 	} {
 		*outcome.field = m.proposals.WithLabelValues(outcome.label)
 	}
-	return counted
 }
 
-type countedProposer struct {
-	*node.Node
+// observeProposal counts a proposal by its outcome.
+func (m *metrics) observeProposal(err error) { m.outcomes.counter(err).Inc() }
+
+// proposalCounters saves looking up a label for each proposal.
+type proposalCounters struct {
 	applied, notLeader, busy, dropped, unknown, stopped prometheus.Counter
 }
 
-func (c *countedProposer) ProposeAll(ctx context.Context, commands [][]byte) []node.Outcome {
-	outcomes := c.Node.ProposeAll(ctx, commands)
-	for _, o := range outcomes {
-		c.counter(o.Err).Inc()
-	}
-	return outcomes
-}
-
-func (c *countedProposer) counter(err error) prometheus.Counter {
+func (c *proposalCounters) counter(err error) prometheus.Counter {
 	switch {
 	case err == nil:
 		return c.applied

@@ -67,7 +67,8 @@ func (s *server) startMember() error {
 	if err != nil {
 		return errors.Join(s.explainLateDamage(err, s.logStore), state.Close())
 	}
-	store := kv.NewStore(state, s.metrics.count(n), s.transport, kv.StoreOptions{
+	s.metrics.addProposalCounters()
+	store := kv.NewStore(state, n, s.transport, kv.StoreOptions{
 		MaxValue:    s.cfg.MaxValue,
 		MaxRequests: s.cfg.MaxInFlight,
 		MaxBytes:    s.budget.pendingWrites,
