@@ -26,7 +26,8 @@ func inVirtualTime(t *testing.T, onRequest func(string, int, time.Duration), tes
 	synctest.Test(t, func(t *testing.T) {
 		store := apitest.NewStore(t)
 		for i := range 2000 {
-			if _, err := store.InSession(kv.RequestID{}).Put(t.Context(), fmt.Appendf(nil, "key%d", i), make([]byte, 10_000)); err != nil {
+			write := kv.Write{Key: fmt.Appendf(nil, "key%d", i), Value: make([]byte, 10_000)}
+			if _, err := store.Write(t.Context(), write); err != nil {
 				t.Fatal(err)
 			}
 		}

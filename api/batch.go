@@ -81,7 +81,7 @@ func (h *handler) batch(ctx context.Context, w http.ResponseWriter, r *request) 
 	if err != nil {
 		return err
 	}
-	b.write(ctx)
+	b.submitWrites(ctx)
 	b.read(ctx)
 	b.report(ctx, time.Since(began))
 	b.encodeProblems()
@@ -254,7 +254,7 @@ func (b *batch) requestOf(operation wire.BatchOperation) (kv.RequestID, *problem
 	return request, nil
 }
 
-func (b *batch) write(ctx context.Context) {
+func (b *batch) submitWrites(ctx context.Context) {
 	if len(b.writes) == 0 {
 		return
 	}

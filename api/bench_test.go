@@ -21,16 +21,11 @@ import (
 
 // instantStore responds immediately without storing anything, so that the benchmark
 // measures only the HTTP API.
-type instantStore struct {
-	api.Store
-	kv.Writer
-}
+type instantStore struct{ api.Store }
 
 var instantItem = kv.Item{Value: []byte(strings.Repeat("v", 128)), Revision: 12, Applied: 15}
 
-func (s *instantStore) InSession(kv.RequestID) kv.Writer { return s }
-
-func (*instantStore) Put(context.Context, []byte, []byte) (kv.Result, error) {
+func (*instantStore) Write(context.Context, kv.Write) (kv.Result, error) {
 	return kv.Result{Revision: 12}, nil
 }
 
@@ -52,7 +47,7 @@ func bareHandler(store api.Store) http.Handler {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
-		result, err := store.InSession(kv.RequestID{}).Put(r.Context(), []byte(request.Key), []byte(request.Value))
+		result, err := store.Write(r.Context(), kv.Write{Key: []byte(request.Key), Value: []byte(request.Value)})
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 			return
@@ -187,11 +182,11 @@ func watchStreams(b *testing.B, store *apitest.Store, streams int) (await func(r
 // Each operation is one event: a write, and its way to one client.
 func BenchmarkWatchThroughput(b *testing.B) {
 	store := apitest.NewStore(b)
-	writer := store.InSession(kv.RequestID{})
+	writer := store
 	await := watchStreams(b, store, 1)
 	value := make([]byte, 128)
 	for i := 1; b.Loop(); i++ {
-		result, err := writer.Put(b.Context(), []byte("app/key"), value)
+		result, err := writer.Write(b.Context(), kv.Write{Key: []byte("app/key"), Value: value})
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -205,10 +200,10 @@ func BenchmarkWatchThroughput(b *testing.B) {
 // Each operation is one write that 1,000 clients watch.
 func BenchmarkWatchFanOut(b *testing.B) {
 	store := apitest.NewStore(b)
-	writer := store.InSession(kv.RequestID{})
+	writer := store
 	await := watchStreams(b, store, 1000)
 	for b.Loop() {
-		result, err := writer.Put(b.Context(), []byte("app/key"), []byte("value"))
+		result, err := writer.Write(b.Context(), kv.Write{Key: []byte("app/key"), Value: []byte("value")})
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -64,12 +64,12 @@ func (p precondition) holds(revision uint64) bool {
 // writeIf executes a write if the precondition holds.
 func (h *handler) writeIf(ctx context.Context, store Store, p precondition, write kv.Write) (kv.Result, error) {
 	if p == (precondition{}) {
-		return execute(ctx, store, write)
+		return store.Write(ctx, write)
 	}
 	switch revision, isOne := parseETag(p.ifMatch); {
 	case isOne && p.ifNoneMatch == "", p == precondition{ifNoneMatch: "*"}:
 		write.Expected = new(revision) // 0 if the key must not exist
-		return execute(ctx, store, write)
+		return store.Write(ctx, write)
 	case write.Request != kv.RequestID{}:
 		// A copy of the request would read another revision, and so be another write.
 		return kv.Result{}, newProblem(wire.MalformedRequest,
@@ -83,7 +83,7 @@ func (h *handler) writeIf(ctx context.Context, store Store, p precondition, writ
 	current := item.Revision
 	for p.holds(current) {
 		write.Expected = new(current)
-		result, err := execute(ctx, store, write)
+		result, err := store.Write(ctx, write)
 		conflict, changed := errors.AsType[*kv.ConflictError](err)
 		if !changed {
 			return result, err

@@ -58,7 +58,7 @@ func newNodeOf(t *testing.T, cluster string) (node http.Handler, put func(key, v
 	})
 	return node, func(key, value string) {
 		t.Helper()
-		if _, err := store.InSession(kv.RequestID{}).Put(t.Context(), []byte(key), []byte(value)); err != nil {
+		if _, err := store.Write(t.Context(), kv.Write{Key: []byte(key), Value: []byte(value)}); err != nil {
 			t.Fatal(err)
 		}
 	}

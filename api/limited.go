@@ -191,6 +191,13 @@ func (s *limitedStore) Watch(ctx context.Context, after uint64, selection change
 	return s.store.Watch(ctx, after, selection)
 }
 
+func (s *limitedStore) Write(ctx context.Context, w kv.Write) (kv.Result, error) {
+	if err := s.checkWrite(ctx, w.Key, w.Request, w.Session); err != nil {
+		return kv.Result{}, err
+	}
+	return s.store.Write(ctx, w)
+}
+
 func (s *limitedStore) WriteAll(ctx context.Context, writes []kv.Write) []kv.WriteOutcome {
 	outcomes := make([]kv.WriteOutcome, len(writes))
 	var allowed []kv.Write
@@ -222,52 +229,22 @@ func (s *limitedStore) Applied() uint64 { return s.store.Applied() }
 
 func (s *limitedStore) Accepts(bytes int) bool { return s.store.Accepts(bytes) }
 
-func (s *limitedStore) InSession(request kv.RequestID) kv.Writer { return limitedWriter{s, request} }
-
-// limitedWriter is the [kv.Writer] of a limitedStore.
-type limitedWriter struct {
-	limited *limitedStore
-	request kv.RequestID
-}
-
-func (w limitedWriter) write(ctx context.Context, write kv.Write) (kv.Result, error) {
-	write.Request = w.request
-	outcome := w.limited.WriteAll(ctx, []kv.Write{write})[0]
-	return outcome.Result, outcome.Err
-}
-
-func (w limitedWriter) Put(ctx context.Context, key, value []byte) (kv.Result, error) {
-	return w.write(ctx, kv.Write{Key: key, Value: value})
-}
-
-func (w limitedWriter) Delete(ctx context.Context, key []byte) (kv.Result, error) {
-	return w.write(ctx, kv.Write{Key: key, Delete: true})
-}
-
-func (w limitedWriter) CompareAndSet(ctx context.Context, key []byte, expected uint64, value []byte) (kv.Result, error) {
-	return w.write(ctx, kv.Write{Key: key, Value: value, Expected: &expected})
-}
-
-func (w limitedWriter) CompareAndDelete(ctx context.Context, key []byte, expected uint64) (kv.Result, error) {
-	return w.write(ctx, kv.Write{Key: key, Delete: true, Expected: &expected})
-}
-
 // Txn checks both branches, because it cannot know which one will be taken. A comparison is a read.
-func (w limitedWriter) Txn(ctx context.Context, t kv.Txn) (kv.TxnResult, error) {
+func (s *limitedStore) Txn(ctx context.Context, t kv.Txn) (kv.TxnResult, error) {
 	for _, c := range t.If {
-		if err := checkKeys(w.limited.client, access.Read, c.Key); err != nil {
+		if err := checkKeys(s.client, access.Read, c.Key); err != nil {
 			return kv.TxnResult{}, err
 		}
 	}
-	if err := w.limited.checkOwn(ctx, access.Write, w.request.Session, kv.ErrSessionNotFound); err != nil {
+	if err := s.checkOwn(ctx, access.Write, t.Request.Session, kv.ErrSessionNotFound); err != nil {
 		return kv.TxnResult{}, err
 	}
 	for _, branch := range [][]kv.Op{t.Then, t.Else} {
 		for _, op := range branch {
-			if err := w.limited.checkWrite(ctx, op.Key, kv.RequestID{}, op.Session); err != nil {
+			if err := s.checkWrite(ctx, op.Key, kv.RequestID{}, op.Session); err != nil {
 				return kv.TxnResult{}, err
 			}
 		}
 	}
-	return w.limited.store.InSession(w.request).Txn(ctx, t)
+	return s.store.Txn(ctx, t)
 }

@@ -320,7 +320,7 @@ func TestWatchEndsWithItsPrefix(t *testing.T) {
 	text, err := os.ReadFile(s.path)
 	s.check(err)
 	s.replace(t, strings.Replace(string(text), `read:"prices/"`, `read:"prices/public/"`, 1))
-	_, err = s.store.InSession(kv.RequestID{}).Txn(ctx, kv.Txn{Then: []kv.Op{{Key: []byte("prices/secret")}, {Key: []byte("shop/a")}}})
+	_, err = s.store.Txn(ctx, kv.Txn{Then: []kv.Op{{Key: []byte("prices/secret")}, {Key: []byte("shop/a")}}})
 	s.check(err)
 	for events, want := range map[*bufio.Reader]string{lost: wire.Forbidden, kept: "shop/a"} {
 		for line := ""; !strings.Contains(line, want); {

@@ -123,12 +123,8 @@ func TestSlowClientsDoNotKeepEscapedText(t *testing.T) {
 // forgetfulStore fails a put whose value stays in memory although the store no longer needs it.
 type forgetfulStore struct{ api.Store }
 
-type forgetfulWriter struct{ kv.Writer }
-
-func (forgetfulStore) InSession(kv.RequestID) kv.Writer { return forgetfulWriter{} }
-
-func (forgetfulWriter) Put(_ context.Context, _, value []byte) (kv.Result, error) {
-	body := weak.Make(&value[0])
+func (forgetfulStore) Write(_ context.Context, w kv.Write) (kv.Result, error) {
+	body := weak.Make(&w.Value[0])
 	runtime.GC()
 	if body.Value() != nil {
 		return kv.Result{}, errors.New("the body is still in memory")

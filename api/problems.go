@@ -115,6 +115,7 @@ var problems = []struct {
 	{node.ErrLeftBehind, wire.NotReady},
 
 	{kv.ErrKeyEmpty, wire.InvalidRequest},
+	{kv.ErrInvalid, wire.InvalidRequest},
 	{kv.ErrKeyRepeated, wire.InvalidRequest},
 	{kv.ErrUnknownCommand, wire.UnsupportedCommand},
 	{kv.ErrSessionNotFound, wire.SessionNotFound},

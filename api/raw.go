@@ -5,6 +5,7 @@ import (
 	"io"
 	"mime"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -65,6 +66,11 @@ type deleteOutput struct {
 	Body   wire.Revision
 }
 
+// writeProblems are the problem types of any write of a key. It is clipped, so that append copies it.
+var writeProblems = slices.Clip(append([]string{wire.MalformedRequest, wire.CrossOrigin, wire.RequestTimeout,
+	wire.PreconditionFailed, wire.TooLarge, wire.InvalidRequest, wire.Busy, wire.UnsupportedCommand, wire.NoLeader,
+	wire.NotAMember, wire.Stopping, wire.OutcomeUnknown}, sessionProblems...))
+
 // registerRaw adds the endpoints for raw bytes, which support compare-and-set.
 func (h *handler) registerRaw(api huma.API) {
 	value := map[string]*huma.MediaType{
@@ -91,8 +97,6 @@ func (h *handler) registerRaw(api huma.API) {
 	get.Responses["304"] = &huma.Response{Description: "The key still has one of the revisions in If-None-Match."}
 	direct[getInput, getOutput](api, get, h.get)
 
-	writeProblems := append([]string{wire.MalformedRequest, wire.CrossOrigin, wire.RequestTimeout, wire.PreconditionFailed, wire.TooLarge,
-		wire.InvalidRequest, wire.Busy, wire.UnsupportedCommand, wire.NoLeader, wire.NotAMember, wire.Stopping, wire.OutcomeUnknown}, sessionProblems...)
 	put := huma.Operation{
 		OperationID: "put",
 		Metadata:    needs(access.Write),

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"balsa/api"
 	"balsa/api/internal/apitest"
 	"balsa/api/wire"
 	"balsa/kv"
@@ -110,22 +111,22 @@ func TestCompareAndSetByETag(t *testing.T) {
 // changingStore writes a key after each read of it.
 type changingStore struct {
 	*apitest.Store
-	change func(kv.Writer, []byte)
+	change func(api.Store, []byte)
 }
 
 func (s changingStore) LinearizableGet(ctx context.Context, key []byte) (kv.Item, bool, error) {
-	defer s.change(s.InSession(kv.RequestID{}), key)
+	defer s.change(s.Store, key)
 	return s.Store.LinearizableGet(ctx, key)
 }
 
 // The key has revision 1 when the node reads it, and then gets revision 2 or is deleted.
 func TestConditionsWithSeveralRevisions(t *testing.T) {
-	keep := func(kv.Writer, []byte) {}
-	overwrite := func(w kv.Writer, key []byte) { _, _ = w.Put(t.Context(), key, nil) }
-	remove := func(w kv.Writer, key []byte) { _, _ = w.Delete(t.Context(), key) }
+	keep := func(api.Store, []byte) {}
+	overwrite := func(w api.Store, key []byte) { _, _ = w.Write(t.Context(), kv.Write{Key: key}) }
+	remove := func(w api.Store, key []byte) { _, _ = w.Write(t.Context(), kv.Write{Key: key, Delete: true}) }
 	for i, c := range []struct {
 		request, header, tags string
-		change                func(kv.Writer, []byte)
+		change                func(api.Store, []byte)
 		status                int
 	}{
 		{"PUT k", "If-Match", "*", keep, 200},

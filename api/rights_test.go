@@ -242,7 +242,7 @@ func TestRevokedTokenEndsWatch(t *testing.T) {
 		t.Fatalf("no event, and status %d", response.StatusCode)
 	}
 	k.replace(t, "")
-	if _, err := store.InSession(kv.RequestID{}).Put(t.Context(), []byte("secret"), []byte("v")); err != nil {
+	if _, err := store.Write(t.Context(), kv.Write{Key: []byte("secret"), Value: []byte("v")}); err != nil {
 		t.Fatal(err)
 	}
 	var rest strings.Builder

@@ -15,7 +15,8 @@ import (
 func (n *virtualNode) putShort(count int) {
 	n.t.Helper()
 	for i := range count {
-		if _, err := n.store.InSession(kv.RequestID{}).Put(n.t.Context(), fmt.Appendf(nil, "f/%d", i), []byte("1")); err != nil {
+		write := kv.Write{Key: fmt.Appendf(nil, "f/%d", i), Value: []byte("1")}
+		if _, err := n.store.Write(n.t.Context(), write); err != nil {
 			n.t.Fatal(err)
 		}
 	}
@@ -85,7 +86,7 @@ func TestSlowWatchKeepsNoLogEntry(t *testing.T) {
 		for i := range watches + 2 {
 			path := fmt.Sprint("/api/watch?wait=1m&key=a&after=", n.store.Applied())
 			txn := kv.Txn{Then: []kv.Op{{Key: []byte("a"), Value: make([]byte, watched)}, {Key: []byte("b"), Value: make([]byte, others)}}}
-			if _, err := n.store.InSession(kv.RequestID{}).Txn(t.Context(), txn); err != nil {
+			if _, err := n.store.Txn(t.Context(), txn); err != nil {
 				t.Fatal(err)
 			}
 			if i < watches {

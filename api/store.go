@@ -13,10 +13,9 @@ import (
 // implements it. The caller may reuse the key and value slices as soon as a method
 // returns: the store copies what it keeps.
 type Store interface {
-	// InSession returns a writer for one write that belongs to a session. The write
-	// takes effect only once, however often it is sent. The zero request means a write
-	// without a session.
-	InSession(request kv.RequestID) kv.Writer
+	// Write sets or deletes a key, and Txn compares and writes several.
+	Write(ctx context.Context, w kv.Write) (kv.Result, error)
+	Txn(ctx context.Context, t kv.Txn) (kv.TxnResult, error)
 	// OpenSession opens a session and returns its number. CloseSession closes a
 	// session, if it exists.
 	OpenSession(ctx context.Context) (uint64, error)

@@ -14,7 +14,8 @@ import (
 	"balsa/kv"
 )
 
-func (h *handler) write(ctx context.Context, w http.ResponseWriter, r *request) error {
+// handleWrite writes the key and the value in a JSON body, and sends the new revision.
+func (h *handler) handleWrite(ctx context.Context, w http.ResponseWriter, r *request) error {
 	if contentType := r.Header.Get("Content-Type"); !acceptsAsJSON(contentType) {
 		return newProblem(wire.UnsupportedMediaType, "the body must be JSON, not "+quoteShort(contentType))
 	}
@@ -25,7 +26,7 @@ func (h *handler) write(ctx context.Context, w http.ResponseWriter, r *request) 
 	if write.Request, err = requestIDOf(r); err != nil {
 		return err
 	}
-	result, err := execute(ctx, r.store, write)
+	result, err := r.store.Write(ctx, write)
 	if err != nil {
 		return err
 	}
@@ -35,26 +36,8 @@ func (h *handler) write(ctx context.Context, w http.ResponseWriter, r *request) 
 	return nil
 }
 
-// execute passes a single write to the store, and waits for its outcome.
-func execute(ctx context.Context, store Store, w kv.Write) (kv.Result, error) {
-	if w.Session != 0 || w.Lifetime != 0 { // a Writer has no method for keys that expire
-		outcome := store.WriteAll(ctx, []kv.Write{w})[0]
-		return outcome.Result, outcome.Err
-	}
-	switch writer := store.InSession(w.Request); {
-	case w.Delete && w.Expected != nil:
-		return writer.CompareAndDelete(ctx, w.Key, *w.Expected)
-	case w.Delete:
-		return writer.Delete(ctx, w.Key)
-	case w.Expected != nil:
-		return writer.CompareAndSet(ctx, w.Key, *w.Expected, w.Value)
-	default:
-		return writer.Put(ctx, w.Key, w.Value)
-	}
-}
-
-// read sends a key and its value as JSON, if they are valid UTF-8.
-func (h *handler) read(ctx context.Context, w http.ResponseWriter, r *request) error {
+// handleRead sends a key and its value as JSON, if they are valid UTF-8.
+func (h *handler) handleRead(ctx context.Context, w http.ResponseWriter, r *request) error {
 	item, found, err := lookUp(ctx, r)
 	if err != nil {
 		return h.readFailed(err)
@@ -141,7 +124,7 @@ func (h *handler) registerText(api huma.API) {
 		Responses: problemResponses(api, append([]string{wire.MalformedRequest, wire.CrossOrigin, wire.RequestTimeout, wire.TooLarge, wire.UnsupportedMediaType,
 			wire.InvalidRequest, wire.Busy, wire.UnsupportedCommand, wire.NoLeader, wire.NotAMember, wire.Stopping, wire.OutcomeUnknown}, sessionProblems...)...),
 	}
-	direct[writeInput, writeOutput](api, write, h.write)
+	direct[writeInput, writeOutput](api, write, h.handleWrite)
 	// huma sees only a raw body, because decodeWrite parses it. The document needs its
 	// schema.
 	write.RequestBody.Content["application/json"].Schema = schemaOf[wire.WriteRequest](api)
@@ -165,7 +148,7 @@ func (h *handler) registerText(api huma.API) {
 			"With `consistency=stale`, the node answers from its local state instead, even without a leader.",
 		SkipValidateParams: true, // the store checks the key, and lookUp the rest
 		Responses:          readResponses(wire.RevisionNotReached, wire.RevisionLost),
-	}, h.read)
+	}, h.handleRead)
 	direct[consistentReadInput, readOutput](api, huma.Operation{
 		OperationID:        "consistent-read",
 		Metadata:           needs(access.Read),
@@ -176,5 +159,5 @@ func (h *handler) registerText(api huma.API) {
 		Description:        "The same as `/api/read/{key}` without parameters.",
 		SkipValidateParams: true,
 		Responses:          readResponses(),
-	}, h.read)
+	}, h.handleRead)
 }

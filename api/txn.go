@@ -66,11 +66,10 @@ func (h *handler) txn(ctx context.Context, w http.ResponseWriter, r *request) er
 	if err != nil {
 		return err
 	}
-	request, err := requestIDOf(r)
-	if err != nil {
+	if txn.Request, err = requestIDOf(r); err != nil {
 		return err
 	}
-	result, err := r.store.InSession(request).Txn(ctx, txn)
+	result, err := r.store.Txn(ctx, txn)
 	if conflict, ok := errors.AsType[*kv.ConflictError](err); ok {
 		return txnConflict(conflict)
 	}

@@ -68,14 +68,14 @@ func startWatched(t *testing.T, config api.Config) *watched {
 
 func (n *watched) put(key, value string) {
 	n.t.Helper()
-	if _, err := n.store.InSession(kv.RequestID{}).Put(n.t.Context(), []byte(key), []byte(value)); err != nil {
+	if _, err := n.store.Write(n.t.Context(), kv.Write{Key: []byte(key), Value: []byte(value)}); err != nil {
 		n.t.Fatal(err)
 	}
 }
 
 func (n *watched) delete(key string) {
 	n.t.Helper()
-	if _, err := n.store.InSession(kv.RequestID{}).Delete(n.t.Context(), []byte(key)); err != nil {
+	if _, err := n.store.Write(n.t.Context(), kv.Write{Key: []byte(key), Delete: true}); err != nil {
 		n.t.Fatal(err)
 	}
 }

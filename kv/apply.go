@@ -62,7 +62,7 @@ func (s *State) applyBatch(entries []raft.Entry, outcomes []outcome, results []a
 			s.forgetSessions() // the copy contains changes that were not committed
 		}
 	}()
-	if err := s.execute(batch, entries, outcomes, results); err != nil {
+	if err := s.applyEntries(batch, entries, outcomes, results); err != nil {
 		return err
 	}
 	last := entries[len(entries)-1].ID()
@@ -72,7 +72,7 @@ func (s *State) applyBatch(entries []raft.Entry, outcomes []outcome, results []a
 	copy(op.Key, appliedKey)
 	encodeEntryID(op.Value, op.Key, last)
 	s.visible.Store(uint64(last.Index))
-	if err := errors.Join(op.Finish(), s.commit(batch), s.failure.err()); err != nil {
+	if err := errors.Join(op.Finish(), s.storeBatch(batch), s.failure.err()); err != nil {
 		return fmt.Errorf("kv: applying entries up to %s: %w", last, err)
 	}
 	if s.sessions != nil {
@@ -85,9 +85,9 @@ func (s *State) applyBatch(entries []raft.Entry, outcomes []outcome, results []a
 	return nil
 }
 
-// execute adds the effects of the entries to the batch and sets their results. All
+// applyEntries adds the effects of the entries to the batch and sets their results. All
 // outcomes share one allocation, because a follower does not use them.
-func (s *State) execute(batch *pebble.Batch, entries []raft.Entry, outcomes []outcome, results []any) error {
+func (s *State) applyEntries(batch *pebble.Batch, entries []raft.Entry, outcomes []outcome, results []any) error {
 	all, err := s.allSessions()
 	if err != nil {
 		return err
@@ -96,7 +96,7 @@ func (s *State) execute(batch *pebble.Batch, entries []raft.Entry, outcomes []ou
 	for i := range entries {
 		switch e := &entries[i]; e.Kind {
 		case raft.EntryCommand:
-			if err := s.executeOne(batch, e, &outcomes[i]); err != nil {
+			if err := s.applyCommand(batch, e, &outcomes[i]); err != nil {
 				return err
 			}
 			results[i] = &outcomes[i]
@@ -111,11 +111,11 @@ func (s *State) execute(batch *pebble.Batch, entries []raft.Entry, outcomes []ou
 	return nil
 }
 
-// executeOne adds the effect of one command to the batch. It returns an error only if
+// applyCommand adds the effect of one command to the batch. It returns an error only if
 // the store has failed or does not know the command; if the command fails, that is
 // recorded in its outcome. The outcome depends only on the bytes of the command and the
 // replicated state.
-func (s *State) executeOne(batch *pebble.Batch, e *raft.Entry, o *outcome) error { // rule:apply.deterministic §2
+func (s *State) applyCommand(batch *pebble.Batch, e *raft.Entry, o *outcome) error { // rule:apply.deterministic §2
 	c, err := decodeCommand(e.Data)
 	if err == nil && c.kind.version() > s.newest {
 		err = fmt.Errorf("%w: kind %d", errUnknownCommand, c.kind)
@@ -124,41 +124,30 @@ func (s *State) executeOne(batch *pebble.Batch, e *raft.Entry, o *outcome) error
 		return fmt.Errorf("entry %d needs a newer version of balsa: install it and start this node again; no data is lost (%w)", e.Index, err)
 	}
 	switch {
-	case c.kind.opens():
-		return s.openSession(batch, e.Index, c, o)
-	case c.kind == commandRenew:
-		return s.renewSession(batch, e.Index, raft.Index(c.request.Session), o)
-	case c.kind == commandCloseSession:
-		return s.closeSession(batch, e.Index, raft.Index(c.request.Session), o)
-	case c.kind == commandAdvanceClock:
-		return s.applyClock(batch, e.Index, c.elapsed, o)
-	case c.kind == commandAdvanceInTerm:
-		if c.term != e.Term { // rule:expiry.term balsa
-			c.elapsed = 0 // another leader may have counted since
-		}
-		return s.applyClock(batch, e.Index, c.elapsed, o)
-	case c.kind == commandRaiseVersion:
-		return s.raiseVersion(batch, e.Index, c.raising, o)
+	case !c.kind.isRequest():
+		return s.applyBookkeeping(batch, e, c, o)
 	case c.request != (RequestID{}):
-		return s.executeOnce(batch, e, c, o)
+		return s.applyOnce(batch, e, c, o)
 	}
-	return s.executeRequest(batch, e.Index, c, o)
+	return s.applyRequest(batch, e.Index, c, o)
 }
 
-// executeRequest adds the effect of a write or a transaction to the batch.
-func (s *State) executeRequest(batch *pebble.Batch, i raft.Index, c command, o *outcome) error {
+// applyRequest adds the effect of a write or a transaction to the batch.
+func (s *State) applyRequest(batch *pebble.Batch, i raft.Index, c command, o *outcome) error {
 	s.writes.Add(1)
 	if c.kind == commandTransaction {
-		return s.transact(batch, i, c.transaction, o)
+		return s.applyTransaction(batch, i, c.transaction, o)
 	}
-	return s.write(batch, i, c, o)
+	return s.applyWrite(batch, i, c, o)
 }
 
-// write adds the effect of a command that writes a key to the batch. Its entry has
-// index i.
-func (s *State) write(batch *pebble.Batch, i raft.Index, c command, o *outcome) error {
+// applyWrite adds the effect of a command that writes a key to the batch. Its entry has index i.
+func (s *State) applyWrite(batch *pebble.Batch, i raft.Index, c command, o *outcome) error {
 	s.batch.key = storedKey(s.batch.key[:0], c.key)
 	current, ok, err := s.mayWrite(batch, i, c, o)
+	if ok && c.kind.updates() {
+		c.value, ok, err = s.newValue(c, current, o)
+	}
 	if !ok {
 		return err
 	}
@@ -167,34 +156,63 @@ func (s *State) write(batch *pebble.Batch, i raft.Index, c command, o *outcome) 
 		return err
 	}
 	*o = outcome{code: outcomeApplied, revision: i}
+	if !c.kind.deletes() {
+		return s.setKey(batch, c, next)
+	}
+	if current.revision == 0 {
+		return nil
+	}
+	o.existed = true
+	s.batch.record(c.key, keyVersion{})
+	s.batch.changes = append(s.batch.changes, changes.Change{Revision: uint64(i), Key: c.key, Deleted: true})
+	return batch.Delete(s.batch.key, nil)
+}
+
+// setKey adds the new version of a key to the batch, and to the changes that watches will report.
+func (s *State) setKey(batch *pebble.Batch, c command, next keyVersion) error {
+	s.batch.record(c.key, next)
+	s.batch.changes = append(s.batch.changes, changes.Change{
+		Revision:  uint64(next.revision),
+		Key:       c.key,
+		Value:     c.value,
+		Session:   uint64(next.owner),
+		TTLMillis: uint32(c.lifetime),
+	})
+	if next.owner != 0 {
+		if err := setOwned(batch, next.owner, c.key); err != nil {
+			return err
+		}
+	}
+	op := batch.SetDeferred(len(s.batch.key), next.headerSize()+len(c.value))
+	copy(op.Key, s.batch.key)
+	encodeValue(op.Value, op.Key, next, c.value)
+	return op.Finish()
+}
+
+// applyBookkeeping adds the effect of a command for a session, the clock or the state version to the batch.
+func (s *State) applyBookkeeping(batch *pebble.Batch, e *raft.Entry, c command, o *outcome) error {
 	switch c.kind {
-	case commandPut, commandCompareAndSet:
-		s.batch.record(c.key, next)
-		s.batch.changes = append(s.batch.changes, changes.Change{
-			Revision: uint64(i), Key: c.key, Value: c.value, Session: uint64(next.owner), TTLMillis: uint32(c.lifetime),
-		})
-		if next.owner != 0 {
-			if err := setOwned(batch, next.owner, c.key); err != nil {
-				return err
-			}
+	case commandOpenSession, commandOpenExpiring, commandOpenFor:
+		return s.openSession(batch, e.Index, c, o)
+	case commandRenew:
+		return s.renewSession(batch, e.Index, raft.Index(c.request.Session), o)
+	case commandCloseSession:
+		return s.closeSession(batch, e.Index, raft.Index(c.request.Session), o)
+	case commandAdvanceClock:
+		return s.applyClock(batch, e.Index, c.elapsed, o)
+	case commandAdvanceInTerm:
+		if c.term != e.Term { // rule:expiry.term balsa
+			c.elapsed = 0 // another leader may have counted since
 		}
-		op := batch.SetDeferred(len(s.batch.key), next.headerSize()+len(c.value))
-		copy(op.Key, s.batch.key)
-		encodeValue(op.Value, op.Key, next, c.value)
-		return op.Finish()
-	case commandDelete, commandCompareAndDelete:
-		if current.revision == 0 {
-			return nil
-		}
-		o.existed = true
-		s.batch.record(c.key, keyVersion{})
-		s.batch.changes = append(s.batch.changes, changes.Change{Revision: uint64(i), Key: c.key, Deleted: true})
-		return batch.Delete(s.batch.key, nil)
+		return s.applyClock(batch, e.Index, c.elapsed, o)
+	case commandRaiseVersion:
+		return s.raiseVersion(batch, e.Index, c.raising, o)
 	}
 	panic(fmt.Sprintf("kv: the state machine does not implement command kind %d", c.kind))
 }
 
-func (s *State) commit(batch *pebble.Batch) error {
+// storeBatch writes a batch to Pebble, without a sync: the Raft log has its entries.
+func (s *State) storeBatch(batch *pebble.Batch) error {
 	size := batch.Len()
 	s.committing.Lock()
 	err := batch.Commit(pebble.NoSync)
@@ -213,7 +231,7 @@ func (s *State) publish(entries []raft.Entry) {
 	for i := range entries {
 		size += entries[i].Size()
 	}
-	// A command that computes its value, as an append would, can keep far more memory than its entry has bytes.
+	// An update can keep far more memory than its entry has bytes.
 	kept := 0
 	for i := range s.batch.changes {
 		c := &s.batch.changes[i]

@@ -12,6 +12,7 @@ const (
 	// much memory as the shortest write of a transaction has bytes, so a limit on the size of the
 	// entries is not enough.
 	maxBatchChanges = 8192
+	maxBatchUpdates = 8
 	// leastTxnWrite is the size of that write: its length, its kind, and a key of one byte.
 	leastTxnWrite = 4 + 1 + 2 + 1
 )
@@ -27,13 +28,14 @@ func batchLength(entries []raft.Entry) int {
 	return len(entries)
 }
 
-// mostChanges returns an upper bound for the keys that an encoded command writes.
+// mostChanges returns an upper bound for the keys that an encoded command writes. An update counts as many, because
+// the batch keeps its new value, which can be far longer than the entry.
 func mostChanges(encoded []byte) int {
-	if len(encoded) > requestSize && commandKind(encoded[0]) == commandInSession {
-		encoded = encoded[requestSize:]
-	}
-	if len(encoded) > 0 && commandKind(encoded[0]) == commandTransaction {
-		return min(len(encoded)/leastTxnWrite, MaxTxnSteps)
+	switch rest, _ := skipPrefixes(encoded); {
+	case kindOf(rest) == commandTransaction:
+		return min(len(rest)/leastTxnWrite, MaxTxnSteps)
+	case kindOf(rest).updates():
+		return maxBatchChanges / maxBatchUpdates
 	}
 	return 1
 }
@@ -42,10 +44,10 @@ func mostChanges(encoded []byte) int {
 // store. Everything before it must have been committed: a key can be written in the same call
 // of Apply.
 func searches(e *raft.Entry) bool {
-	if e.Kind != raft.EntryCommand || len(e.Data) == 0 {
+	if e.Kind != raft.EntryCommand {
 		return false
 	}
-	kind := commandKind(e.Data[0])
+	kind := kindOf(e.Data)
 	return kind == commandCloseSession || kind == commandAdvanceClock || kind == commandAdvanceInTerm
 }
 

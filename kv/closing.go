@@ -16,7 +16,7 @@ const (
 // awaitClosedSessions calls awaitFewKeys for each command that has closed a session.
 func (s *Store) awaitClosedSessions(ctx context.Context, submissions []*submission) {
 	for _, sub := range submissions {
-		if commandKind(sub.encoded[0]) == commandCloseSession && sub.outcome.existed {
+		if kindOf(sub.encoded) == commandCloseSession && sub.outcome.existed {
 			closed, _ := decodeCommand(sub.encoded)
 			s.state.awaitFewKeys(ctx, raft.Index(closed.request.Session))
 		}

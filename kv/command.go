@@ -18,6 +18,7 @@ const MaxKey = 4096
 type commandKind uint8
 
 const (
+	// Commands that write one key: see operations.go.
 	commandPut              commandKind = 1
 	commandDelete           commandKind = 2
 	commandCompareAndSet    commandKind = 3
@@ -54,7 +55,7 @@ type command struct {
 	// expected is the revision that a comparing command requires. Zero means that the
 	// key must not exist.
 	expected raft.Index
-	// value is the new value, for a put or compare-and-set.
+	// value is the new value, or the argument of an update.
 	value []byte
 	// request identifies the command in a session, if it belongs to one. For
 	// commandCloseSession and commandRenew, only the Session field is set.
@@ -78,9 +79,8 @@ type command struct {
 // command, and [State.Apply] fails with this error if the log contains one.
 var errUnknownCommand = errors.New("unknown command")
 
-// writes reports whether commands of this kind write a key. Only these and transactions can be
-// requests of a session.
-func (k commandKind) writes() bool { return commandPut <= k && k <= commandCompareAndDelete }
+// isRequest reports whether commands of this kind write keys for a client. Only these can be requests of a session.
+func (k commandKind) isRequest() bool { return k.writes() || k == commandTransaction }
 
 // opens reports whether commands of this kind do nothing but open a session.
 func (k commandKind) opens() bool {
@@ -92,17 +92,8 @@ func (k commandKind) onlyFromLeader() bool {
 	return k == commandRaiseVersion || k == commandAdvanceClock || k == commandAdvanceInTerm
 }
 
-// compares reports whether commands of this kind carry an expected revision.
-func (k commandKind) compares() bool {
-	return k == commandCompareAndSet || k == commandCompareAndDelete
-}
-
-// sets reports whether commands of this kind carry a value.
-func (k commandKind) sets() bool { return k == commandPut || k == commandCompareAndSet }
-
-// reads reports whether the effect of the command depends on the previous state of the key.
-// It must agree with commandReads.
-func (c command) reads() bool { return c.kind.writes() && c.kind != commandPut || c.lifetime != 0 }
+// reads reports whether the effect of the command depends on the previous state of its keys.
+func (c command) reads() bool { return c.kind.isRequest() && c.kind != commandPut || c.lifetime != 0 }
 
 // version returns the state version that the command needs.
 func (c command) version() StateVersion {
@@ -236,7 +227,7 @@ func decodeCommand(b []byte) (command, error) {
 		return command{}, fmt.Errorf("%w: empty", errUnknownCommand)
 	}
 	switch kind := commandKind(b[0]); {
-	case kind.writes(), kind == commandTransaction, kind == commandOwned, kind == commandExpiring:
+	case kind.isRequest(), kind == commandOwned, kind == commandExpiring:
 		return decodeRequest(b)
 	case kind == commandInSession && len(b) > requestSize:
 		request := RequestID{Session: binary.LittleEndian.Uint64(b[1:]), Serial: binary.LittleEndian.Uint64(b[9:])}
@@ -331,19 +322,31 @@ func decodePlainWrite(b []byte) (command, error) {
 	return c, nil
 }
 
-// commandReads reports whether the result of an encoded command depends on earlier
-// commands that wrote its key. It checks only the kind: a malformed command is never
-// applied.
-func commandReads(encoded []byte) bool {
-	if len(encoded) > requestSize && commandKind(encoded[0]) == commandInSession {
+// skipPrefixes returns an encoded command from its kind on, and the lifetime in its prefix, or zero. It lets a caller
+// look at a command without decoding it, and checks nothing else: a malformed command is never applied.
+func skipPrefixes(encoded []byte) (rest []byte, lifetime milliseconds) {
+	if kindOf(encoded) == commandInSession && len(encoded) > requestSize {
 		encoded = encoded[requestSize:]
 	}
-	if len(encoded) > ownedSize && commandKind(encoded[0]) == commandOwned {
-		encoded = encoded[ownedSize:]
+	switch kind := kindOf(encoded); {
+	case kind == commandOwned && len(encoded) > ownedSize:
+		return encoded[ownedSize:], 0
+	case kind == commandExpiring && len(encoded) > expiringSize:
+		return encoded[expiringSize:], milliseconds(binary.LittleEndian.Uint32(encoded[1:]))
 	}
+	return encoded, 0
+}
+
+// kindOf returns the first byte of an encoded command, or zero if it is empty.
+func kindOf(encoded []byte) commandKind {
 	if len(encoded) == 0 {
-		return false
+		return 0
 	}
-	kind := commandKind(encoded[0])
-	return kind == commandExpiring || kind == commandTransaction || command{kind: kind}.reads()
+	return commandKind(encoded[0])
+}
+
+// commandReads is command.reads for an encoded command.
+func commandReads(encoded []byte) bool {
+	rest, lifetime := skipPrefixes(encoded)
+	return command{kind: kindOf(rest), lifetime: lifetime}.reads()
 }

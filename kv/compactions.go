@@ -94,12 +94,12 @@ func (s *Store) awaitCompaction(ctx context.Context, submissions []*submission) 
 
 // sublevelsFor returns the number of sublevels from which the commands of a request wait.
 func (s *State) sublevelsFor(submissions []*submission) int32 {
-	if len(submissions) != 1 || len(submissions[0].encoded) == 0 {
+	if len(submissions) != 1 {
 		return dataSublevels
 	}
 	encoded := submissions[0].encoded
 	switch share, forLocks := s.shareOf(encoded); {
-	case commandKind(encoded[0]).onlyFromLeader(), forLocks && (share.purpose == toRenew || share.purpose == toRelease):
+	case kindOf(encoded).onlyFromLeader(), forLocks && (share.purpose == toRenew || share.purpose == toRelease):
 		return math.MaxInt32
 	case forLocks:
 		return acquireSublevels

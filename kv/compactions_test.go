@@ -46,32 +46,32 @@ func TestSessionsAreRenewedWhileCompactionsAreBehind(t *testing.T) {
 		s, ctx := leaderStore(t, p.State), t.Context()
 		s.proposer.(*fakeNode).leader = s.self
 		acquire := func(key string) error {
-			_, err := s.submit(ctx, ownedBy(session, cas(key, 0, "")))
+			_, err := s.submitOne(ctx, ownedBy(session, cas(key, 0, "")))
 			return err
 		}
 		if err := acquire("first"); err != nil {
 			t.Errorf("taking a lock: %v", err)
 		}
-		_, err := s.Put(ctx, []byte("data"), []byte("refused"))
+		_, err := s.Write(ctx, Write{Key: []byte("data"), Value: []byte("refused")})
 		wantError(t, err, raft.ErrBusy)
 
 		addSublevels()
 		wantError(t, acquire("second"), raft.ErrBusy)
-		if _, err := s.submit(ctx, del("first")); err != nil {
+		if _, err := s.submitOne(ctx, del("first")); err != nil {
 			t.Errorf("releasing a lock: %v", err)
 		}
-		if _, err := s.submit(ctx, command{kind: commandRenew, request: RequestID{Session: session}}); err != nil {
+		if _, err := s.submitOne(ctx, command{kind: commandRenew, request: RequestID{Session: session}}); err != nil {
 			t.Errorf("the renewal: %v", err)
 		}
 		before := s.Applied()
-		if _, err := s.submit(ctx, advancingClock(0)); err != nil || s.Applied() == before {
+		if _, err := s.submitOne(ctx, advancingClock(0)); err != nil || s.Applied() == before {
 			t.Errorf("the clock was not advanced: %v", err)
 		}
 
 		before = s.Applied()
 		written := make(chan error)
 		go func() {
-			_, err := s.Put(t.Context(), []byte("data"), []byte("new"))
+			_, err := s.Write(t.Context(), Write{Key: []byte("data"), Value: []byte("new")})
 			written <- err
 		}()
 		synctest.Wait()

@@ -180,7 +180,7 @@ func TestCloseRespondsWhenFewKeysAreGone(t *testing.T) {
 		defer cancel()
 		clock.Go(func() { s.RunClock(ctx, func(context.Context) raft.Term { return 1 }) })
 		time.Sleep(clockInterval * 3 / 2) // the leader begins to count at its first tick
-		if _, err := s.submit(ctx, closing(id)); err != nil {
+		if _, err := s.submitOne(ctx, closing(id)); err != nil {
 			t.Fatal(err)
 		}
 		p.wantCount("", 0)

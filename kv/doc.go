@@ -3,7 +3,7 @@
 // These calls matter most:
 //
 //   - [OpenState] opens the state, and [NewStore] connects it to a Raft node.
-//   - [Store.Put], [Store.Delete] and [Store.CompareAndSet] write through the log.
+//   - [Store.Write] sets or deletes a key through the log.
 //   - [Store.LinearizableGet] reads the latest value, and [Store.Get] a possibly stale one.
 //   - [State.Apply] executes the committed commands. The node calls it.
 //
@@ -37,7 +37,7 @@
 //
 // Raft applies a command once for every copy in the log, and a client that gets no
 // response cannot know whether its command is there already. To make retries safe, a
-// client opens a session and numbers its requests ([Store.InSession]). The replicated
+// client opens a session and numbers its requests ([RequestID]). The replicated
 // state stores the last request of each session and its result (thesis 6.3). A copy of
 // that request changes nothing and returns the stored result, even if that was a failed
 // comparison, and even if there is a new leader.

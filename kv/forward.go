@@ -28,7 +28,7 @@ type Forwarder interface {
 // forward sends commands to another node, in one message, and sets their outcomes there.
 func (s *Store) forward(ctx context.Context, to raft.NodeID, submissions []*submission) {
 	send := s.forwarder.Forward
-	if submissions[0].reserved {
+	if submissions[0].reserved != nil {
 		send = s.forwarder.ForwardReserved
 	}
 	reply, sent, err := send(ctx, to, encodeMessage(submissions))
@@ -60,20 +60,15 @@ func (s *Store) Execute(ctx context.Context, message []byte) []byte {
 		return outcome{code: outcomeUnknownCommand}.encode()
 	}
 	for _, sub := range submissions {
-		if len(sub.encoded) > 0 && commandKind(sub.encoded[0]).onlyFromLeader() {
+		if kindOf(sub.encoded).onlyFromLeader() {
 			// A state version that does not exist would stop all nodes.
 			return outcome{code: outcomeUnknownCommand}.encode()
 		}
 	}
-	s.admitForwarded(ctx, submissions)
-	s.tryReserve(ctx, submissions, s.propose) // only for a lock's command that was rejected as busy
-	return encodeReply(submissions)
-}
-
-// admitForwarded proposes the commands, as far as the limit on waiting requests allows. The others end as busy.
-func (s *Store) admitForwarded(ctx context.Context, submissions []*submission) {
-	if admitted, ok := s.waiting.admit(submissions); ok {
-		defer s.waiting.release(admitted)
+	admitted := s.waiting.admit(submissions) // the others end as busy
+	defer s.waiting.release(admitted)
+	if len(admitted.submissions) > 0 {
 		s.propose(ctx, admitted.submissions)
 	}
+	return encodeReply(submissions)
 }

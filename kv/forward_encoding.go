@@ -26,7 +26,7 @@ func encodeMessage(submissions []*submission) []byte {
 
 // decodeMessage is the inverse of encodeMessage. It does not decode the commands.
 func decodeMessage(message []byte) ([]*submission, error) {
-	if len(message) == 0 || commandKind(message[0]) != commandBatch {
+	if kindOf(message) != commandBatch {
 		return []*submission{{encoded: message}}, nil
 	}
 	var submissions []*submission

@@ -18,15 +18,15 @@ func TestFollowerForwardsToLeader(t *testing.T) {
 	n, w := &fakeNode{leader: 3}, &fakeWire{answers: []wireAnswer{executes(leader)}}
 	s := storeWith(t, n, w)
 
-	r, err := s.Put(inTime(t), []byte("k"), []byte("v"))
+	r, err := s.Write(inTime(t), Write{Key: []byte("k"), Value: []byte("v")})
 	if err != nil || r.Revision != 1 {
 		t.Errorf("put: %+v, %v", r, err)
 	}
-	_, err = s.CompareAndSet(inTime(t), []byte("k"), 7, nil)
+	_, err = s.Write(inTime(t), Write{Key: []byte("k"), Expected: new(uint64(7))})
 	if c, ok := errors.AsType[*ConflictError](err); !ok || c.Expected != 7 || c.Actual != 1 || string(c.Key) != "k" {
 		t.Errorf("error is %v, want a conflict", err)
 	}
-	r, err = s.Delete(inTime(t), []byte("k"))
+	r, err = s.Write(inTime(t), Write{Key: []byte("k"), Delete: true})
 	if err != nil || r.Revision != 3 || !r.Existed {
 		t.Errorf("delete: %+v, %v", r, err)
 	}
@@ -60,7 +60,7 @@ func TestForwardingErrors(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n, w := &fakeNode{leader: 2}, &fakeWire{answers: c.wire}
-				r, err := storeWith(t, n, w).Put(inTime(t), []byte("k"), nil)
+				r, err := storeWith(t, n, w).Write(inTime(t), Write{Key: []byte("k")})
 				if !errors.Is(err, c.want) || (c.want == nil && r.Revision != 4) {
 					t.Errorf("%+v, %v; want %v", r, err, c.want)
 				}
@@ -74,7 +74,7 @@ func TestForwardingErrors(t *testing.T) {
 
 func TestFollowerForwardsWithoutProposing(t *testing.T) {
 	n, w := &fakeNode{leader: 2}, &fakeWire{answers: []wireAnswer{replies(applied(4))}}
-	_, err := storeWith(t, n, w).Put(inTime(t), []byte("k"), nil)
+	_, err := storeWith(t, n, w).Write(inTime(t), Write{Key: []byte("k")})
 	if err != nil || n.proposals != 0 || !reflect.DeepEqual(w.sentTo, []raft.NodeID{2}) {
 		t.Errorf("%d proposals, sent to %v, error %v; want none, and the leader 2", n.proposals, w.sentTo, err)
 	}
@@ -93,7 +93,7 @@ func TestWriteReachesSuccessorOfLeader(t *testing.T) {
 					return old(ctx, command)
 				}}
 				n := observing(becomes(applied(4)), 2, successor)
-				_, err := NewStore(openMem(t), n, w, StoreOptions{}).Put(inTime(t), []byte("k"), nil)
+				_, err := NewStore(openMem(t), n, w, StoreOptions{}).Write(inTime(t), Write{Key: []byte("k")})
 				if err != nil || slices.Contains(w.sentTo, testIdentity.Node) {
 					t.Errorf("successor %v: sent to %v, error %v", successor, w.sentTo, err)
 				}

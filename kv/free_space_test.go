@@ -92,14 +92,14 @@ func TestFullClusterRejectsOnlyCommandsThatAddData(t *testing.T) {
 	n := &fakeNode{leader: 1, room: raft.ErrNoRoom}
 	n.answers = []answer{leads(t, state)}
 	s := NewStore(state, n, &fakeWire{}, StoreOptions{})
-	_, putErr := s.Put(inTime(t), []byte("k"), []byte("v"))
-	_, setErr := s.CompareAndSet(inTime(t), []byte("k"), 0, []byte("v"))
+	_, putErr := s.Write(inTime(t), Write{Key: []byte("k"), Value: []byte("v")})
+	_, setErr := s.Write(inTime(t), Write{Key: []byte("k"), Value: []byte("v"), Expected: new(uint64(0))})
 	wantError(t, putErr, raft.ErrNoRoom)
 	wantError(t, setErr, raft.ErrNoRoom)
 	if n.proposals != 0 {
 		t.Errorf("%d commands were proposed", n.proposals)
 	}
-	if _, err := s.Delete(inTime(t), []byte("k")); err != nil {
+	if _, err := s.Write(inTime(t), Write{Key: []byte("k"), Delete: true}); err != nil {
 		t.Error(err)
 	}
 	if _, err := s.OpenSession(inTime(t)); err != nil {
@@ -107,6 +107,6 @@ func TestFullClusterRejectsOnlyCommandsThatAddData(t *testing.T) {
 	}
 	// A follower passes the error on.
 	follower := NewStore(state, &fakeNode{leader: 2}, &fakeWire{answers: []wireAnswer{executes(s)}}, StoreOptions{})
-	_, err := follower.Put(inTime(t), []byte("k"), []byte("v"))
+	_, err := follower.Write(inTime(t), Write{Key: []byte("k"), Value: []byte("v")})
 	wantError(t, err, raft.ErrNoRoom)
 }

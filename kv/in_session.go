@@ -10,67 +10,39 @@ import (
 	"balsa/raft"
 )
 
-// Writer is the interface for writes to a [Store].
-type Writer interface {
-	Put(ctx context.Context, key, value []byte) (Result, error)
-	Delete(ctx context.Context, key []byte) (Result, error)
-	CompareAndSet(ctx context.Context, key []byte, expected uint64, value []byte) (Result, error)
-	CompareAndDelete(ctx context.Context, key []byte, expected uint64) (Result, error)
-	Txn(ctx context.Context, t Txn) (TxnResult, error)
-}
-
-// InSession returns a Writer for one write, which is the given request of a session:
-//
-//	result, err := store.InSession(kv.RequestID{Session: id, Serial: 8}).Put(ctx, key, value)
-//
-// The client may repeat this write with the same serial number until it gets a
-// response, on any node. The write takes effect once, and every copy returns the same
-// result, even if that is a [*ConflictError]. The next request must have a higher
-// serial number. Send it only after this one was answered or given up: from then on,
-// late copies of this one have no effect.
-//
-// Because retries are safe, the store itself retries when the outcome of the write is
-// unknown, until ctx ends. [node.ErrOutcomeUnknown] is therefore rare, and the client
-// may repeat the request even then. Additional errors are [ErrSessionNotFound],
-// [ErrStaleRequest] and [ErrRequestMismatch].
-//
-// With the zero RequestID, the write belongs to no session.
-func (s *Store) InSession(request RequestID) Writer {
-	if request == s.request {
-		return s
-	}
-	inSession := *s
-	inSession.request = request
-	return &inSession
+// submitForSession submits a command that opens, renews or closes a session, and returns its log index.
+func (s *Store) submitForSession(ctx context.Context, c command) (uint64, error) {
+	sub := newSubmission(c)
+	s.submit(ctx, sub)
+	result, err := sub.result()
+	return result.Revision, err
 }
 
 // OpenSession opens a session and returns its ID. A client needs one session for each
 // write that it has in flight at the same time. A session expires after an hour without
 // requests, or earlier if there are too many sessions. OpenSession returns the
-// same errors as [Store.Put]. After an unknown outcome, an unused session may remain
+// same errors as [Store.Write]. After an unknown outcome, an unused session may remain
 // until it expires.
 func (s *Store) OpenSession(ctx context.Context) (uint64, error) {
-	result, err := s.submit(ctx, command{kind: commandOpenSession})
-	return result.Revision, err
+	return s.submitForSession(ctx, command{kind: commandOpenSession})
 }
 
 // OpenExpiringSession opens a session that ends, together with its keys, when it has not been used
 // for the given lifetime. Its requests and [Store.RenewSession] count as use; other writes of its
 // keys do not. It can end up to three seconds later, and more if there was no leader for a while.
 // The lifetime must be from [MinLifetime] to [MaxLifetime]; otherwise the error is [ErrLifetime].
-// Other errors are those of [Store.Put], and [ErrTooManySessions].
+// Other errors are those of [Store.Write], and [ErrTooManySessions].
 func (s *Store) OpenExpiringSession(ctx context.Context, lifetime time.Duration) (uint64, error) {
 	if err := checkLifetime(lifetime); err != nil {
 		return 0, err
 	}
-	result, err := s.submit(ctx, command{kind: commandOpenExpiring, lifetime: inMilliseconds(lifetime)})
-	return result.Revision, err
+	return s.submitForSession(ctx, command{kind: commandOpenExpiring, lifetime: inMilliseconds(lifetime)})
 }
 
 // RenewSession records that a session was used. It returns [ErrSessionNotFound] if the session has
-// ended, and the errors of [Store.Put]. It may be repeated after any of these.
+// ended, and the errors of [Store.Write]. It may be repeated after any of these.
 func (s *Store) RenewSession(ctx context.Context, session uint64) error {
-	_, err := s.submit(ctx, command{kind: commandRenew, request: RequestID{Session: session}})
+	_, err := s.submitForSession(ctx, command{kind: commandRenew, request: RequestID{Session: session}})
 	return err
 }
 
@@ -146,8 +118,8 @@ func readSession(from pebble.Reader, id raft.Index) (*session, error) {
 
 // CloseSession ends a session, and deletes the keys that belong to it. If they are many, lists can
 // show some of them for a while. It is not an error if the session does not exist. It returns the
-// same errors as [Store.Put], and may be repeated after any of them.
+// same errors as [Store.Write], and may be repeated after any of them.
 func (s *Store) CloseSession(ctx context.Context, session uint64) error {
-	_, err := s.submit(ctx, command{kind: commandCloseSession, request: RequestID{Session: session}})
+	_, err := s.submitForSession(ctx, command{kind: commandCloseSession, request: RequestID{Session: session}})
 	return err
 }

@@ -29,28 +29,28 @@ func TestSessionLifecycle(t *testing.T) {
 	if id != 1 || err != nil {
 		t.Fatalf("session %d, %v", id, err)
 	}
-	first := s.InSession(RequestID{id, 1})
+	first := Write{Request: RequestID{id, 1}, Key: key, Value: []byte("1"), Expected: new(uint64(0))}
 	for range 2 {
-		if r, err := first.CompareAndSet(ctx, key, 0, []byte("1")); r.Revision != 2 || err != nil {
+		if r, err := s.Write(ctx, first); r.Revision != 2 || err != nil {
 			t.Errorf("compare-and-set: %+v, %v", r, err)
 		}
 	}
-	_, err = first.Put(ctx, key, []byte("2"))
+	_, err = s.Write(ctx, Write{Request: first.Request, Key: key, Value: []byte("2")})
 	wantError(t, err, ErrRequestMismatch)
-	if r, err := s.InSession(RequestID{id, 2}).Delete(ctx, key); !r.Existed || err != nil {
+	if r, err := s.Write(ctx, Write{Request: RequestID{id, 2}, Key: key, Delete: true}); !r.Existed || err != nil {
 		t.Errorf("delete: %+v, %v", r, err)
 	}
-	_, err = first.CompareAndSet(ctx, key, 0, []byte("1"))
+	_, err = s.Write(ctx, first)
 	wantError(t, err, ErrStaleRequest)
 	for range 2 {
 		if err := s.CloseSession(ctx, id); err != nil {
 			t.Errorf("close: %v", err)
 		}
 	}
-	_, err = s.InSession(RequestID{id, 3}).Put(ctx, key, nil)
+	_, err = s.Write(ctx, Write{Request: RequestID{id, 3}, Key: key})
 	wantError(t, err, ErrSessionNotFound)
 	wantAbsent(t, state, "k")
-	if _, err := s.InSession(RequestID{}).Put(ctx, key, nil); err != nil {
+	if _, err := s.Write(ctx, Write{Key: key}); err != nil {
 		t.Errorf("a request with the zero RequestID: %v", err)
 	}
 }
@@ -76,7 +76,8 @@ func TestRequestWithLostAnswerIsRetried(t *testing.T) {
 				state := openMem(t)
 				mustApply(t, state, logOf(opening))
 				n, w := connect(state, leads(t, state))
-				r, err := NewStore(state, n, w, StoreOptions{}).InSession(RequestID{1, 1}).CompareAndSet(inTime(t), []byte("k"), 0, nil)
+				write := Write{Request: RequestID{1, 1}, Key: []byte("k"), Expected: new(uint64(0))}
+				r, err := NewStore(state, n, w, StoreOptions{}).Write(inTime(t), write)
 				if last := appliedID(t, state).Index; err != nil || r.Revision != 2 || last != 3 {
 					t.Errorf("%+v, %v after entry %d; want revision 2 after two copies", r, err, last)
 				}
@@ -104,7 +105,8 @@ func TestStoreKeepsUnknownOutcomeAfterRejection(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n := &fakeNode{answers: []answer{lost, c.then}}
-				_, err := storeWith(t, n, nil).InSession(RequestID{1, 1}).CompareAndSet(inTime(t), []byte("k"), 1, nil)
+				write := Write{Request: RequestID{1, 1}, Key: []byte("k"), Expected: new(uint64(1))}
+				_, err := storeWith(t, n, nil).Write(inTime(t), write)
 				if errors.Is(err, node.ErrOutcomeUnknown) == c.definite {
 					t.Errorf("error is %v, is the outcome known: %v", err, c.definite)
 				}

@@ -35,6 +35,9 @@ type limiter struct {
 	minBytes              int // the lowest limit, however slow the cluster is
 	// abandoned returns the writes that no longer wait here, but still in the log.
 	abandoned func() (requests, bytes int)
+	// shareOf is [State.shareOf].
+	shareOf func(encoded []byte) (share, bool)
+	reserve reserve
 
 	mu              sync.Mutex
 	requests, bytes int
@@ -65,32 +68,40 @@ type admission struct {
 	began time.Time
 }
 
-// admit accepts as many commands as fit, and rejects the others as busy. Each counts as a request of its own, even
-// if they arrived together. If it has accepted any, it returns true, and the caller must call release.
-func (l *limiter) admit(submissions []*submission) (a admission, ok bool) {
+// admit accepts as many commands as fit, within the limits or in the reserve, and rejects the others as busy. Each
+// counts as a request of its own, even if they arrived together. The caller must call release.
+func (l *limiter) admit(submissions []*submission) (a admission) {
 	a.submissions = make([]*submission, 0, len(submissions))
 	for _, s := range submissions {
-		s.counted = max(len(s.encoded), stepBytes*transactionSteps(s.encoded))
-		if queue, fits := l.enter(1, s.counted); fits {
+		s.alone = len(submissions) == 1
+		size := max(1, len(s.encoded), stepBytes*transactionSteps(s.encoded))
+		if queue, fits := l.enter(1, size); fits {
+			s.counted = size
 			a.queue = queue
-			a.submissions = append(a.submissions, s)
-		} else {
+		} else if !l.enterReserve(s) {
 			s.outcome = outcome{code: outcomeBusy}
+			continue
 		}
+		a.submissions = append(a.submissions, s)
 	}
 	a.began = time.Now()
-	return a, len(a.submissions) > 0
+	return a
 }
 
 // release removes commands that have ended, and learns from the time that they took.
 func (l *limiter) release(a admission) {
-	// A shorter queue does not show the speed: its time goes into fsyncs and round trips.
-	last := a.submissions[len(a.submissions)-1].outcome
-	if a.queue >= freeBytes/2 && (last.wasApplied() || last.code == outcomeUnknown) {
-		l.measured(a.queue, time.Since(a.began), last.wasApplied())
+	if a.queue >= freeBytes/2 { // a shorter queue does not show the speed: its time goes into fsyncs and round trips
+		if last := a.submissions[len(a.submissions)-1].outcome; last.wasApplied() || last.code == outcomeUnknown {
+			l.measured(a.queue, time.Since(a.began), last.wasApplied())
+		}
 	}
 	for _, s := range a.submissions {
-		l.leave(1, s.counted)
+		if s.counted > 0 {
+			l.leave(1, s.counted)
+		}
+		if s.reserved != nil {
+			l.reserve.leave(*s.reserved)
+		}
 	}
 }
 

@@ -55,7 +55,7 @@ func TestOverloadedClusterCompletesWrites(t *testing.T) {
 				for time.Now().Before(end) {
 					began := time.Now()
 					ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-					_, err := s.Put(ctx, []byte("k"), value)
+					_, err := s.Write(ctx, Write{Key: []byte("k"), Value: value})
 					cancel()
 					switch took := time.Since(began); {
 					case err == nil:
@@ -96,7 +96,7 @@ func TestReadsAreAcceptedWhileWritesAreRejected(t *testing.T) {
 	s := NewStore(openMem(t), n, &fakeWire{}, StoreOptions{MaxBytes: 1000})
 	var write sync.WaitGroup
 	write.Go(func() {
-		if _, err := s.Put(inTime(t), []byte("k"), make([]byte, 2000)); err != nil {
+		if _, err := s.Write(inTime(t), Write{Key: []byte("k"), Value: make([]byte, 2000)}); err != nil {
 			t.Error(err)
 		}
 	})
@@ -166,7 +166,7 @@ func TestAbandonedWritesCountAgainstLimits(t *testing.T) {
 	}{{10, 10, raft.ErrBusy}, {1, 1000, raft.ErrBusy}, {9, 900, nil}} {
 		n.abandoned.commands = c.commands
 		n.abandoned.bytes = c.bytes
-		_, err := s.Put(inTime(t), []byte("k"), nil)
+		_, err := s.Write(inTime(t), Write{Key: []byte("k")})
 		wantError(t, err, c.want)
 	}
 }
@@ -184,8 +184,8 @@ func TestTransactionCountsItsSteps(t *testing.T) {
 	c := transact(transaction{conditions: []condition{at("a", 1)}, then: []command{put("a", ""), del("b")}, otherwise: []command{del("a")}})
 	c.request = RequestID{Session: 1, Serial: 1}
 	l := newLimiter(DefaultMaxRequests, defaultMaxBytes)
-	admitted, ok := l.admit([]*submission{{encoded: c.encode()}})
-	if !ok || l.bytes != 4*stepBytes {
+	admitted := l.admit([]*submission{{encoded: c.encode()}})
+	if l.bytes != 4*stepBytes {
 		t.Fatalf("four short steps count %d bytes", l.bytes)
 	}
 	if l.release(admitted); l.requests != 0 || l.bytes != 0 {

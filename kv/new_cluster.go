@@ -123,7 +123,7 @@ func (s *State) commitAsInstalled(batch *pebble.Batch, last raft.EntryID) error 
 	if err := errors.Join(batch.Set(appliedKey, applied, nil), batch.Set(installedKey, installed, nil)); err != nil {
 		return err
 	}
-	if err := s.commit(batch); err != nil {
+	if err := s.storeBatch(batch); err != nil {
 		return err
 	}
 	s.setApplied(last)
@@ -162,7 +162,7 @@ func (s *State) endOldSessions() error {
 	); err != nil {
 		return err
 	}
-	return errors.Join(s.commit(batch), s.flush())
+	return errors.Join(s.storeBatch(batch), s.flush())
 }
 
 // renewExpiring deletes the keys of all sessions before end, and begins the lifetimes of the other

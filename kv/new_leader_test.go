@@ -45,7 +45,7 @@ func TestOnlySafeWritesLeaveSilentLeader(t *testing.T) {
 				}}
 				began := time.Now()
 				s := NewStore(openMem(t), electingNode{&fakeNode{leader: old, answers: []answer{silent}}, began.Add(election)}, w, StoreOptions{})
-				_, err := s.InSession(request).Put(inTime(t), []byte("k"), nil)
+				_, err := s.Write(inTime(t), Write{Request: request, Key: []byte("k")})
 				if request == (RequestID{}) {
 					if !errors.Is(err, node.ErrOutcomeUnknown) || slices.Contains(w.sentTo, 3) {
 						t.Errorf("without a session: %v, forwarded to %v", err, w.sentTo)
@@ -116,7 +116,7 @@ func TestRequestMovesOnFromSilentLeader(t *testing.T) {
 				soon, cancel := context.WithCancel(inTime(t))
 				defer cancel()
 				defer time.AfterFunc(time.Duration(len(leaders)+2)*time.Second, cancel).Stop()
-				if _, err := s.InSession(RequestID{1, 1}).Put(soon, []byte("k"), nil); err != nil {
+				if _, err := s.Write(soon, Write{Request: RequestID{1, 1}, Key: []byte("k")}); err != nil {
 					t.Error(err)
 				}
 			})
@@ -143,7 +143,7 @@ func TestSlowLeaderGetsOneCopy(t *testing.T) {
 			return slowly(ctx)
 		})
 		s := NewStore(openMem(t), observing(notLeader(raft.None), 2, raft.None, 2), w, StoreOptions{})
-		if _, err := s.InSession(RequestID{1, 1}).Put(inTime(t), []byte("k"), nil); err != nil || copies != 1 {
+		if _, err := s.Write(inTime(t), Write{Request: RequestID{1, 1}, Key: []byte("k")}); err != nil || copies != 1 {
 			t.Errorf("%d copies, error %v; want one that succeeds", copies, err)
 		}
 	})
@@ -157,7 +157,8 @@ func TestReelectedLeaderProposesOneCopy(t *testing.T) {
 			return &o, err
 		}, 1, raft.None, 1)
 		s := NewStore(openMem(t), n, &fakeWire{}, StoreOptions{})
-		if _, err := s.InSession(RequestID{1, 1}).Put(inTime(t), []byte("k"), nil); err != nil || n.proposals != 1 {
+		write := Write{Request: RequestID{1, 1}, Key: []byte("k")}
+		if _, err := s.Write(inTime(t), write); err != nil || n.proposals != 1 {
 			t.Errorf("%d copies, error %v; want one that succeeds", n.proposals, err)
 		}
 	})

@@ -50,7 +50,7 @@ type outcome struct {
 	// existed reports whether an applied deletion found the key. After a transaction, it
 	// reports whether all comparisons held.
 	existed bool
-	// failed is the number of the comparison in a transaction that caused a conflict.
+	// failed tells what caused a conflict: the number of a transaction's comparison, or why an update was refused.
 	failed uint16
 	// revision is the log index of an applied command. For a conflict, it is the actual
 	// revision of the key, or zero if that does not exist.
@@ -112,6 +112,9 @@ func (o outcome) result(c command) (Result, error) {
 	case outcomeApplied:
 		return Result{Revision: uint64(o.revision), Existed: o.existed}, nil
 	case outcomeConflict:
+		if c.kind.updates() && o.failed != 0 {
+			return Result{}, refusedError(c.kind, o.failed)
+		}
 		if c.kind == commandTransaction {
 			if int(o.failed) >= len(c.transaction.conditions) {
 				return Result{}, node.ErrOutcomeUnknown // the reply of the other node is invalid

@@ -89,7 +89,8 @@ func (s *Store) deleteOverdue(ctx context.Context, key []byte, revision uint64) 
 	ctx, cancel := context.WithTimeout(ctx, overdueWait+2*s.forwarder.RoundTrip())
 	defer cancel()
 	deletion := newSubmission(command{kind: commandCompareAndDelete, key: key, expected: raft.Index(revision)})
-	return s.submitAll(ctx, []*submission{deletion}) == nil && deletion.outcome.wasApplied()
+	s.submit(ctx, deletion)
+	return deletion.outcome.wasApplied()
 }
 
 // expireOnRead has a key deleted if a linearizable read has found it overdue, and reports whether this node has

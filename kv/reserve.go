@@ -1,7 +1,6 @@
 package kv
 
 import (
-	"context"
 	"slices"
 	"sync"
 
@@ -110,17 +109,16 @@ func decrement(counts map[share]int, s share) {
 	}
 }
 
-// tryReserve executes a command that has ended as busy once more, if the reserve accepts it.
-// Most commands never need the reserve, so they are not examined before one was rejected.
-func (s *Store) tryReserve(ctx context.Context, all []*submission, execute func(context.Context, []*submission)) {
-	if len(all) != 1 || all[0].outcome.code != outcomeBusy { // a batch is data
-		return
+// enterReserve lets a command wait in the reserve, if it may and is not there yet. Most commands never need the
+// reserve, so they are not examined before they were rejected.
+func (l *limiter) enterReserve(s *submission) bool {
+	if !s.alone || s.reserved != nil { // a batch is data
+		return false
 	}
-	if share, ok := s.state.shareOf(all[0].encoded); ok && s.reserve.enter(share) {
-		defer s.reserve.leave(share)
-		all[0].reserved = true
-		execute(ctx, all)
+	if share, ok := l.shareOf(s.encoded); ok && l.reserve.enter(share) {
+		s.reserved = new(share)
 	}
+	return s.reserved != nil
 }
 
 // shareOf returns the share of the reserve that a command may use, or false if it is data.
@@ -143,7 +141,7 @@ func (s *State) shareOf(encoded []byte) (share, bool) {
 		if len(t.conditions)+len(t.then)+len(t.otherwise) <= maxLockSteps {
 			return s.shareOfWrites(c.request, slices.Concat(t.then, t.otherwise))
 		}
-	case c.kind.writes() && c.kind != commandPut: // a put cannot take a lock, because it does not compare
+	case c.kind.compares(), c.kind.deletes(): // a put cannot take a lock, because it does not compare
 		return s.shareOfWrites(c.request, []command{c})
 	}
 	return share{}, false
@@ -156,7 +154,7 @@ func (s *State) shareOfWrites(request RequestID, writes []command) (share, bool)
 	purpose, session := toAcquire, raft.Index(request.Session)
 	for _, w := range writes {
 		owner := w.owner
-		if !w.kind.sets() {
+		if w.kind.deletes() {
 			purpose = toRelease
 			var exists bool
 			if owner, exists = s.ownerOf(w.key, session); !exists {

@@ -114,13 +114,14 @@ func TestOnlySessionsAndLocksPassFullQueues(t *testing.T) {
 		"everything":        overload(follower(fullWire{overload(leader())})),
 	} {
 		for name, c := range commands {
-			if _, err := s.submit(inTime(t), c.command); c.passes && err != nil || !c.passes && !errors.Is(err, raft.ErrBusy) {
+			_, err := s.submitOne(inTime(t), c.command)
+			if c.passes && err != nil || !c.passes && !errors.Is(err, raft.ErrBusy) {
 				t.Errorf("%s, with a full %s: %v", name, full, err)
 			}
 		}
 		lock := Write{Key: []byte("lock"), Delete: true}
 		wantErrors(t, s.WriteAll(inTime(t), []Write{lock, lock}), raft.ErrBusy, raft.ErrBusy)
-		if r := s.reserve; len(r.bySession)+len(r.byClient) > 0 || r.byPurpose != [len(r.byPurpose)]int{} {
+		if r := &s.waiting.reserve; len(r.bySession)+len(r.byClient) > 0 || r.byPurpose != [len(r.byPurpose)]int{} {
 			t.Errorf("with a full %s, the reserve still counts %v", full, r.bySession)
 		}
 	}
@@ -162,7 +163,7 @@ func TestFloodFillsOnlyItsShareOfReserve(t *testing.T) {
 				var clients sync.WaitGroup
 				defer clients.Wait()
 				for i := range 2 * sessions {
-					clients.Go(func() { _, _ = s.submit(inTime(t), c.flood(i)) })
+					clients.Go(func() { _, _ = s.submitOne(inTime(t), c.flood(i)) })
 				}
 				synctest.Wait()
 				if n.proposals != c.admitted {
@@ -170,7 +171,7 @@ func TestFloodFillsOnlyItsShareOfReserve(t *testing.T) {
 				}
 				for _, other := range []command{renewing(holder), closing(waiter), cad("lock", 5)} {
 					clients.Go(func() {
-						if _, err := s.submit(inTime(t), other); err != nil {
+						if _, err := s.submitOne(inTime(t), other); err != nil {
 							t.Errorf("a command of kind %d of another client: %v", other.kind, err)
 						}
 					})
@@ -212,7 +213,8 @@ func TestEndedSessionsDoNotUseShareOfOthers(t *testing.T) {
 func TestLeaderDoesNotProposeSlowWriteAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &fakeNode{leader: testIdentity.Node, answers: []answer{(&slowCluster{bytesPerSecond: 1}).execute}}
-		_, err := storeWith(t, n, nil).InSession(RequestID{Session: 1, Serial: 1}).Put(inTime(t), []byte("k"), make([]byte, 1000))
+		write := Write{Request: RequestID{Session: 1, Serial: 1}, Key: []byte("k"), Value: make([]byte, 1000)}
+		_, err := storeWith(t, n, nil).Write(inTime(t), write)
 		if !errors.Is(err, node.ErrOutcomeUnknown) || n.proposals != 1 {
 			t.Errorf("%d proposals, %v", n.proposals, err)
 		}
@@ -242,4 +244,11 @@ func TestClockRunsWhileWritesAreRejected(t *testing.T) {
 		s.RunClock(ctx, func(context.Context) raft.Term { return 1 })
 		wantAbsent(t, state, "lock")
 	})
+}
+
+// submitOne submits any command, even one that no method of the store would build.
+func (s *Store) submitOne(ctx context.Context, c command) (Result, error) {
+	sub := newSubmission(c)
+	s.submit(ctx, sub)
+	return sub.result()
 }

@@ -14,9 +14,10 @@ func (s *submission) retryable() bool {
 }
 
 // toRetry returns the commands that need another attempt, and notes which of them may have been applied already.
-func toRetry(submissions []*submission) (again []*submission) {
+// A lock's command that has found the connection or the leader busy gets one more attempt, in the reserve.
+func (s *Store) toRetry(submissions []*submission) (again []*submission) {
 	for _, sub := range submissions {
-		if sub.retryable() {
+		if sub.retryable() || sub.outcome.code == outcomeBusy && s.waiting.enterReserve(sub) {
 			again = append(again, sub)
 			sub.maybeApplied = sub.maybeApplied || sub.outcome.code == outcomeUnknown
 		}

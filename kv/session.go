@@ -16,7 +16,15 @@ import (
 )
 
 // RequestID identifies a request of a session, so that the request takes effect only
-// once, however often it is sent. See [Store.InSession].
+// once, however often it is sent.
+//
+// The client may repeat a request with the same serial number until it gets a response, on any node. Every copy
+// returns the same result, even if that is a [*ConflictError]. The next request must have a higher serial number.
+// Send it only after this one was answered or given up: from then on, late copies of this one have no effect.
+//
+// Because retries are safe, the store itself retries when the outcome is unknown, until the context ends.
+// [node.ErrOutcomeUnknown] is therefore rare, and the client may repeat the request even then. Additional errors are
+// [ErrSessionNotFound], [ErrStaleRequest] and [ErrRequestMismatch].
 type RequestID struct {
 	// Session is the ID that [Store.OpenSession] returned.
 	Session uint64
@@ -102,11 +110,11 @@ type queues struct {
 	unused, used list.List // of *session
 }
 
-// executeOnce executes a request of a session, unless it was executed before. A client
+// applyOnce applies a request of a session, unless it was executed before. A client
 // that gets no response repeats the request, so the log may contain it several times.
 // Duplicates can only be detected when entries are applied: when the second copy
 // arrives at the leader, the first may not be committed yet.
-func (s *State) executeOnce(batch *pebble.Batch, e *raft.Entry, c command, o *outcome) error {
+func (s *State) applyOnce(batch *pebble.Batch, e *raft.Entry, c command, o *outcome) error {
 	all := s.sessions
 	last := all.ofRequest(c.request)
 	if last == nil {
@@ -125,7 +133,7 @@ func (s *State) executeOnce(batch *pebble.Batch, e *raft.Entry, c command, o *ou
 		}
 		return nil
 	}
-	if err := s.executeRequest(batch, e.Index, c, o); err != nil {
+	if err := s.applyRequest(batch, e.Index, c, o); err != nil {
 		return err
 	}
 	if o.code == outcomeTooManySessions {

@@ -24,8 +24,7 @@ func (s *Store) OpenSessionFor(ctx context.Context, client string, lifetime time
 	if err := checkLifetime(lifetime); err != nil && lifetime != 0 {
 		return 0, err
 	}
-	result, err := s.submit(ctx, command{kind: commandOpenFor, lifetime: inMilliseconds(lifetime), client: client})
-	return result.Revision, err
+	return s.submitForSession(ctx, command{kind: commandOpenFor, lifetime: inMilliseconds(lifetime), client: client})
 }
 
 // SessionOwner tells for whom a session was opened. At most one field is set.

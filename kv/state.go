@@ -60,7 +60,7 @@ type Options struct {
 	// wait. Their callers learn only afterwards how much memory they need. Zero means 32.
 	MaxReads int
 	// NewestVersion is the highest state version that this node knows. Zero means the
-	// constant [NewestVersion]. Tests set an older one, to act as an older program.
+	// package's [NewestVersion]. Tests set an older one, to act as an older program.
 	NewestVersion StateVersion
 	// HistoryBytes limits the recent changes that are kept in memory for watches; see
 	// [changes.New]. Zero means [changes.DefaultLimit].

@@ -22,7 +22,6 @@ type Store struct {
 	forwarder Forwarder
 	maxValue  int
 	waiting   *limiter
-	reserve   *reserve
 	// pages holds a token for each [Page] that is being read. Even if many clients ask for pages,
 	// few of them are in memory before the caller can reject some.
 	pages chan struct{}
@@ -31,43 +30,6 @@ type Store struct {
 	// backups holds one token while there is a [Backup].
 	backups chan struct{}
 	rise    *versionRise
-	// request identifies the write in its session. It is set only in the copies that
-	// InSession returns.
-	request RequestID
-}
-
-var _ Writer = (*Store)(nil)
-
-// Result is the result of a successful write.
-type Result struct {
-	// Revision is the index of the write in the Raft log. After a Put or CompareAndSet,
-	// it is the new revision of the key. A read on any node reflects this write if its
-	// Item.Applied is at least Revision.
-	Revision uint64
-	// Existed reports whether a Delete or CompareAndDelete found the key. It is false
-	// for the other operations.
-	Existed bool
-}
-
-// Put sets a key, whether or not it exists.
-//
-// Like all writes, it returns when the leader has applied the command. After the errors
-// [ErrKeyEmpty], [raft.ErrTooLarge], [raft.ErrBusy], [raft.ErrNoLeader], [raft.ErrNoRoom],
-// [node.ErrStopped] and [ErrUnknownCommand], it is certain that nothing was written and
-// nothing will be. After [node.ErrOutcomeUnknown], the write may or may not take
-// effect. If ctx has already ended when Put is called, Put returns its error and writes
-// nothing. Do not modify the slices during the call; Put does not keep them.
-func (s *Store) Put(ctx context.Context, key, value []byte) (Result, error) {
-	return s.write(ctx, command{kind: commandPut, key: key, value: value})
-}
-
-// write validates a command that writes a key, and submits it.
-func (s *Store) write(ctx context.Context, c command) (Result, error) {
-	if err := s.checkWrite(c); err != nil {
-		return Result{}, err
-	}
-	c.request = s.request
-	return s.submit(ctx, c)
 }
 
 // LinearizableGet reads a key with linearizability: the result reflects every write
@@ -122,40 +84,10 @@ func (s *Store) Get(key []byte) (Item, bool, error) {
 	return s.getAndReport(key)
 }
 
-// Delete removes a key. If the key does not exist, that is not an error; see
-// Result.Existed. It returns the same errors as [Store.Put].
-func (s *Store) Delete(ctx context.Context, key []byte) (Result, error) {
-	return s.write(ctx, command{kind: commandDelete, key: key})
-}
-
-// CompareAndSet sets a key if it is at the expected revision, where 0 means that the
-// key must not exist. Otherwise it changes nothing and returns a [*ConflictError]. It
-// also returns the errors of [Store.Put].
-func (s *Store) CompareAndSet(ctx context.Context, key []byte, expected uint64, value []byte) (Result, error) {
-	return s.write(ctx, command{
-		kind: commandCompareAndSet, key: key, expected: raft.Index(expected), value: value,
-	})
-}
-
-// CompareAndDelete removes a key if it is at the expected revision. Otherwise it
-// changes nothing and returns a [*ConflictError]. It also returns the errors of
-// [Store.Put].
-func (s *Store) CompareAndDelete(ctx context.Context, key []byte, expected uint64) (Result, error) {
-	return s.write(ctx, command{kind: commandCompareAndDelete, key: key, expected: raft.Index(expected)})
-}
-
 // checkKey rejects keys that are empty or too long.
 func checkKey(key []byte) error {
 	if len(key) == 0 {
 		return ErrKeyEmpty
 	}
 	return raft.CheckSize("the key", len(key), MaxKey)
-}
-
-// checkWrite rejects a write whose key or value has an invalid length.
-func (s *Store) checkWrite(c command) error {
-	if err := checkKey(c.key); err != nil {
-		return err
-	}
-	return raft.CheckSize("the value", len(c.value), s.maxValue)
 }

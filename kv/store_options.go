@@ -10,7 +10,7 @@ import (
 
 // StoreOptions configure a [Store]. The zero value is ready for use.
 type StoreOptions struct {
-	// MaxValue is the length of the longest value that Put and CompareAndSet accept, in
+	// MaxValue is the length of the longest value that a write may have, in
 	// bytes. Zero means [DefaultMaxValue]; larger settings are reduced to the constant
 	// [MaxValue]. The limit is checked only before a command is proposed: entries in
 	// the log are applied whatever this setting.
@@ -50,6 +50,7 @@ func NewStore(state *State, proposer node.Proposer, forwarder Forwarder, opts St
 	waiting := newLimiter(orDefault(opts.MaxRequests, DefaultMaxRequests), maxBytes)
 	waiting.allowFor(commandOverhead + max(MaxKey+maxValue, MaxTxnBytes))
 	waiting.abandoned = proposer.Abandoned
+	waiting.shareOf = state.shareOf
 	return &Store{
 		state:       state,
 		self:        state.identity.Node,
@@ -57,7 +58,6 @@ func NewStore(state *State, proposer node.Proposer, forwarder Forwarder, opts St
 		forwarder:   forwarder,
 		maxValue:    maxValue,
 		waiting:     waiting,
-		reserve:     new(reserve),
 		pages:       make(chan struct{}, max(maxBytes/max(maxPageBytes, maxValue), 1)),
 		waiterPages: make(chan struct{}, 1),
 		backups:     make(chan struct{}, 1),

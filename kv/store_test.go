@@ -145,11 +145,11 @@ func TestStoreOnLeader(t *testing.T) {
 		}
 	}
 	key := []byte("key")
-	r, err := s.Put(ctx, key, []byte("1"))
+	r, err := s.Write(ctx, Write{Key: key, Value: []byte("1")})
 	check("put", r, err, Result{Revision: 1})
-	r, err = s.CompareAndSet(ctx, key, 1, []byte("2"))
+	r, err = s.Write(ctx, Write{Key: key, Value: []byte("2"), Expected: new(uint64(1))})
 	check("compare-and-set", r, err, Result{Revision: 2})
-	_, err = s.CompareAndSet(ctx, key, 1, []byte("3"))
+	_, err = s.Write(ctx, Write{Key: key, Value: []byte("3"), Expected: new(uint64(1))})
 	if conflict, ok := errors.AsType[*ConflictError](err); !ok ||
 		!reflect.DeepEqual(conflict, &ConflictError{Key: key, Expected: 1, Actual: 2}) {
 		t.Errorf("error is %v, want a conflict", err)
@@ -158,13 +158,13 @@ func TestStoreOnLeader(t *testing.T) {
 	if err != nil || !found || string(item.Value) != "2" || item.Revision != 2 || item.Applied != 3 {
 		t.Errorf("Get = %+v, %v, %v", item, found, err)
 	}
-	_, err = s.CompareAndDelete(ctx, key, 1)
+	_, err = s.Write(ctx, Write{Key: key, Delete: true, Expected: new(uint64(1))})
 	if conflict, ok := errors.AsType[*ConflictError](err); !ok || conflict.Actual != 2 {
 		t.Errorf("error is %v, want a conflict", err)
 	}
-	r, err = s.CompareAndDelete(ctx, key, 2)
+	r, err = s.Write(ctx, Write{Key: key, Delete: true, Expected: new(uint64(2))})
 	check("compare-and-delete", r, err, Result{Revision: 5, Existed: true})
-	r, err = s.Delete(ctx, key)
+	r, err = s.Write(ctx, Write{Key: key, Delete: true})
 	check("delete of nothing", r, err, Result{Revision: 6})
 	if item, found, err := s.Get(key); found || err != nil || item.Applied != 6 {
 		t.Errorf("Get of a deleted key = %+v, %v, %v", item, found, err)
@@ -177,18 +177,21 @@ func TestStoreRejectsOversizedRequests(t *testing.T) {
 	s := NewStore(openMem(t), n, &fakeWire{}, StoreOptions{MaxValue: 10})
 	ctx := inTime(t)
 	large := make([]byte, MaxKey+1)
+	writing := func(w Write) func() error {
+		return func() error { _, err := s.Write(ctx, w); return err }
+	}
 	for what, try := range map[string]struct {
 		call func() error
 		want error
 	}{
-		"put without key":          {func() error { _, err := s.Put(ctx, nil, nil); return err }, ErrKeyEmpty},
-		"delete without key":       {func() error { _, err := s.Delete(ctx, []byte{}); return err }, ErrKeyEmpty},
+		"put without key":          {writing(Write{Key: nil}), ErrKeyEmpty},
+		"delete without key":       {writing(Write{Key: []byte{}, Delete: true}), ErrKeyEmpty},
 		"get without key":          {func() error { _, _, err := s.Get(nil); return err }, ErrKeyEmpty},
 		"linearizable without key": {func() error { _, _, err := s.LinearizableGet(ctx, nil); return err }, ErrKeyEmpty},
-		"put with large key":       {func() error { _, err := s.Put(ctx, large, nil); return err }, raft.ErrTooLarge},
+		"put with large key":       {writing(Write{Key: large}), raft.ErrTooLarge},
 		"get with large key":       {func() error { _, _, err := s.Get(large); return err }, raft.ErrTooLarge},
-		"put of large value":       {func() error { _, err := s.Put(ctx, large[:1], large[:11]); return err }, raft.ErrTooLarge},
-		"set of large value":       {func() error { _, err := s.CompareAndSet(ctx, large[:1], 0, large[:11]); return err }, raft.ErrTooLarge},
+		"put of large value":       {writing(Write{Key: large[:1], Value: large[:11]}), raft.ErrTooLarge},
+		"set of large value":       {writing(Write{Key: large[:1], Value: large[:11], Expected: new(uint64)}), raft.ErrTooLarge},
 	} {
 		if err := try.call(); !errors.Is(err, try.want) {
 			t.Errorf("%s: error is %v, want %v", what, err, try.want)
@@ -197,7 +200,7 @@ func TestStoreRejectsOversizedRequests(t *testing.T) {
 	if n.proposals != 0 {
 		t.Errorf("%d invalid commands were proposed", n.proposals)
 	}
-	if _, err := s.Put(ctx, large[:MaxKey], large[:10]); err != nil {
+	if _, err := s.Write(ctx, Write{Key: large[:MaxKey], Value: large[:10]}); err != nil {
 		t.Errorf("largest key and value: %v", err)
 	}
 }
@@ -211,9 +214,9 @@ func TestMaxValueIsBoundedByEntrySize(t *testing.T) {
 	}}}
 	s := NewStore(openMem(t), n, &fakeWire{}, StoreOptions{MaxValue: 1 << 40})
 	key, value := make([]byte, MaxKey), make([]byte, raft.MaxEntryData)
-	_, err := s.CompareAndSet(inTime(t), key, 1, value)
+	_, err := s.Write(inTime(t), Write{Key: key, Value: value, Expected: new(uint64(1))})
 	wantError(t, err, raft.ErrTooLarge)
-	if _, err := s.CompareAndSet(inTime(t), key, 1, value[:s.maxValue]); err != nil {
+	if _, err := s.Write(inTime(t), Write{Key: key, Value: value[:s.maxValue], Expected: new(uint64(1))}); err != nil {
 		t.Error(err)
 	}
 }
@@ -229,7 +232,7 @@ func TestNodeErrorsReachCaller(t *testing.T) {
 		fmt.Errorf("%w: %w", node.ErrOutcomeUnknown, node.ErrStopped): node.ErrOutcomeUnknown,
 	} {
 		n := &fakeNode{answers: []answer{fails(said)}}
-		_, err := storeWith(t, n, nil).Put(inTime(t), []byte("k"), nil)
+		_, err := storeWith(t, n, nil).Write(inTime(t), Write{Key: []byte("k")})
 		if !errors.Is(err, want) {
 			t.Errorf("%v becomes %v, want %v", said, err, want)
 		}
@@ -243,7 +246,7 @@ func TestNodeErrorsReachCaller(t *testing.T) {
 func TestDroppedCommandIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &fakeNode{answers: []answer{fails(node.ErrDropped), fails(node.ErrDropped), becomes(applied(9))}}
-		r, err := storeWith(t, n, nil).Put(inTime(t), []byte("k"), nil)
+		r, err := storeWith(t, n, nil).Write(inTime(t), Write{Key: []byte("k")})
 		if err != nil || r.Revision != 9 || n.proposals != 3 {
 			t.Errorf("%+v, %v after %d proposals; want revision 9 after 3", r, err, n.proposals)
 		}
@@ -254,7 +257,7 @@ func TestWriteWithoutLeaderTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &fakeNode{answers: []answer{notLeader(raft.None)}}
 		start := time.Now()
-		_, err := storeWith(t, n, nil).Put(inTime(t), []byte("k"), nil)
+		_, err := storeWith(t, n, nil).Write(inTime(t), Write{Key: []byte("k")})
 		wantError(t, err, raft.ErrNoLeader)
 		if got := time.Since(start); got != testTimeout {
 			t.Errorf("gave up after %s, want %s", got, testTimeout)
@@ -276,7 +279,7 @@ func TestWriteWaitsForNewLeader(t *testing.T) {
 			}
 			return becomes(applied(2))(ctx, c)
 		}}
-		if _, err := s.Put(inTime(t), []byte("k"), nil); err != nil {
+		if _, err := s.Write(inTime(t), Write{Key: []byte("k")}); err != nil {
 			t.Error(err)
 		}
 		if late := time.Since(elected); late > 2*maxPause {
@@ -296,7 +299,7 @@ func TestWriteWaitsForLeadershipTransfer(t *testing.T) {
 			}
 			return applied(9), nil
 		})
-		r, err := NewStore(openMem(t), n, w, StoreOptions{}).Put(inTime(t), []byte("k"), nil)
+		r, err := NewStore(openMem(t), n, w, StoreOptions{}).Write(inTime(t), Write{Key: []byte("k")})
 		if err != nil || r.Revision != 9 {
 			t.Errorf("%+v, %v", r, err)
 		}
@@ -307,7 +310,7 @@ func TestCanceledContextDoesNothing(t *testing.T) {
 	n := &fakeNode{answers: []answer{becomes(applied(1))}}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err := storeWith(t, n, nil).Put(ctx, []byte("k"), nil)
+	_, err := storeWith(t, n, nil).Write(ctx, Write{Key: []byte("k")})
 	wantError(t, err, context.Canceled)
 	if n.proposals != 0 {
 		t.Error("the command was proposed")
@@ -336,7 +339,7 @@ func TestWaitingWriteKeepsOnlyItsEncoding(t *testing.T) {
 	writing.Go(func() {
 		value := make([]byte, DefaultMaxValue)
 		values <- weak.Make(&value[0])
-		if _, err := s.Put(t.Context(), []byte("k"), value); err != nil {
+		if _, err := s.Write(t.Context(), Write{Key: []byte("k"), Value: value}); err != nil {
 			t.Error(err)
 		}
 	})
@@ -355,7 +358,7 @@ func TestWaitingRequestsAreLimited(t *testing.T) {
 	key := []byte("k")
 	var waiting sync.WaitGroup
 	for _, request := range []func() error{
-		func() error { _, err := s.Put(inTime(t), key, nil); return err },
+		func() error { _, err := s.Write(inTime(t), Write{Key: key}); return err },
 		func() error { _, _, err := s.LinearizableGet(inTime(t), key); return err },
 		func() error { _, err := decodeOutcome(s.Execute(inTime(t), put("k", "v").encode())); return err },
 	} {
@@ -366,7 +369,7 @@ func TestWaitingRequestsAreLimited(t *testing.T) {
 		})
 		<-entered
 	}
-	_, err := s.Put(inTime(t), key, nil)
+	_, err := s.Write(inTime(t), Write{Key: key})
 	wantError(t, err, raft.ErrBusy)
 	_, _, err = s.LinearizableGet(inTime(t), key)
 	wantError(t, err, raft.ErrBusy)
@@ -378,7 +381,7 @@ func TestWaitingRequestsAreLimited(t *testing.T) {
 	}
 	release()
 	waiting.Wait()
-	if _, err := s.Put(inTime(t), key, nil); err != nil {
+	if _, err := s.Write(inTime(t), Write{Key: key}); err != nil {
 		t.Errorf("after the other requests have ended: %v", err)
 	}
 }
@@ -389,12 +392,12 @@ func TestWaitingBytesAreLimited(t *testing.T) {
 	key, large := []byte("k"), []byte(strings.Repeat("v", 2000))
 	var waiting sync.WaitGroup
 	waiting.Go(func() {
-		if _, err := s.Put(inTime(t), key, large); err != nil {
+		if _, err := s.Write(inTime(t), Write{Key: key, Value: large}); err != nil {
 			t.Errorf("a command over the limit, alone: %v", err)
 		}
 	})
 	<-entered
-	_, err := s.Put(inTime(t), key, nil)
+	_, err := s.Write(inTime(t), Write{Key: key})
 	wantError(t, err, raft.ErrBusy)
 	release()
 	waiting.Wait()

@@ -2,72 +2,24 @@ package kv
 
 import (
 	"context"
-	"fmt"
 
 	"balsa/raft"
 	"balsa/raft/node"
 )
 
-// submission is a command on its way to the leader. Commands that arrive in one request
-// travel together, but each has its own outcome.
-type submission struct {
-	command
-	encoded []byte
-	outcome outcome
-	// maybeApplied reports whether an earlier attempt had an unknown outcome.
-	maybeApplied bool
-	// counted is the size with which the limiter has counted the command, in bytes.
-	counted int
-	// reserved reports whether the command uses the reserve.
-	reserved bool
-}
-
-func newSubmission(c command) *submission {
-	s := &submission{command: c, encoded: c.encode()}
-	s.value = nil // otherwise, a large one would be in memory twice until it is applied
-	return s
-}
-
-// submit executes a command on this node or on the leader, unless too many requests are
-// waiting.
-func (s *Store) submit(ctx context.Context, c command) (Result, error) {
-	one := newSubmission(c)
-	if err := s.submitAll(ctx, []*submission{one}); err != nil {
-		return Result{}, err
+// submit has commands executed, on this node or on the leader, and sets their outcomes. Commands that arrive in one
+// request travel together.
+func (s *Store) submit(ctx context.Context, submissions ...*submission) {
+	if endedBeforeSending(ctx, submissions) {
+		return
 	}
-	return one.result()
-}
-
-// submitAll does the same for several commands. If it fails, it has executed none.
-func (s *Store) submitAll(ctx context.Context, submissions []*submission) error {
-	if err := ctx.Err(); err != nil {
-		return fmt.Errorf("kv: the request was not sent: %w", err)
+	admitted := s.waiting.admit(submissions) // the others end as busy
+	defer s.waiting.release(admitted)
+	pending := admitted.submissions
+	for failures := 0; len(pending) > 0 && node.Backoff(ctx, failures); failures++ {
+		s.attempt(ctx, pending)
+		pending = s.toRetry(pending)
 	}
-	s.admit(ctx, submissions)
-	s.tryReserve(ctx, submissions, s.attemptUntilDone) // only for a lock's command that was rejected as busy
-	for _, sub := range submissions {
-		if sub.maybeApplied && !sub.outcome.wasApplied() {
-			sub.outcome.code = outcomeUnknown // the last attempt did nothing, but an earlier one may have
-		}
-	}
-	return nil
-}
-
-// admit attempts the commands, as far as the limit on waiting requests allows. The others end as busy.
-func (s *Store) admit(ctx context.Context, submissions []*submission) {
-	if admitted, ok := s.waiting.admit(submissions); ok {
-		defer s.waiting.release(admitted)
-		s.attemptUntilDone(ctx, admitted.submissions)
-	}
-}
-
-// attemptUntilDone tries the commands as long as that is safe and ctx has not ended.
-func (s *Store) attemptUntilDone(ctx context.Context, submissions []*submission) {
-	node.Retry(ctx, func() bool {
-		s.attempt(ctx, submissions)
-		submissions = toRetry(submissions)
-		return len(submissions) > 0
-	})
 }
 
 // attempt sends the commands once, to the leader that this node follows. It does not go by the leader that
@@ -97,14 +49,4 @@ func (s *Store) propose(ctx context.Context, submissions []*submission) {
 		submissions[i].outcome = outcomeOf(o)
 	}
 	s.awaitClosedSessions(ctx, submissions)
-}
-
-// result converts the outcome into the result for the caller of the store.
-func (s *submission) result() (Result, error) { return s.outcome.result(s.command) }
-
-// setOutcome gives all submissions the same outcome.
-func setOutcome(submissions []*submission, o outcome) {
-	for _, s := range submissions {
-		s.outcome = o
-	}
 }

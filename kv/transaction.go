@@ -24,6 +24,8 @@ const (
 
 // Txn is a transaction: see [Store.Txn].
 type Txn struct {
+	// Request identifies the transaction in its session, as for a [Write].
+	Request    RequestID
 	If         []Condition
 	Then, Else []Op
 }
@@ -61,14 +63,16 @@ type TxnResult struct {
 // comparison. A transaction without writes only compares.
 //
 // Each branch may contain a key only once; otherwise Txn returns [ErrKeyRepeated]. The deletion
-// of a key that does not exist has no effect. Txn also returns the errors of [Store.Put].
+// of a key that does not exist has no effect. Txn also returns the errors of [Store.Write].
 func (s *Store) Txn(ctx context.Context, t Txn) (TxnResult, error) {
-	c := command{kind: commandTransaction, request: s.request}
+	c := command{kind: commandTransaction, request: t.Request}
 	var err error
 	if c.transaction, err = s.checkTxn(t); err != nil {
 		return TxnResult{}, err
 	}
-	result, err := s.submit(ctx, c)
+	sub := newSubmission(c)
+	s.submit(ctx, sub)
+	result, err := sub.result()
 	return TxnResult{Succeeded: result.Existed, Revision: result.Revision}, err
 }
 
@@ -134,9 +138,9 @@ func (t *transaction) sets() bool {
 	return slices.ContainsFunc(t.then, set) || slices.ContainsFunc(t.otherwise, set)
 }
 
-// transact adds the effects of a transaction to the batch. All comparisons refer to the state
+// applyTransaction adds the effects of a transaction to the batch. All comparisons refer to the state
 // before the transaction.
-func (s *State) transact(batch *pebble.Batch, i raft.Index, t *transaction, o *outcome) error {
+func (s *State) applyTransaction(batch *pebble.Batch, i raft.Index, t *transaction, o *outcome) error {
 	branch, succeeded := t.then, true
 	for n, c := range t.conditions { // rule:txn.compare balsa
 		s.batch.key = storedKey(s.batch.key[:0], c.key)
@@ -161,7 +165,7 @@ func (s *State) transact(batch *pebble.Batch, i raft.Index, t *transaction, o *o
 		}
 	}
 	for _, w := range branch { // rule:txn.atomic balsa
-		if err := s.write(batch, i, w, o); err != nil {
+		if err := s.applyWrite(batch, i, w, o); err != nil {
 			return err
 		}
 	}
@@ -233,10 +237,8 @@ func decodeTransaction(b []byte) (*transaction, error) {
 // transactionSteps returns the number of comparisons and writes in an encoded command, or zero if it is no
 // transaction. Unlike decodeTransaction, it allocates nothing.
 func transactionSteps(encoded []byte) int {
-	if len(encoded) > requestSize && commandKind(encoded[0]) == commandInSession {
-		encoded = encoded[requestSize:]
-	}
-	if len(encoded) == 0 || commandKind(encoded[0]) != commandTransaction {
+	encoded, _ = skipPrefixes(encoded)
+	if kindOf(encoded) != commandTransaction {
 		return 0
 	}
 	d := transactionDecoder{rest: encoded[1:], steps: MaxTxnSteps}
@@ -293,7 +295,8 @@ func (d *transactionDecoder) branch() []command {
 	for i := range writes {
 		var err error
 		writes[i], err = decodeWrite(d.next(int(d.number(4))))
-		if err != nil || writes[i].kind.compares() || writes[i].lifetime != 0 || i > 0 && bytes.Compare(writes[i-1].key, writes[i].key) >= 0 {
+		plain := (writes[i].kind == commandPut || writes[i].kind == commandDelete) && writes[i].lifetime == 0
+		if err != nil || !plain || i > 0 && bytes.Compare(writes[i-1].key, writes[i].key) >= 0 {
 			d.failed = true
 			return nil
 		}

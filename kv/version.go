@@ -37,9 +37,16 @@ const (
 	// versionFairDeletion changes when the keys of a session that has ended are deleted: see
 	// deletion.go and overdue.go.
 	versionFairDeletion StateVersion = 4
-	// NewestVersion is the highest version that this program knows.
-	NewestVersion = versionFairDeletion
 )
+
+// NewestVersion is the highest version that this program knows. A line in [operations] can add one.
+var NewestVersion = func() StateVersion {
+	newest := versionFairDeletion
+	for _, op := range operations {
+		newest = max(newest, op.version)
+	}
+	return newest
+}()
 
 // errOldProgram means that the state has a version that this program does not know.
 var errOldProgram = errors.New("this version of balsa is too old for that: install a newer one and start this node again; no data is lost")
@@ -47,6 +54,8 @@ var errOldProgram = errors.New("this version of balsa is too old for that: insta
 // version returns the state version that commands of this kind need.
 func (k commandKind) version() StateVersion {
 	switch {
+	case k.writes():
+		return operations[k].version
 	case k == commandOpenFor:
 		return versionUnusedSessions
 	case k > commandRaiseVersion:

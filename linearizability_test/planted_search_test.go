@@ -170,10 +170,12 @@ var plantedForSearch = []plantedBug{
 
 var timeoutWithoutLeader = mutants.Mutant{
 	Name: "timeout-without-leader-counts-as-refused", File: "kv/submit.go",
-	Old: `		if sub.maybeApplied && !sub.outcome.wasApplied() {`,
-	New: `		if sub.outcome.code == outcomeUnknown && ctx.Err() != nil && s.proposer.Leader() == raft.None {
-			sub.outcome.code = outcomeNotLeader
-		} else if sub.maybeApplied && !sub.outcome.wasApplied() {`,
+	Old: `		pending = s.toRetry(pending)`,
+	New: `		if pending[0].outcome.code == outcomeUnknown && ctx.Err() != nil && s.proposer.Leader() == raft.None {
+			pending[0].maybeApplied = false
+			setOutcome(pending, outcome{code: outcomeNotLeader})
+		}
+		pending = s.toRetry(pending)`,
 }
 
 var keepsMatchIndex = mutants.Mutant{

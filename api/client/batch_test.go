@@ -354,7 +354,7 @@ func TestLongValuesAreSentAlone(t *testing.T) {
 	n := startBatchNode(t, store, nil)
 	// Eight values of 1 MiB do not fit into the response to a batch.
 	long := strings.Repeat("v", apitest.MaxValue)
-	if _, err := store.InSession(kv.RequestID{}).Put(t.Context(), []byte("long"), []byte(long)); err != nil {
+	if _, err := store.Write(t.Context(), kv.Write{Key: []byte("long"), Value: []byte(long)}); err != nil {
 		t.Fatal(err)
 	}
 	var reads []func()

@@ -140,7 +140,7 @@ func startHealthy(t *testing.T) *healthyNode {
 func (n *healthyNode) reset(t *testing.T) {
 	t.Helper()
 	n.store = apitest.NewStore(t)
-	if _, err := n.store.InSession(kv.RequestID{}).Put(t.Context(), []byte("k"), []byte("v")); err != nil {
+	if _, err := n.store.Write(t.Context(), kv.Write{Key: []byte("k"), Value: []byte("v")}); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -51,13 +51,13 @@ func (n *busyNode) write(t *testing.T, rate int) {
 	const overhead = 120 // of the event, and of the marks
 	live := bytes.Repeat([]byte("v"), rate-overhead)
 	other := make([]byte, apitest.HistoryBytes/int(historyTime.Seconds()))
-	ctx, store := t.Context(), n.store.InSession(kv.RequestID{})
+	ctx, store := t.Context(), n.store
 	var writing sync.WaitGroup
 	t.Cleanup(writing.Wait)
 	writing.Go(func() {
 		for ; ctx.Err() == nil; time.Sleep(time.Second) {
-			err := errors.Join(errorOf(store.Put(ctx, []byte("other"), other)),
-				errorOf(store.Put(ctx, []byte("app/live"), live)))
+			err := errors.Join(errorOf(store.Write(ctx, kv.Write{Key: []byte("other"), Value: other})),
+				errorOf(store.Write(ctx, kv.Write{Key: []byte("app/live"), Value: live})))
 			if err != nil && ctx.Err() == nil {
 				t.Error(err)
 			}

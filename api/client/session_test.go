@@ -201,7 +201,7 @@ func TestReadsAndWritesGoToTheLeader(t *testing.T) {
 
 func TestMinRevisionReadFindsCurrentNode(t *testing.T) {
 	behind, node := startHealthy(t), startHealthy(t)
-	if _, err := node.store.InSession(kv.RequestID{}).Put(t.Context(), []byte("k"), []byte("new")); err != nil {
+	if _, err := node.store.Write(t.Context(), kv.Write{Key: []byte("k"), Value: []byte("new")}); err != nil {
 		t.Fatal(err)
 	}
 	if item, err := newClient(t, behind.URL, node.URL).GetMinRevision(t.Context(), []byte("k"), 2); string(item.Value) != "new" || err != nil {

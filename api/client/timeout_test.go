@@ -178,7 +178,7 @@ func TestNodeWaitsLessThanClient(t *testing.T) {
 func TestReadMovesOnFromSilentNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := apitest.NewStore(t)
-		if _, err := store.InSession(kv.RequestID{}).Put(t.Context(), []byte("k"), []byte("v")); err != nil {
+		if _, err := store.Write(t.Context(), kv.Write{Key: []byte("k"), Value: []byte("v")}); err != nil {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)

@@ -22,7 +22,7 @@ import (
 
 func put(t *testing.T, store *apitest.Store, key, value string) {
 	t.Helper()
-	if _, err := store.InSession(kv.RequestID{}).Put(t.Context(), []byte(key), []byte(value)); err != nil {
+	if _, err := store.Write(t.Context(), kv.Write{Key: []byte(key), Value: []byte(value)}); err != nil {
 		t.Error(err)
 	}
 }
@@ -210,7 +210,7 @@ func TestExactListIsStateAtOneRevision(t *testing.T) {
 	change := func(key string) {
 		revision++
 		if state[key] != 0 && revision%3 == 0 {
-			_, err := store.InSession(kv.RequestID{}).Delete(t.Context(), []byte(key))
+			_, err := store.Write(t.Context(), kv.Write{Key: []byte(key), Delete: true})
 			if err != nil {
 				t.Error(err)
 			}

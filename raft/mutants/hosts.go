@@ -134,7 +134,7 @@ var hostMutants = []Mutant{
 		File: "kv/transaction.go",
 		Old:  `	for n, c := range t.conditions { //`,
 		New: `	if len(branch) > 0 {
-		if err := s.write(batch, i, branch[0], o); err != nil {
+		if err := s.applyWrite(batch, i, branch[0], o); err != nil {
 			return err
 		}
 	}
@@ -145,8 +145,8 @@ var hostMutants = []Mutant{
 	{
 		Name: "transaction-misses-earlier-entries", Rule: "txn.compare",
 		File:     "kv/command.go",
-		Old:      ` || kind == commandTransaction || `,
-		New:      ` || `,
+		Old:      `return c.kind.isRequest() && c.kind != commandPut`,
+		New:      `return c.kind.writes() && c.kind != commandPut`,
 		Why:      "A transaction does not see earlier changes in the same batch, so its comparisons hold on some nodes and fail on others.",
 		KilledBy: tested("kv", "TestTransactionComparesStateBeforeIt", "outcomes are"),
 	},
@@ -199,9 +199,9 @@ var hostMutants = []Mutant{
 	{
 		Name: "change-published-before-commit", Rule: "watch.order",
 		File: "kv/apply.go",
-		Old:  `	if err := errors.Join(op.Finish(), s.commit(batch), s.failure.err()); err != nil {`,
+		Old:  `	if err := errors.Join(op.Finish(), s.storeBatch(batch), s.failure.err()); err != nil {`,
 		New: `	s.publish(entries)
-	if err := errors.Join(op.Finish(), s.commit(batch), s.failure.err()); err != nil {`,
+	if err := errors.Join(op.Finish(), s.storeBatch(batch), s.failure.err()); err != nil {`,
 		Why:      "A client is told of a change that its node has not committed to the store, and then reads an older value there.",
 		KilledBy: tested("kv", "TestChangesArePublishedAfterCommit", "the history ends at entry"),
 	},

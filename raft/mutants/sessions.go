@@ -69,7 +69,7 @@ var sessionMutants = []Mutant{
 		Name: "expired-session-accepted", Rule: "session.dedupe", Source: "thesis 6.3",
 		File:     "kv/session.go",
 		Old:      `		o.code = outcomeSessionNotFound //`,
-		New:      `		return s.write(batch, e.Index, c, o) //`,
+		New:      `		return s.applyWrite(batch, e.Index, c, o) //`,
 		Why:      "The store executes requests of an expired session, so it can execute a retry a second time.",
 		KilledBy: tested("kv", "TestRequestWithoutSessionHasNoEffect", "FAIL"),
 	},

@@ -17,14 +17,18 @@ const (
 // ended. It lets a request wait for a leader. attempt must not return true after [ErrOutcomeUnknown],
 // unless a second copy of the request has no effect.
 func Retry(ctx context.Context, attempt func() (again bool)) {
-	for pause := minPause; attempt() && sleep(ctx, pause); {
-		pause = min(2*pause, maxPause)
+	for failures := 0; Backoff(ctx, failures) && attempt(); failures++ {
 	}
 }
 
-// sleep waits for about the given pause, and returns false if ctx ends first. The
-// jitter prevents all clients of a failed leader from retrying at the same moment.
-func sleep(ctx context.Context, pause time.Duration) bool {
+// Backoff waits before the next attempt, the longer the more have failed, and returns false if ctx ends first. Before
+// the first attempt, it returns true at once.
+func Backoff(ctx context.Context, failures int) bool {
+	if failures == 0 {
+		return true
+	}
+	pause := min(minPause<<min(failures-1, 10), maxPause)
+	// The jitter prevents all clients of a failed leader from retrying at the same moment.
 	timer := time.NewTimer(pause/2 + rand.N(pause))
 	defer timer.Stop()
 	select {

@@ -222,44 +222,20 @@ func (s *Store) StaleBackup(program string) (*kv.Backup, error) {
 	return s.Backup(context.Background(), program)
 }
 
-// InSession implements api.Store.
-func (s *Store) InSession(request kv.RequestID) kv.Writer {
-	return writer{s, s.store.InSession(request)}
-}
-
-type writer struct {
-	*Store
-	kv.Writer
-}
-
-func (w writer) write(ctx context.Context, do func() (kv.Result, error)) (kv.Result, error) {
-	if err := w.begin(ctx); err != nil {
+// Write implements api.Store.
+func (s *Store) Write(ctx context.Context, w kv.Write) (kv.Result, error) {
+	if err := s.begin(ctx); err != nil {
 		return kv.Result{}, err
 	}
-	return do()
+	return s.store.Write(ctx, w)
 }
 
-func (w writer) Put(ctx context.Context, key, value []byte) (kv.Result, error) {
-	return w.write(ctx, func() (kv.Result, error) { return w.Writer.Put(ctx, key, value) })
-}
-
-func (w writer) Delete(ctx context.Context, key []byte) (kv.Result, error) {
-	return w.write(ctx, func() (kv.Result, error) { return w.Writer.Delete(ctx, key) })
-}
-
-func (w writer) CompareAndSet(ctx context.Context, key []byte, expected uint64, value []byte) (kv.Result, error) {
-	return w.write(ctx, func() (kv.Result, error) { return w.Writer.CompareAndSet(ctx, key, expected, value) })
-}
-
-func (w writer) CompareAndDelete(ctx context.Context, key []byte, expected uint64) (kv.Result, error) {
-	return w.write(ctx, func() (kv.Result, error) { return w.Writer.CompareAndDelete(ctx, key, expected) })
-}
-
-func (w writer) Txn(ctx context.Context, t kv.Txn) (kv.TxnResult, error) {
-	if err := w.begin(ctx); err != nil {
+// Txn implements api.Store.
+func (s *Store) Txn(ctx context.Context, t kv.Txn) (kv.TxnResult, error) {
+	if err := s.begin(ctx); err != nil {
 		return kv.TxnResult{}, err
 	}
-	return w.Writer.Txn(ctx, t)
+	return s.store.Txn(ctx, t)
 }
 
 // OpenSession implements api.Store.

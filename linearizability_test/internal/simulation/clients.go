@@ -102,7 +102,7 @@ func (c *client) value() string {
 func (c *client) writeOnce(ctx context.Context, p *process) {
 	value := c.value()
 	key := "once/" + value
-	result, err := p.store.Put(ctx, []byte(key), []byte(value))
+	result, err := p.store.Write(ctx, kv.Write{Key: []byte(key), Value: []byte(value)})
 	if err == nil && !p.stopped.Load() {
 		c.w.checker.acknowledge(key, value, result.Revision)
 		c.w.seen.answered.Add(1)
@@ -115,10 +115,10 @@ func (c *client) writeLargeValue(ctx context.Context, p *process) {
 	key := "much/" + strconv.Itoa(c.rng.IntN(12))
 	value := strings.Repeat(c.value()+" ", c.rng.IntN(c.w.plan.largeValue/6))
 	if c.rng.IntN(5) == 0 {
-		_, _ = p.store.Delete(ctx, []byte(key))
+		_, _ = p.store.Write(ctx, kv.Write{Key: []byte(key), Delete: true})
 		return
 	}
-	_, _ = p.store.Put(ctx, []byte(key), []byte(value))
+	_, _ = p.store.Write(ctx, kv.Write{Key: []byte(key), Value: []byte(value)})
 }
 
 // randomOperation returns an operation on one of the few keys that all clients share.

@@ -69,7 +69,8 @@ func (c *counter) increment() bool {
 				c.request.Serial++
 			}
 		}
-		result, err = p.store.InSession(c.request).CompareAndSet(ctx, []byte(c.key), c.revision, []byte(next))
+		write := kv.Write{Request: c.request, Key: []byte(c.key), Value: []byte(next), Expected: new(c.revision)}
+		result, err = p.store.Write(ctx, write)
 		return err
 	})
 	if answered {

@@ -128,7 +128,7 @@ func writeDirectory(t *testing.T, lazy bool) writtenDirectory {
 			for i := range value {
 				value[i] = byte(rng.IntN(256))
 			}
-			if _, err := only.store.Put(t.Context(), []byte(key), value); err != nil {
+			if _, err := only.store.Write(t.Context(), kv.Write{Key: []byte(key), Value: value}); err != nil {
 				t.Fatal(err)
 			}
 			run.keys[key] = string(value)

@@ -91,7 +91,7 @@ func (w *world) finish() {
 	for _, p := range members {
 		ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 		value := fmt.Sprintf("last/%d", p.id)
-		if result, err := p.store.Put(ctx, []byte(value), []byte(value)); err != nil {
+		if result, err := p.store.Write(ctx, kv.Write{Key: []byte(value), Value: []byte(value)}); err != nil {
 			w.fail("n%d rejects a write after the end of the faults: %v", p.id, err)
 		} else {
 			w.checker.acknowledge(value, value, result.Revision)

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"balsa/kv"
 	"balsa/raft"
 )
 
@@ -162,7 +163,7 @@ func (w *world) recallLeader() {
 			// If their clients still waited, the server would repeat these writes in the next term.
 			ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
 			defer cancel()
-			_, _ = former.store.Put(ctx, []byte("abandoned"), nil)
+			_, _ = former.store.Write(ctx, kv.Write{Key: []byte("abandoned")})
 		})
 	}
 	w.sendSome(former)
@@ -206,7 +207,7 @@ func (w *world) leaveBehind() {
 	defer cancel()
 	var writes sync.WaitGroup
 	for range w.plan.maxLog + w.plan.tail { // the clients are too slow for that
-		writes.Go(func() { _, _ = leader.store.Put(ctx, []byte("filler"), nil) })
+		writes.Go(func() { _, _ = leader.store.Write(ctx, kv.Write{Key: []byte("filler")}) })
 	}
 	writes.Wait()
 	time.Sleep(100 * time.Millisecond) // for the compaction
@@ -220,7 +221,8 @@ func (w *world) leaveFarBehind() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		for _, key := range []string{"large/1", "large/2", "large/3"} {
-			_, _ = leader.store.Put(ctx, []byte(key), make([]byte, 140_000)) // on failure, sendsSnapshot may just not happen
+			// On failure, sendsSnapshot may just not happen.
+			_, _ = leader.store.Write(ctx, kv.Write{Key: []byte(key), Value: make([]byte, 140_000)})
 		}
 	}
 	w.leaveBehind()

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"balsa/kv"
 )
 
 // Fault 68.
@@ -21,7 +23,7 @@ func TestStoreOutlastsStalledStateMachine(t *testing.T) {
 		put := func(p *process, limit time.Duration) error {
 			ctx, cancel := context.WithTimeout(t.Context(), limit)
 			defer cancel()
-			_, err := p.store.Put(ctx, []byte("key"), nil)
+			_, err := p.store.Write(ctx, kv.Write{Key: []byte("key")})
 			return err
 		}
 

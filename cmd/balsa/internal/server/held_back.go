@@ -54,16 +54,12 @@ func (s explainingStore) RenewSession(ctx context.Context, session uint64) error
 	return s.explainVersion(ctx, s.Store.RenewSession(ctx, session))
 }
 
-func (s explainingStore) InSession(request kv.RequestID) kv.Writer {
-	return explainingWriter{s.Store.InSession(request), s}
+func (s explainingStore) Write(ctx context.Context, w kv.Write) (kv.Result, error) {
+	result, err := s.Store.Write(ctx, w)
+	return result, s.explainVersion(ctx, err)
 }
 
-type explainingWriter struct {
-	kv.Writer
-	store explainingStore
-}
-
-func (w explainingWriter) Txn(ctx context.Context, txn kv.Txn) (kv.TxnResult, error) {
-	result, err := w.Writer.Txn(ctx, txn)
-	return result, w.store.explainVersion(ctx, err)
+func (s explainingStore) Txn(ctx context.Context, txn kv.Txn) (kv.TxnResult, error) {
+	result, err := s.Store.Txn(ctx, txn)
+	return result, s.explainVersion(ctx, err)
 }

@@ -66,8 +66,6 @@ func (s readOnlyStore) Applied() uint64 { return s.store.Applied() }
 
 func (s readOnlyStore) Accepts(bytes int) bool { return s.store.Accepts(bytes) }
 
-func (s readOnlyStore) InSession(kv.RequestID) kv.Writer { return rejectingWriter{s.rejection} }
-
 func (s readOnlyStore) OpenSession(context.Context) (uint64, error) { return 0, s.rejection }
 
 func (s readOnlyStore) OpenExpiringSession(context.Context, time.Duration) (uint64, error) {
@@ -86,24 +84,10 @@ func (s readOnlyStore) WriteAll(_ context.Context, writes []kv.Write) []kv.Write
 	return slices.Repeat([]kv.WriteOutcome{{Err: s.rejection}}, len(writes))
 }
 
-type rejectingWriter struct{ rejection error }
-
-func (w rejectingWriter) Put(context.Context, []byte, []byte) (kv.Result, error) {
-	return kv.Result{}, w.rejection
+func (s readOnlyStore) Write(context.Context, kv.Write) (kv.Result, error) {
+	return kv.Result{}, s.rejection
 }
 
-func (w rejectingWriter) Delete(context.Context, []byte) (kv.Result, error) {
-	return kv.Result{}, w.rejection
-}
-
-func (w rejectingWriter) CompareAndSet(context.Context, []byte, uint64, []byte) (kv.Result, error) {
-	return kv.Result{}, w.rejection
-}
-
-func (w rejectingWriter) CompareAndDelete(context.Context, []byte, uint64) (kv.Result, error) {
-	return kv.Result{}, w.rejection
-}
-
-func (w rejectingWriter) Txn(context.Context, kv.Txn) (kv.TxnResult, error) {
-	return kv.TxnResult{}, w.rejection
+func (s readOnlyStore) Txn(context.Context, kv.Txn) (kv.TxnResult, error) {
+	return kv.TxnResult{}, s.rejection
 }

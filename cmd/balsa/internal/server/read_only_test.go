@@ -21,18 +21,16 @@ func TestReadOnlyStoreRefusesAllButReads(t *testing.T) {
 			t.Errorf("the store hides %s", name)
 		}
 	}
-	for _, v := range []any{store, store.InSession(kv.RequestID{})} {
-		for method, call := range reflect.ValueOf(v).Methods() {
-			if method.Name == "InSession" || slices.Contains(reads, method.Name) {
-				continue
-			}
-			t.Run(method.Name, func(t *testing.T) {
-				err := errorOfCall(t.Context(), call)
-				if p, ok := errors.AsType[*wire.Problem](err); !ok || p.Type != wire.NotReady {
-					t.Errorf("%v, want the problem %s", err, wire.NotReady)
-				}
-			})
+	for method, call := range reflect.ValueOf(store).Methods() {
+		if slices.Contains(reads, method.Name) {
+			continue
 		}
+		t.Run(method.Name, func(t *testing.T) {
+			err := errorOfCall(t.Context(), call)
+			if p, ok := errors.AsType[*wire.Problem](err); !ok || p.Type != wire.NotReady {
+				t.Errorf("%v, want the problem %s", err, wire.NotReady)
+			}
+		})
 	}
 }
 
