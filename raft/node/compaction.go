@@ -40,7 +40,7 @@ import (
 //
 // On a full disk, the node keeps no long tail for a member that needs a snapshot: see full_disk.go.
 //
-// An [InMemory] never flushes by itself, and each flush writes its whole state. That is
+// A [Machine] never flushes by itself, and each flush writes its whole state. That is
 // cheap for a small state, so it is due as soon as the log is expansionFactor times as
 // large as the previous snapshot (thesis 5.1.2).
 //

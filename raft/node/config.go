@@ -21,6 +21,9 @@ const (
 	DefaultMaxLogBytes = 256 << 20
 )
 
+// BusyMarshaling is the result of [Config].BusyWith while a [Machine] takes a snapshot, for whatever purpose.
+const BusyMarshaling = "MarshalBinary of the state machine"
+
 // Config configures a [Node]. ID, Log, Transport and StateMachine are required.
 type Config struct {
 	ID raft.NodeID
@@ -39,8 +42,8 @@ type Config struct {
 	// between the first write of the log and Start, so save it before that write, as package cluster does.
 	Preloaded bool
 	// BusyWith, if set, names the code that keeps the state machine busy at the moment, or returns "".
-	// Warnings and errors contain the result. It must not block. Default: [InMemory.BusyWith], if the
-	// state machine has that method.
+	// Warnings and errors contain the result. It must not block. Default: the state machine's
+	// method BusyWith, if it has one.
 	BusyWith func() string
 
 	// Tick is the unit of Heartbeat and Election. Default 10 ms.
@@ -71,7 +74,7 @@ type Config struct {
 	// SnapshotSize, if set, returns the number of bytes that the last flush has written. A small
 	// state is then flushed before these limits are reached: as soon as the entries applied since
 	// the last flush exceed both 8 MiB and eight times that size. It must not block.
-	// Default: [InMemory.SnapshotSize], if the state machine has that method and neither limit is set.
+	// Default: the state machine's method SnapshotSize, if it has one and neither limit is set.
 	SnapshotSize func() int
 	// MaxSnapshots limits how many snapshots are sent at the same time; other followers
 	// wait for their turn. Default 2.

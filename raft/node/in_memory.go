@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,22 +13,6 @@ import (
 
 	"balsa/raft"
 )
-
-// Machine is a state machine whose state fits into memory. Its methods are never called at the same
-// time. There are three rules:
-//
-//   - Apply is deterministic and accepts any bytes. Its effect and its result depend only on the state
-//     and the command: not on a clock, on random numbers or on the order of a map. If it panics, the
-//     node stops, and so does every other node that applies the command.
-//   - UnmarshalBinary replaces the whole state with one that MarshalBinary has returned.
-//   - Reads and writes wait during MarshalBinary. So a large state should implement [StateMachine].
-//
-// The methods may keep and change the slices that they receive and return.
-type Machine interface {
-	Apply(command []byte) (result []byte)
-	encoding.BinaryMarshaler
-	encoding.BinaryUnmarshaler
-}
 
 // InMemory is the [StateMachine] for a [Machine]. The result of a command is a []byte. It keeps a
 // snapshot in one file, which it replaces atomically: see in_memory_file.go.

@@ -62,16 +62,10 @@ func (l *machineLock) unlock() {
 	<-l.turn
 }
 
-const (
-	ofMachine = " of the state machine"
-	// marshaling is the holder while a snapshot is taken, for whatever purpose.
-	marshaling = "MarshalBinary" + ofMachine
-)
-
 // holder describes the code that holds the lock, or returns "".
 func (l *machineLock) holder() string {
 	if method := l.method.Load(); method != nil {
-		return *method + ofMachine
+		return *method + " of the state machine"
 	}
 	if l.reading.Load() > 0 {
 		return "a Read callback"

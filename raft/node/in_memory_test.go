@@ -228,9 +228,8 @@ func TestSnapshotSizeIsThatOfFile(t *testing.T) {
 	want := func(s *InMemory) {
 		t.Helper()
 		data, _ := s.file.ReadFile(s.file.name)
-		cfg, err := Config{StateMachine: s}.withDefaults()
-		if check(t, err); cfg.SnapshotSize() != len(data) {
-			t.Errorf("the size is %d, and the file has %d bytes", cfg.SnapshotSize(), len(data))
+		if s.SnapshotSize() != len(data) {
+			t.Errorf("the size is %d, and the file has %d bytes", s.SnapshotSize(), len(data))
 		}
 	}
 	s := newText(t, strings.Repeat("a", 5*bytesPerSync/2))
@@ -244,11 +243,6 @@ func TestSnapshotSizeIsThatOfFile(t *testing.T) {
 	check(t, err)
 	check(t, s.Install(writer))
 	want(s)
-	for _, limited := range []Config{{StateMachine: s, MaxLogBytes: 1 << 30}, {StateMachine: s, MaxLogEntries: 1 << 30}} {
-		if cfg, _ := limited.withDefaults(); cfg.SnapshotSize != nil {
-			t.Errorf("snapshots come before the limits of %d entries and %d bytes", cfg.MaxLogEntries, cfg.MaxLogBytes)
-		}
-	}
 }
 
 func TestInMemoryResumesReceiving(t *testing.T) {

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"encoding"
 
 	"balsa/raft"
 )
@@ -94,6 +95,22 @@ type StateMachine interface {
 	// atomically, and durably when it returns. The writer must not be used again. An
 	// error means that the state machine cannot continue, and the node stops.
 	Install(writer SnapshotSink) error
+}
+
+// Machine is a state machine whose state fits into memory. Its methods are never called at the same
+// time. There are three rules:
+//
+//   - Apply is deterministic and accepts any bytes. Its effect and its result depend only on the state
+//     and the command: not on a clock, on random numbers or on the order of a map. If it panics, the
+//     node stops, and so does every other node that applies the command.
+//   - UnmarshalBinary replaces the whole state with one that MarshalBinary has returned.
+//   - Reads and writes wait during MarshalBinary. So a large state should implement [StateMachine].
+//
+// The methods may keep and change the slices that they receive and return.
+type Machine interface {
+	Apply(command []byte) (result []byte)
+	encoding.BinaryMarshaler
+	encoding.BinaryUnmarshaler
 }
 
 // Proposer is the part of a node that a replicated service needs.

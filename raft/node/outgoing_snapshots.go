@@ -68,7 +68,7 @@ const (
 	sendAttempts = 20
 	// pausePerSnapshot is how many times longer than it took to take a snapshot the next one for the
 	// same follower waits. The core requests one after the other while the follower installs the first,
-	// and an [InMemory] applies nothing while it takes them.
+	// and a [Machine] applies nothing while it takes them.
 	pausePerSnapshot = 4
 	// maxSnapshotPause limits that pause, because the time may have been spent waiting for other code.
 	maxSnapshotPause = time.Minute

@@ -106,7 +106,7 @@ func (l *loop) checkMachine() {
 // recent transfer doubles the patience of this node, until it is enough.
 func (l *loop) leaveSlowMachine() {
 	m, r, election := &l.machine, &l.machine.race, l.ticks(l.node.cfg.Election)
-	r.snapshot = r.snapshot || l.node.snapshotSender.taking() || l.node.cfg.BusyWith() == marshaling
+	r.snapshot = r.snapshot || l.node.snapshotSender.taking() || l.node.cfg.BusyWith() == BusyMarshaling
 	if r.nextCommitted == 0 && l.core.CommitIndex() > m.last {
 		r.nextCommitted = l.now
 	}
