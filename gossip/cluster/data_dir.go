@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
+	"balsa/gossip/cluster/internal/inmemory"
 	"balsa/raft"
 	"balsa/raft/logstore"
 	"balsa/raft/node"
@@ -58,7 +59,7 @@ func markDataDir(dir string) (err error) {
 }
 
 // openState restores the machine from the snapshot in the data directory.
-func openState(cfg Config, log *logstore.Store, m node.Machine) (*node.InMemory, error) {
+func openState(cfg Config, log *logstore.Store, m node.Machine) (*inmemory.State, error) {
 	_, stored, err := log.State()
 	if err != nil {
 		return nil, err
@@ -68,7 +69,7 @@ func openState(cfg Config, log *logstore.Store, m node.Machine) (*node.InMemory,
 	if !log.Empty() && hasSharedState(cfg.DataDir) {
 		needed = max(needed, 1) // only a snapshot has the initial state: see sharedFile
 	}
-	state, err := node.OpenInMemory(file, m)
+	state, err := inmemory.Open(file, m)
 	if err == nil {
 		var flushed raft.Index
 		if flushed, err = state.FlushedIndex(); err != nil || flushed >= needed {
@@ -107,7 +108,7 @@ func (m *clusterMachine) Apply(command []byte) []byte {
 
 func (m *clusterMachine) MarshalBinary() ([]byte, error) { return m.AppendMarshaled(nil) }
 
-// AppendMarshaled lets [node.InMemory] build a snapshot with one copy of the state.
+// AppendMarshaled lets [inmemory.State] build a snapshot with one copy of the state.
 func (m *clusterMachine) AppendMarshaled(b []byte) ([]byte, error) {
 	if marshaled := m.marshaled.Load(); marshaled != nil {
 		return append(b, *marshaled...), nil

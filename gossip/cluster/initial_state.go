@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"balsa/gossip"
+	"balsa/gossip/cluster/internal/inmemory"
 	"balsa/raft"
 	"balsa/raft/logstore"
 	"balsa/raft/node"
@@ -91,7 +92,7 @@ func discardInitialState(dir string, log *logstore.Store) error {
 		return nil
 	}
 	file := filepath.Join(dir, "snapshot")
-	state, err := node.OpenInMemory(file, unread{})
+	state, err := inmemory.Open(file, unread{})
 	if err != nil {
 		return nil // openState explains it
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"sync"
 
+	"balsa/gossip/cluster/internal/inmemory"
 	"balsa/raft"
 	"balsa/raft/logstore"
 	"balsa/raft/node"
@@ -17,7 +18,7 @@ type Replica struct {
 	prepared *Prepared
 	server   *Server
 	log      *logstore.Store // that of prepared
-	state    *node.InMemory
+	state    *inmemory.State
 	machine  *clusterMachine
 	disk     replicaDisk
 

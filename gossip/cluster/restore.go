@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"balsa/gossip"
+	"balsa/gossip/cluster/internal/inmemory"
 	"balsa/raft"
 	"balsa/raft/logstore"
 	"balsa/raft/node"
@@ -155,7 +156,7 @@ func beginCluster(dir string, log *logstore.Store, marshaled []byte, from origin
 	alone := raft.Configuration{Members: []raft.Member{{ID: self.NodeID, Instance: self.InstanceID, Voter: true}}}
 	machine := &clusterMachine{}
 	machine.marshaled.Store(new(append(cluster[:], marshaled...)))
-	state, err := node.OpenInMemory(filepath.Join(dir, "snapshot"), machine)
+	state, err := inmemory.Open(filepath.Join(dir, "snapshot"), machine)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"balsa/gossip/cluster/internal/inmemory"
 	"balsa/raft/logstore"
 	"balsa/raft/node"
 )
@@ -34,8 +35,9 @@ func within[T any](ctx context.Context, work string, f func() (T, error)) (T, er
 
 // openStateWithin is openState, but returns when ctx ends. openState writes nothing, so it may outlast the
 // lock of the directory.
-func openStateWithin(ctx context.Context, cfg Config, log *logstore.Store, m node.Machine) (*node.InMemory, error) {
-	return within(ctx, "the snapshot to be read, and for UnmarshalBinary of the state machine", func() (*node.InMemory, error) {
+func openStateWithin(ctx context.Context, cfg Config, log *logstore.Store, m node.Machine) (*inmemory.State, error) {
+	const waitsFor = "the snapshot to be read, and for UnmarshalBinary of the state machine"
+	return within(ctx, waitsFor, func() (*inmemory.State, error) {
 		return openState(cfg, log, m)
 	})
 }

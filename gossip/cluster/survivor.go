@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"balsa/gossip"
+	"balsa/gossip/cluster/internal/inmemory"
 	"balsa/raft"
 	"balsa/raft/logstore"
 	"balsa/raft/node"
@@ -33,7 +34,7 @@ func loadSurvivor(ctx context.Context, cfg Config, m node.Machine, dir string) (
 		defer log.Close() // no write is pending
 	}
 	machine := &survivorMachine{Machine: m}
-	state, err := node.OpenInMemory(filepath.Join(dir, "snapshot"), machine)
+	state, err := inmemory.Open(filepath.Join(dir, "snapshot"), machine)
 	if err != nil {
 		return origin{}, fmt.Errorf("%w. Use another node or a backup, or move the snapshot away: the log may still have every command", err)
 	}
@@ -73,7 +74,7 @@ func openSurvivorLog(cfg Config, dir string) (*logstore.Store, error) {
 }
 
 // applyLog applies the entries that the state lacks, and returns the current term of the log.
-func applyLog(ctx context.Context, cfg Config, log *logstore.Store, state *node.InMemory) (raft.Term, error) {
+func applyLog(ctx context.Context, cfg Config, log *logstore.Store, state *inmemory.State) (raft.Term, error) {
 	_, stored, err := log.State()
 	if err != nil {
 		return 0, err

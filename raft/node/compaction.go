@@ -175,7 +175,7 @@ func (c *compactor) flushDue(flushed raft.Index, diskFull bool) bool {
 // noteFlush records the result of a flush, and logs a failure.
 func (c *compactor) noteFlush(err error) {
 	waited := c.waitsForSpace
-	c.waitsForSpace = lacksSpace(err)
+	c.waitsForSpace = errors.As(err, new(SpaceError))
 	if err == nil || waited && c.waitsForSpace {
 		return
 	}
@@ -183,7 +183,7 @@ func (c *compactor) noteFlush(err error) {
 		c.failedAt = time.Now()
 	}
 	remedy := "check the disk"
-	if errors.As(err, new(machineError)) {
+	if errors.As(err, new(MachineError)) {
 		remedy = "correct the state machine"
 	}
 	c.node.cfg.Logger.Warn("cannot compact the log, which grows until the state machine can be flushed: "+remedy, "error", err)

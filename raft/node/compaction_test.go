@@ -222,15 +222,9 @@ func TestFailedFlushOnlyDelaysCompaction(t *testing.T) {
 	})
 }
 
-// unsavable is a machine whose state cannot be encoded.
-type unsavable struct{ text }
-
-func (*unsavable) MarshalBinary() ([]byte, error) { return nil, errors.New("no encoding") }
-
 func TestFailedFlushNamesItsRemedy(t *testing.T) {
-	s := newText(t, "a")
-	s.machine = new(unsavable)
-	for remedy, err := range map[string]error{"check the disk": errDisk, "correct the state machine": s.Flush()} {
+	unsavable := MachineError{errors.New("no encoding")}
+	for remedy, err := range map[string]error{"check the disk": errDisk, "correct the state machine": unsavable} {
 		var log strings.Builder
 		c := compactor{node: &Node{cfg: Config{StateMachine: failingFlush{err: err}, Logger: slog.New(slog.NewTextHandler(&log, nil))}}}
 		if check(t, c.check(nil)); !strings.Contains(log.String(), "flushed: "+remedy+`"`) {

@@ -32,3 +32,16 @@ var (
 	// has had no effect.
 	ErrStopped = errors.New("this node is stopping: nothing was done; ask another node")
 )
+
+// SpaceError means that a state machine has not tried to save its state, because the state would not fit on the
+// disk. Unlike a failed write, that costs nothing to retry.
+type SpaceError struct{ Err error }
+
+func (e SpaceError) Error() string { return e.Err.Error() }
+func (e SpaceError) Unwrap() error { return e.Err }
+
+// MachineError is a failure of a [Machine], as opposed to one of the disk.
+type MachineError struct{ Err error }
+
+func (e MachineError) Error() string { return e.Err.Error() }
+func (e MachineError) Unwrap() error { return e.Err }

@@ -1,10 +1,7 @@
 package node
 
 import (
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -267,39 +264,4 @@ func TestFullNodePausesAfterFailedFlushAndDropsTail(t *testing.T) {
 			t.Errorf("%d flushes were attempted, want 1", attempts)
 		}
 	})
-}
-
-// countedText counts the calls of MarshalBinary.
-type countedText struct {
-	text
-	marshaled int
-}
-
-func (m *countedText) MarshalBinary() ([]byte, error) {
-	m.marshaled++
-	return make([]byte, 2*bytesPerSync), nil
-}
-
-func TestSnapshotThatDoesNotFitIsNotTakenAgain(t *testing.T) {
-	s, m := newText(t, "a"), new(countedText)
-	s.machine = m
-	granted, claimed := 1, 0 // another program takes the space after the first part
-	s.ClaimSpaceWith(func(bytes int) error {
-		if claimed, granted = bytes, granted-1; granted < 0 {
-			return errDisk
-		}
-		return nil
-	})
-	for range 3 {
-		if err := s.Flush(); !errors.Is(err, errDisk) || m.marshaled != 1 || claimed < 2*bytesPerSync {
-			t.Fatalf("Flush returns %v after %d calls of MarshalBinary, and claims %d bytes", err, m.marshaled, claimed)
-		}
-	}
-	if files, err := os.ReadDir(filepath.Dir(s.file.name)); err != nil || len(files) > 0 {
-		t.Errorf("the files %v are left (error %v)", files, err)
-	}
-	granted = 100
-	if check(t, s.Flush()); claimed != 0 {
-		t.Errorf("%d bytes stay claimed", claimed)
-	}
 }

@@ -379,3 +379,10 @@ func (t testTransport) sendChunk(ctx context.Context, to *Node, offer SnapshotOf
 	t.c.chunks = append(t.c.chunks, chunk.Offset)
 	return nil
 }
+
+func check(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

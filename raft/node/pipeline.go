@@ -242,3 +242,13 @@ func (n *Node) loadEntries(loads []raft.Load) error {
 }
 
 func (n *Node) isStopping() bool { return isClosed(n.stopping) }
+
+// isClosed reports whether a channel is closed. It must be one on which nothing is sent.
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}

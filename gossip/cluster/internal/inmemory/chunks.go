@@ -1,4 +1,4 @@
-package node
+package inmemory
 
 import (
 	"encoding/binary"
@@ -6,12 +6,13 @@ import (
 	"fmt"
 
 	"balsa/raft"
+	"balsa/raft/node"
 )
 
-// An [InMemory] sends the content of the file that the receiver will have. Each chunk is a part of
+// A [State] sends the content of the file that the receiver will have. Each chunk is a part of
 // it and the CRC-32 of that part. Position.After is the length of the received content, in 8 bytes.
 
-// snapshotReader is the [SnapshotSource] of an [InMemory].
+// snapshotReader is the [node.SnapshotSource] of a [State].
 type snapshotReader struct {
 	snapshot raft.Snapshot
 	data     []byte
@@ -24,7 +25,7 @@ func (s *snapshotReader) Snapshot() raft.Snapshot { return s.snapshot }
 func (s *snapshotReader) Size() uint64            { return uint64(len(s.data)) }
 func (s *snapshotReader) Close() error            { return nil }
 
-func (s *snapshotReader) Seek(p Position) error {
+func (s *snapshotReader) Seek(p node.Position) error {
 	var sent uint64
 	if len(p.After) == 8 {
 		sent = binary.LittleEndian.Uint64(p.After)
@@ -36,18 +37,18 @@ func (s *snapshotReader) Seek(p Position) error {
 	return nil
 }
 
-func (s *snapshotReader) Next() (Chunk, error) {
-	end := min(s.sent+ChunkSize, s.Size())
+func (s *snapshotReader) Next() (node.Chunk, error) {
+	end := min(s.sent+node.ChunkSize, s.Size())
 	s.chunk = appendChecksum(append(s.chunk[:0], s.data[s.sent:end]...))
-	chunk := Chunk{Offset: s.offset, Data: s.chunk, Last: end == s.Size()}
+	chunk := node.Chunk{Offset: s.offset, Data: s.chunk, Last: end == s.Size()}
 	s.sent, s.offset = end, s.offset+uint64(len(s.chunk))
 	return chunk, nil
 }
 
-// snapshotWriter is the [SnapshotSink] of an [InMemory]. Only the valid one may use the files.
+// snapshotWriter is the [node.SnapshotSink] of a [State]. Only the valid one may use the files.
 type snapshotWriter struct {
-	state    *InMemory
-	offer    SnapshotOffer
+	state    *State
+	offer    node.SnapshotOffer
 	data     []byte
 	offset   uint64
 	finished bool
@@ -63,11 +64,11 @@ func (s *snapshotWriter) use(f func() error) error {
 	return f()
 }
 
-func (s *snapshotWriter) Position() Position {
-	return Position{Offset: s.offset, After: binary.LittleEndian.AppendUint64(nil, uint64(len(s.data)))}
+func (s *snapshotWriter) Position() node.Position {
+	return node.Position{Offset: s.offset, After: binary.LittleEndian.AppendUint64(nil, uint64(len(s.data)))}
 }
 
-func (s *snapshotWriter) Write(c Chunk) error {
+func (s *snapshotWriter) Write(c node.Chunk) error {
 	return s.use(func() error {
 		part, ok := cutChecksum(c.Data)
 		switch {

@@ -1,4 +1,4 @@
-package node
+package inmemory
 
 import (
 	"bytes"
@@ -16,7 +16,7 @@ import (
 	"balsa/raft/platform"
 )
 
-// The file of an [InMemory], with little-endian integers:
+// The file of a [State], with little-endian integers:
 //
 //	14 bytes  "balsa-snapshot"
 //	 4        the version of the format: 1

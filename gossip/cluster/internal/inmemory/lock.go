@@ -1,11 +1,11 @@
-package node
+package inmemory
 
 import (
 	"sync"
 	"sync/atomic"
 )
 
-// machineLock is the reader/writer lock of a [Machine]. Unlike with a [sync.RWMutex], a caller can stop
+// machineLock is the reader/writer lock of a [node.Machine]. Unlike with a [sync.RWMutex], a caller can stop
 // waiting, and can find out who holds the lock: that is the user's code, which may never return.
 type machineLock struct {
 	// turn holds a token while a writer has the lock or waits for the readers to leave. A reader holds
@@ -65,7 +65,7 @@ func (l *machineLock) unlock() {
 // holder describes the code that holds the lock, or returns "".
 func (l *machineLock) holder() string {
 	if method := l.method.Load(); method != nil {
-		return *method + " of the state machine"
+		return *method + " of the state machine" // must match node.BusyMarshaling
 	}
 	if l.reading.Load() > 0 {
 		return "a Read callback"

@@ -1,9 +1,11 @@
-package node
+package inmemory
 
 import (
 	"errors"
 	"path/filepath"
 	"testing"
+
+	"balsa/raft/node"
 )
 
 // hookedText is a text that calls a function after each command.
@@ -19,14 +21,22 @@ func (m *hookedText) Apply(command []byte) []byte {
 
 func TestInterruptEndsBatchAndKeepsStateWhole(t *testing.T) {
 	m := new(hookedText)
-	s, err := OpenInMemory(filepath.Join(t.TempDir(), "snapshot"), m)
+	s, err := Open(filepath.Join(t.TempDir(), "snapshot"), m)
 	check(t, err)
 	m.applied = s.Interrupt
-	if err := applyText(s, "a", "b"); !errors.Is(err, ErrStopped) {
+	if err := applyText(s, "a", "b"); !errors.Is(err, node.ErrStopped) {
 		t.Fatalf("Apply: %v", err)
 	}
 	check(t, s.Flush())
 	if got, want := reopenText(t, s), describeText(newText(t, "a")); got != want {
 		t.Errorf("the saved state is %s, want %s", got, want)
+	}
+}
+
+func TestBusyWithReportsMarshalingAsNodeExpects(t *testing.T) {
+	s := newText(t)
+	s.mu.lock("MarshalBinary", nil)
+	if got := s.BusyWith(); got != node.BusyMarshaling {
+		t.Errorf("BusyWith returns %q, want %q", got, node.BusyMarshaling)
 	}
 }

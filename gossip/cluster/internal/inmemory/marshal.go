@@ -1,4 +1,4 @@
-package node
+package inmemory
 
 import (
 	"cmp"
@@ -12,7 +12,7 @@ import (
 
 // Marshal returns the result of MarshalBinary for the current state, and the last entry that was applied
 // to it. If ctx ends first, Marshal returns at once, and a running MarshalBinary continues.
-func (s *InMemory) Marshal(ctx context.Context) (raft.EntryID, []byte, error) {
+func (s *State) Marshal(ctx context.Context) (raft.EntryID, []byte, error) {
 	var applied raft.Snapshot
 	var data []byte
 	done := make(chan error, 1)

@@ -1,4 +1,6 @@
-package node
+// Package inmemory turns a [node.Machine], which has only three methods, into the [node.StateMachine] of a replica.
+// Begin with state.go.
+package inmemory
 
 import (
 	"bytes"
@@ -12,11 +14,12 @@ import (
 	"sync/atomic"
 
 	"balsa/raft"
+	"balsa/raft/node"
 )
 
-// InMemory is the [StateMachine] for a [Machine]. The result of a command is a []byte. It keeps a
-// snapshot in one file, which it replaces atomically: see in_memory_file.go.
-type InMemory struct {
+// State is the [node.StateMachine] for a [node.Machine]. The result of a command is a []byte. It keeps a
+// snapshot in one file, which it replaces atomically: see file.go.
+type State struct {
 	file    snapshotFile
 	flushed atomic.Uint64 // the last index in the file
 	size    atomic.Int64  // of the file
@@ -24,7 +27,7 @@ type InMemory struct {
 	// disk is held while files are written, and guards the next fields. It is locked before mu.
 	disk      sync.Mutex
 	receiving *snapshotWriter
-	claim     func(bytes int) error // see in_memory_space.go
+	claim     func(bytes int) error // see space.go
 	refused   refusedFlush
 
 	// interrupted is closed by Interrupt.
@@ -32,7 +35,7 @@ type InMemory struct {
 	interruptOnce sync.Once
 
 	mu        machineLock
-	machine   Machine
+	machine   node.Machine
 	applied   raft.Snapshot
 	installed bool
 	// broken is set if the machine has failed while it changed its state. That state is incomplete,
@@ -40,18 +43,18 @@ type InMemory struct {
 	broken error
 }
 
-var _ StateMachine = (*InMemory)(nil)
+var _ node.StateMachine = (*State)(nil)
 
-// OpenInMemory restores m from the file, if that exists. Otherwise m must be in the initial state,
+// Open restores m from the file, if that exists. Otherwise m must be in the initial state,
 // which is the same on all nodes. The directory of the file must exist, and no other process may use
 // the file. An error leaves the file as it is. It wraps [raft.ErrCorrupt] if the file is damaged or
 // is not a snapshot.
-func OpenInMemory(file string, m Machine) (*InMemory, error) {
-	return openInMemory(snapshotFile{file, osFiles{}}, m)
+func Open(file string, m node.Machine) (*State, error) {
+	return openFile(snapshotFile{file, osFiles{}}, m)
 }
 
-func openInMemory(file snapshotFile, m Machine) (*InMemory, error) {
-	s := &InMemory{file: file, machine: m, interrupted: make(chan struct{})}
+func openFile(file snapshotFile, m node.Machine) (*State, error) {
+	s := &State{file: file, machine: m, interrupted: make(chan struct{})}
 	s.mu.turn = make(chan struct{}, 1)
 	data, err := file.ReadFile(file.name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -71,36 +74,36 @@ func openInMemory(file snapshotFile, m Machine) (*InMemory, error) {
 }
 
 // saved records the content of the file.
-func (s *InMemory) saved(applied raft.Snapshot, data []byte) {
+func (s *State) saved(applied raft.Snapshot, data []byte) {
 	s.refused = refusedFlush{}
 	_ = s.claimSpace(0)
 	s.size.Store(int64(len(data)))
 	s.flushed.Store(uint64(applied.Last.Index))
 }
 
-// SnapshotSize returns the size of the file in bytes, or 0 if there is none yet. See [Config].SnapshotSize.
-func (s *InMemory) SnapshotSize() int { return int(s.size.Load()) }
+// SnapshotSize returns the size of the file in bytes, or 0 if there is none yet. See [node.Config].SnapshotSize.
+func (s *State) SnapshotSize() int { return int(s.size.Load()) }
 
 // View calls f while no command is applied, so that f can read the machine. Several calls may run at
 // the same time. If the machine has failed, View returns that error instead.
-func (s *InMemory) View(f func()) error {
+func (s *State) View(f func()) error {
 	s.mu.lockForReading(nil, nil)
 	return s.viewAndUnlock(f)
 }
 
-// ViewContext is like View, but stops waiting for the machine when ctx ends, or with [ErrStopped] at
+// ViewContext is like View, but stops waiting for the machine when ctx ends, or with [node.ErrStopped] at
 // Interrupt. After an error, f was not called and never will be. Once f has started, ViewContext waits for it.
-func (s *InMemory) ViewContext(ctx context.Context, f func()) error {
+func (s *State) ViewContext(ctx context.Context, f func()) error {
 	switch {
 	case s.mu.lockForReading(ctx.Done(), s.interrupted):
 		return s.viewAndUnlock(f)
 	case ctx.Err() != nil:
 		return fmt.Errorf("the read has waited for %s (%w)", cmp.Or(s.BusyWith(), "the state machine"), ctx.Err())
 	}
-	return ErrStopped
+	return node.ErrStopped
 }
 
-func (s *InMemory) viewAndUnlock(f func()) error {
+func (s *State) viewAndUnlock(f func()) error {
 	defer s.mu.unlockForReading()
 	if s.broken == nil {
 		f()
@@ -109,24 +112,24 @@ func (s *InMemory) viewAndUnlock(f func()) error {
 }
 
 // BusyWith names the method of the machine, or the function of a reader, that is running. It returns ""
-// if there is none, and does not block. See [Config].BusyWith.
-func (s *InMemory) BusyWith() string { return s.mu.holder() }
+// if there is none, and does not block. See [node.Config].BusyWith.
+func (s *State) BusyWith() string { return s.mu.holder() }
 
-// Interrupt lets a stopping node end sooner: Apply fails with [ErrStopped] before the next command of its
+// Interrupt lets a stopping node end sooner: Apply fails with [node.ErrStopped] before the next command of its
 // batch, and so do ViewContext, Snapshot and Install instead of waiting for another method of the machine.
-// View and Flush still work. Call it only after [Node.Done] is closed.
-func (s *InMemory) Interrupt() { s.interruptOnce.Do(func() { close(s.interrupted) }) }
+// View and Flush still work. Call it only after [node.Node.Done] is closed.
+func (s *State) Interrupt() { s.interruptOnce.Do(func() { close(s.interrupted) }) }
 
-// AppliedState implements [StateMachine].
-func (s *InMemory) AppliedState() (state raft.Snapshot, installed bool, err error) {
+// AppliedState implements [node.StateMachine].
+func (s *State) AppliedState() (state raft.Snapshot, installed bool, err error) {
 	err = s.View(func() { state, installed = s.applied, s.installed })
 	return state, installed, err
 }
 
-// Apply implements [StateMachine].
-func (s *InMemory) Apply(entries []raft.Entry) ([]any, error) {
+// Apply implements [node.StateMachine].
+func (s *State) Apply(entries []raft.Entry) ([]any, error) {
 	if !s.mu.lock("Apply", s.interrupted) {
-		return nil, ErrStopped
+		return nil, node.ErrStopped
 	}
 	defer s.mu.unlock()
 	if s.broken != nil {
@@ -135,7 +138,7 @@ func (s *InMemory) Apply(entries []raft.Entry) ([]any, error) {
 	results := make([]any, len(entries))
 	for i, e := range entries {
 		if isClosed(s.interrupted) {
-			return nil, ErrStopped
+			return nil, node.ErrStopped
 		}
 		s.broken = errNoReturn
 		var err error
@@ -148,7 +151,7 @@ func (s *InMemory) Apply(entries []raft.Entry) ([]any, error) {
 	return results, nil
 }
 
-func (s *InMemory) apply(e raft.Entry) (result []byte, err error) {
+func (s *State) apply(e raft.Entry) (result []byte, err error) {
 	switch e.Kind {
 	case raft.EntryCommand:
 		// With the copies, the machine may keep and change both slices.
@@ -167,11 +170,13 @@ func (s *InMemory) apply(e raft.Entry) (result []byte, err error) {
 func callMachine(method string, call func() error) (err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
-			err = machineError{fmt.Errorf("%s of the state machine panicked: %v; correct it, and start the node again\n%s", method, reason, debug.Stack())}
+			err = fmt.Errorf("%s of the state machine panicked: %v; correct it, and start the node again\n%s",
+				method, reason, debug.Stack())
+			err = node.MachineError{Err: err}
 		}
 	}()
 	if err := call(); err != nil {
-		return machineError{fmt.Errorf("%s of the state machine failed: %w", method, err)}
+		return node.MachineError{Err: fmt.Errorf("%s of the state machine failed: %w", method, err)}
 	}
 	return nil
 }
@@ -180,16 +185,11 @@ func callMachine(method string, call func() error) (err error) {
 // its goroutine, which no recover notices.
 var errNoReturn = errors.New("the state machine has called runtime.Goexit, as t.Fatal does; correct it, and start the node again")
 
-// machineError is a failure of a [Machine], as opposed to one of the disk.
-type machineError struct{ error }
+// FlushedIndex implements [node.StateMachine].
+func (s *State) FlushedIndex() (raft.Index, error) { return raft.Index(s.flushed.Load()), nil }
 
-func (e machineError) Unwrap() error { return e.error }
-
-// FlushedIndex implements [StateMachine].
-func (s *InMemory) FlushedIndex() (raft.Index, error) { return raft.Index(s.flushed.Load()), nil }
-
-// Flush implements [StateMachine].
-func (s *InMemory) Flush() error {
+// Flush implements [node.StateMachine].
+func (s *State) Flush() error {
 	s.disk.Lock()
 	defer s.disk.Unlock()
 	applied, _, err := s.AppliedState()
@@ -218,8 +218,8 @@ func (s *InMemory) Flush() error {
 	return err
 }
 
-// Snapshot implements [StateMachine].
-func (s *InMemory) Snapshot() (SnapshotSource, error) {
+// Snapshot implements [node.StateMachine].
+func (s *State) Snapshot() (node.SnapshotSource, error) {
 	applied, data, err := s.encode(true, s.interrupted)
 	if err != nil {
 		return nil, err
@@ -227,9 +227,9 @@ func (s *InMemory) Snapshot() (SnapshotSource, error) {
 	return &snapshotReader{snapshot: applied, data: data}, nil
 }
 
-// Receive implements [StateMachine]. Receiving resumes after a broken connection. After a restart
+// Receive implements [node.StateMachine]. Receiving resumes after a broken connection. After a restart
 // it begins again, because the chunks are collected in memory.
-func (s *InMemory) Receive(offer SnapshotOffer) (SnapshotSink, error) {
+func (s *State) Receive(offer node.SnapshotOffer) (node.SnapshotSink, error) {
 	s.disk.Lock()
 	defer s.disk.Unlock()
 	writer := &snapshotWriter{state: s, offer: offer}
@@ -240,17 +240,17 @@ func (s *InMemory) Receive(offer SnapshotOffer) (SnapshotSink, error) {
 	return writer, errors.Join(s.file.remove(receiveSuffix), s.file.remove(flushSuffix)) // a crash may have left either
 }
 
-// Install implements [StateMachine]. It replaces the file only if the machine accepts the snapshot.
-func (s *InMemory) Install(writer SnapshotSink) error {
+// Install implements [node.StateMachine]. It replaces the file only if the machine accepts the snapshot.
+func (s *State) Install(writer node.SnapshotSink) error {
 	s.disk.Lock()
 	defer s.disk.Unlock()
 	received := s.receiving
-	if received == nil || writer != SnapshotSink(received) || !received.finished {
+	if received == nil || writer != node.SnapshotSink(received) || !received.finished {
 		return errors.New("the snapshot was not received completely")
 	}
 	s.receiving = nil
 	if !s.mu.lock("UnmarshalBinary", s.interrupted) {
-		return ErrStopped
+		return node.ErrStopped
 	}
 	defer s.mu.unlock()
 	if s.broken == nil {
@@ -267,9 +267,9 @@ func (s *InMemory) Install(writer SnapshotSink) error {
 }
 
 // encode returns the current state in the format of the file.
-func (s *InMemory) encode(installed bool, interrupt <-chan struct{}) (raft.Snapshot, []byte, error) {
+func (s *State) encode(installed bool, interrupt <-chan struct{}) (raft.Snapshot, []byte, error) {
 	if !s.mu.lock("MarshalBinary", interrupt) {
-		return raft.Snapshot{}, nil, ErrStopped
+		return raft.Snapshot{}, nil, node.ErrStopped
 	}
 	defer s.mu.unlock()
 	if s.broken != nil {
@@ -285,7 +285,7 @@ func (s *InMemory) encode(installed bool, interrupt <-chan struct{}) (raft.Snaps
 
 // appendMarshaled appends the result of MarshalBinary to b. The wrapper of package cluster does that
 // itself, because commands would wait for a second copy of the state.
-func appendMarshaled(b []byte, m Machine) ([]byte, error) {
+func appendMarshaled(b []byte, m node.Machine) ([]byte, error) {
 	if wrapper, ok := m.(interface{ AppendMarshaled([]byte) ([]byte, error) }); ok {
 		return wrapper.AppendMarshaled(b)
 	}
@@ -294,7 +294,7 @@ func appendMarshaled(b []byte, m Machine) ([]byte, error) {
 }
 
 // restore is the inverse of encode. The caller must hold mu, or own s.
-func (s *InMemory) restore(data []byte) error {
+func (s *State) restore(data []byte) error {
 	content, err := decodeSnapshotContent(data)
 	if err != nil {
 		return err

@@ -1,4 +1,4 @@
-package node
+package inmemory
 
 import (
 	"bytes"
@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"balsa/raft"
+	"balsa/raft/node"
 )
 
 // text is a machine that appends its commands. It fails halfway if a command or a state ends with "!".
@@ -46,7 +47,7 @@ func check(t testing.TB, err error) {
 }
 
 // applyText applies commands. In an empty state, a configuration comes first.
-func applyText(s *InMemory, commands ...string) error {
+func applyText(s *State, commands ...string) error {
 	var entries []raft.Entry
 	if s.applied.Last.Index == 0 {
 		first, err := raft.BootstrapEntry(raft.Configuration{Members: []raft.Member{{ID: 1, Instance: raft.InstanceID{1}, Address: "a:1", Voter: true}}})
@@ -63,32 +64,32 @@ func applyText(s *InMemory, commands ...string) error {
 	return err
 }
 
-func newText(t testing.TB, commands ...string) *InMemory {
-	s, err := OpenInMemory(filepath.Join(t.TempDir(), "snapshot"), new(text))
+func newText(t testing.TB, commands ...string) *State {
+	s, err := Open(filepath.Join(t.TempDir(), "snapshot"), new(text))
 	check(t, err)
 	check(t, applyText(s, commands...))
 	return s
 }
 
 // describeText returns the index, the installed flag and the state.
-func describeText(s *InMemory) string {
+func describeText(s *State) string {
 	return fmt.Sprintf("%d %v %s", s.applied.Last.Index, s.installed, s.machine.(*text).b)
 }
 
-func reopenText(t *testing.T, s *InMemory) string {
+func reopenText(t *testing.T, s *State) string {
 	t.Helper()
-	again, err := openInMemory(s.file, new(text))
+	again, err := openFile(s.file, new(text))
 	check(t, err)
 	return describeText(again)
 }
 
 // sendText sends the rest of a snapshot.
-func sendText(reader SnapshotSource, to *InMemory) (SnapshotSink, error) {
-	writer, err := to.Receive(SnapshotOffer{ID: SnapshotID{1}, Snapshot: reader.Snapshot()})
+func sendText(reader node.SnapshotSource, to *State) (node.SnapshotSink, error) {
+	writer, err := to.Receive(node.SnapshotOffer{ID: node.SnapshotID{1}, Snapshot: reader.Snapshot()})
 	if err == nil {
 		err = reader.Seek(writer.Position())
 	}
-	for c := (Chunk{}); err == nil && !c.Last; {
+	for c := (node.Chunk{}); err == nil && !c.Last; {
 		if c, err = reader.Next(); err == nil {
 			err = writer.Write(c)
 		}
@@ -99,7 +100,7 @@ func sendText(reader SnapshotSource, to *InMemory) (SnapshotSink, error) {
 	return writer, err
 }
 
-func snapshotOf(t testing.TB, commands ...string) SnapshotSource {
+func snapshotOf(t testing.TB, commands ...string) node.SnapshotSource {
 	reader, err := newText(t, commands...).Snapshot()
 	check(t, err)
 	return reader
@@ -170,34 +171,34 @@ func (f crashingFile) Write(b []byte) (n int, err error) {
 
 // At each file operation, the power fails, or the operation does. The file then has the state from
 // before the step or after it, and never less than FlushedIndex has promised.
-func TestInMemorySurvivesCrashAtEveryOperation(t *testing.T) {
+func TestStateSurvivesCrashAtEveryOperation(t *testing.T) {
 	reader := snapshotOf(t, "w", "x", "y", "z")
-	flush := func(command string) func(*InMemory) error {
-		return func(s *InMemory) error { return errors.Join(applyText(s, command), s.Flush()) }
+	flush := func(command string) func(*State) error {
+		return func(s *State) error { return errors.Join(applyText(s, command), s.Flush()) }
 	}
 	steps := []struct {
-		run  func(*InMemory) error
+		run  func(*State) error
 		want string
 	}{
 		{flush("a"), "2 false a"},
 		{flush("b"), "3 false ab"},
-		{func(s *InMemory) error {
+		{func(s *State) error {
 			writer, err := sendText(reader, s)
 			if err != nil {
 				return err
 			}
 			return s.Install(writer)
 		}, "5 true wxyz"},
-		{(*InMemory).Flush, "5 true wxyz"},
+		{(*State).Flush, "5 true wxyz"},
 		{flush("c"), "6 false wxyzc"},
 	}
 	for failAt, failed := 1, true; failed; failAt++ {
 		mem, operations, allowed := vfs.NewCrashableMem(), 0, []string{"0 false "}
-		var s *InMemory
+		var s *State
 		crash := func() error {
 			for _, percent := range []int{0, 50, 100} {
 				after := mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(uint64(failAt), uint64(operations)))})
-				found, err := openInMemory(snapshotFile{"/snapshot", crashingFiles{after, func() error { return nil }}}, new(text))
+				found, err := openFile(snapshotFile{"/snapshot", crashingFiles{after, func() error { return nil }}}, new(text))
 				check(t, err)
 				if got := describeText(found); !slices.Contains(allowed, got) || found.flushed.Load() < s.flushed.Load() {
 					t.Fatalf("after operation %d, the file has %q; want one of %q, up to at least %d", operations, got, allowed, s.flushed.Load())
@@ -208,7 +209,7 @@ func TestInMemorySurvivesCrashAtEveryOperation(t *testing.T) {
 			}
 			return nil
 		}
-		s, err := openInMemory(snapshotFile{"/snapshot", crashingFiles{mem, func() error { return crash() }}}, new(text))
+		s, err := openFile(snapshotFile{"/snapshot", crashingFiles{mem, func() error { return crash() }}}, new(text))
 		check(t, err)
 		for _, step := range steps {
 			allowed = append(allowed, step.want)
@@ -225,7 +226,7 @@ func TestInMemorySurvivesCrashAtEveryOperation(t *testing.T) {
 }
 
 func TestSnapshotSizeIsThatOfFile(t *testing.T) {
-	want := func(s *InMemory) {
+	want := func(s *State) {
 		t.Helper()
 		data, _ := s.file.ReadFile(s.file.name)
 		if s.SnapshotSize() != len(data) {
@@ -236,7 +237,7 @@ func TestSnapshotSizeIsThatOfFile(t *testing.T) {
 	want(s)
 	check(t, s.Flush())
 	want(s)
-	reopened, err := openInMemory(s.file, new(text))
+	reopened, err := openFile(s.file, new(text))
 	check(t, err)
 	want(reopened)
 	writer, err := sendText(snapshotOf(t, "x", "y"), s)
@@ -245,11 +246,11 @@ func TestSnapshotSizeIsThatOfFile(t *testing.T) {
 	want(s)
 }
 
-func TestInMemoryResumesReceiving(t *testing.T) {
-	large := strings.Repeat("x", 2*ChunkSize+10)
+func TestStateResumesReceiving(t *testing.T) {
+	large := strings.Repeat("x", 2*node.ChunkSize+10)
 	for chunks := range 4 { // up to all of them
 		reader, s := snapshotOf(t, "a", large), newText(t)
-		old, err := s.Receive(SnapshotOffer{ID: SnapshotID{1}, Snapshot: reader.Snapshot()})
+		old, err := s.Receive(node.SnapshotOffer{ID: node.SnapshotID{1}, Snapshot: reader.Snapshot()})
 		check(t, err)
 		for range chunks {
 			if old.Finish() == nil || s.Install(old) == nil {
@@ -257,12 +258,12 @@ func TestInMemoryResumesReceiving(t *testing.T) {
 			}
 			c, err := reader.Next()
 			check(t, err)
-			damaged := Chunk{Offset: c.Offset, Data: append([]byte{c.Data[0] + 1}, c.Data[1:]...)}
+			damaged := node.Chunk{Offset: c.Offset, Data: append([]byte{c.Data[0] + 1}, c.Data[1:]...)}
 			if old.Write(damaged) == nil || old.Write(c) != nil || old.Write(c) == nil {
 				t.Fatal("want that only the intact chunk is accepted, and only once")
 			}
 		}
-		resumed, err := s.Receive(SnapshotOffer{ID: SnapshotID{1}})
+		resumed, err := s.Receive(node.SnapshotOffer{ID: node.SnapshotID{1}})
 		check(t, err)
 		if got := resumed.Position().Offset; got != old.Position().Offset || old.Discard() == nil {
 			t.Fatalf("the snapshot resumes at %d, want %d, and an invalid old writer", got, old.Position().Offset)
@@ -277,7 +278,7 @@ func TestInMemoryResumesReceiving(t *testing.T) {
 }
 
 // A Flush that has begun must not put its older state in the place of an installed one.
-func TestInMemoryFlushesDuringInstall(t *testing.T) {
+func TestStateFlushesDuringInstall(t *testing.T) {
 	s := newText(t, "a")
 	writer, err := sendText(snapshotOf(t, "x", "y"), s)
 	check(t, err)
@@ -307,9 +308,9 @@ func (f slowCreate) Create(name string) (syncedFile, error) {
 }
 
 func TestFailedMachineIsNeitherReadNorSaved(t *testing.T) {
-	for want, fail := range map[string]func(*InMemory) error{
-		"entry 4: Apply of the state machine panicked: no shouting": func(s *InMemory) error { return applyText(s, "b", "c!") },
-		"UnmarshalBinary of the state machine failed: no questions": func(s *InMemory) error {
+	for want, fail := range map[string]func(*State) error{
+		"entry 4: Apply of the state machine panicked: no shouting": func(s *State) error { return applyText(s, "b", "c!") },
+		"UnmarshalBinary of the state machine failed: no questions": func(s *State) error {
 			writer, err := sendText(snapshotOf(t, "x", "y?"), s)
 			check(t, err)
 			return s.Install(writer)
@@ -336,11 +337,11 @@ const snapshotVersion1 = "62616c73612d736e617073686f7401000000003b00000002000000
 func TestSnapshotFileOpensOnlyIfIntact(t *testing.T) {
 	good, err := hex.DecodeString(snapshotVersion1)
 	check(t, err)
-	open := func(data []byte) (*InMemory, error) {
+	open := func(data []byte) (*State, error) {
 		mem := vfs.NewMem()
 		file := snapshotFile{"/snapshot", crashingFiles{mem, func() error { return nil }}}
-		check(t, file.writeTemporary("", data, new(InMemory).claimSpace))
-		return openInMemory(file, new(text))
+		check(t, file.writeTemporary("", data, new(State).claimSpace))
+		return openFile(file, new(text))
 	}
 	if s, err := open(good); err != nil || describeText(s) != "3 false ab" || len(s.applied.Configuration.Configuration.Members) != 1 {
 		t.Fatalf("%+v, %v", s, err)
@@ -373,4 +374,53 @@ func FuzzSnapshotFile(f *testing.F) {
 			t.Errorf("%x is read as %+v", data, c)
 		}
 	})
+}
+
+// countedText counts the calls of MarshalBinary.
+type countedText struct {
+	text
+	marshaled int
+}
+
+func (m *countedText) MarshalBinary() ([]byte, error) {
+	m.marshaled++
+	return make([]byte, 2*bytesPerSync), nil
+}
+
+func TestSnapshotThatDoesNotFitIsNotTakenAgain(t *testing.T) {
+	s, m := newText(t, "a"), new(countedText)
+	s.machine = m
+	errDisk := errors.New("the disk is full")
+	granted, claimed := 1, 0 // another program takes the space after the first part
+	s.ClaimSpaceWith(func(bytes int) error {
+		if claimed, granted = bytes, granted-1; granted < 0 {
+			return errDisk
+		}
+		return nil
+	})
+	for range 3 {
+		if err := s.Flush(); !lacksSpace(err) || !errors.Is(err, errDisk) || m.marshaled != 1 || claimed < 2*bytesPerSync {
+			t.Fatalf("Flush returns %v after %d calls of MarshalBinary, and claims %d bytes", err, m.marshaled, claimed)
+		}
+	}
+	if files, err := os.ReadDir(filepath.Dir(s.file.name)); err != nil || len(files) > 0 {
+		t.Errorf("the files %v are left (error %v)", files, err)
+	}
+	granted = 100
+	if check(t, s.Flush()); claimed != 0 {
+		t.Errorf("%d bytes stay claimed", claimed)
+	}
+}
+
+// unsavable is a machine whose state cannot be encoded.
+type unsavable struct{ text }
+
+func (*unsavable) MarshalBinary() ([]byte, error) { return nil, errors.New("no encoding") }
+
+func TestFlushBlamesMachineThatCannotMarshal(t *testing.T) {
+	s := newText(t, "a")
+	s.machine = new(unsavable)
+	if err := s.Flush(); !errors.As(err, new(node.MachineError)) {
+		t.Errorf("Flush returns %v, want a MachineError", err)
+	}
 }
