@@ -124,7 +124,7 @@ func TestAskGivesUp(t *testing.T) {
 		_, peer, err := a.AskAdmission(ctx, silent)
 		return errors.Is(err, context.DeadlineExceeded) && peer.Node == 2
 	})
-	b := start(t, d, 2, &host{bootstrap: func([]byte) []byte { return make([]byte, MaxAnswer+1) }})
+	b := start(t, d, 2, &host{bootstrap: func([]byte) []byte { return make([]byte, maxAnswer+1) }})
 	if _, _, err := a.AskBootstrap(t.Context(), 2, []string{b.addr}, nil); err == nil {
 		t.Error("too long an answer arrived")
 	}

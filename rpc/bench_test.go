@@ -168,7 +168,7 @@ func BenchmarkEncode(b *testing.B) {
 	var buf []byte
 	b.ReportAllocs()
 	for b.Loop() {
-		buf, _ = appendFrame(buf[:0], frameDeliver, 1, MaxMessage, &messages)
+		buf, _ = appendFrame(buf[:0], frameDeliver, 1, maxMessage, &messages)
 	}
 	b.SetBytes(int64(len(buf)))
 }

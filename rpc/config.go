@@ -29,7 +29,7 @@ type Handler interface {
 	// ChangeMembers does the same for a membership change or a leadership transfer.
 	ChangeMembers(ctx context.Context, request []byte) (reply []byte)
 	// Bootstrap answers a node that wants to create a cluster with this one. The answer has at most
-	// [MaxAnswer] bytes. ctx ends when the connection breaks.
+	// maxAnswer bytes. ctx ends when the connection breaks.
 	Bootstrap(ctx context.Context, question []byte) (answer []byte)
 	// Admission returns whether a node belongs to this node's cluster.
 	Admission(peer Identity) Admission
@@ -193,7 +193,7 @@ type Limits struct {
 	// messages, 32 MiB.
 	QueueMessages, QueueBytes int
 	// BatchBytes is the maximum size of the messages in one call. A single message may
-	// be longer, up to [MaxMessage]. 4 MiB.
+	// be longer, up to maxMessage. 4 MiB.
 	BatchBytes int
 	// Commands is how many forwarded commands may be in flight on one connection, for
 	// each direction. 1024.
@@ -269,8 +269,8 @@ func (l Limits) withDefaults() (Limits, error) {
 	case err != nil:
 	case l.BackoffMax < l.BackoffMin:
 		err = fmt.Errorf("rpc: limit BackoffMax is %v: use at least BackoffMin, %v", l.BackoffMax, l.BackoffMin)
-	case l.BatchBytes > MaxMessage:
-		err = fmt.Errorf("rpc: limit BatchBytes is %d: use at most %d", l.BatchBytes, MaxMessage)
+	case l.BatchBytes > maxMessage:
+		err = fmt.Errorf("rpc: limit BatchBytes is %d: use at most %d", l.BatchBytes, maxMessage)
 	}
 	return l, err
 }

@@ -27,7 +27,7 @@ func TestListenRejectsInvalidConfig(t *testing.T) {
 		"negative limit":  func(c *Config) { c.Limits.BatchBytes = -1 },
 		"negative time":   func(c *Config) { c.Limits.Stall = -time.Second },
 		"backoff shrinks": func(c *Config) { c.Limits.BackoffMin, c.Limits.BackoffMax = time.Second, time.Millisecond },
-		"huge batches":    func(c *Config) { c.Limits.BatchBytes = MaxMessage + 1 },
+		"huge batches":    func(c *Config) { c.Limits.BatchBytes = maxMessage + 1 },
 	} {
 		config := good()
 		listener := config.Listener

@@ -47,7 +47,7 @@ func TestWaitingFramesShareOneWrite(t *testing.T) {
 	go func() { defer close(done); w.run() }()
 	const frames = 100
 	for i := range uint64(frames) {
-		if err := w.put(frameBootstrap, i, MaxAnswer, &payload{byte(i)}); err != nil {
+		if err := w.put(frameBootstrap, i, maxAnswer, &payload{byte(i)}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -63,7 +63,7 @@ func TestWaitingFramesShareOneWrite(t *testing.T) {
 	}
 	c.fail(io.EOF)
 	receive(t, "the writer ends", done)
-	if err := w.put(frameBootstrap, 0, MaxAnswer, &payload{}); !errors.Is(err, errClosedByPeer) {
+	if err := w.put(frameBootstrap, 0, maxAnswer, &payload{}); !errors.Is(err, errClosedByPeer) {
 		t.Errorf("put on a closed connection: %v", err)
 	}
 }
@@ -73,12 +73,12 @@ func TestPendingWritesAreBounded(t *testing.T) {
 	client, server := net.Pipe()
 	defer server.Close()
 	w := newConn(t.Context(), client, Identity{}, testTimeout).writer
-	big := payload(make([]byte, MaxAnswer))
+	big := payload(make([]byte, maxAnswer))
 	var err error
 	for err == nil {
-		err = w.put(frameBootstrap, 0, MaxAnswer, &big)
+		err = w.put(frameBootstrap, 0, maxAnswer, &big)
 	}
-	if !errors.Is(err, errFull) || len(w.pending) > maxPending+MaxAnswer+frameHeader {
+	if !errors.Is(err, errFull) || len(w.pending) > maxPending+maxAnswer+frameHeader {
 		t.Errorf("%v with %d bytes pending", err, len(w.pending))
 	}
 }

@@ -15,14 +15,14 @@ import (
 // Fixed size limits, in bytes. The sender checks them before it sends, the receiver
 // before it allocates memory.
 const (
-	// MaxMessage is the maximum length of a frame with Raft messages, and so of a
+	// maxMessage is the maximum length of a frame with Raft messages, and so of a
 	// single message. It has room for two entries of the maximum size.
-	MaxMessage = 2*raft.MaxEntryData + 64<<10
+	maxMessage = 2*raft.MaxEntryData + 64<<10
 	// MaxCommand is the maximum length of a forwarded command and of its reply. A
 	// longer command would not fit into a log entry.
 	MaxCommand = raft.MaxEntryData
-	// MaxAnswer is the maximum length of the question and the answer of [Transport.AskBootstrap].
-	MaxAnswer = 64 << 10
+	// maxAnswer is the maximum length of the question and the answer of [Transport.AskBootstrap].
+	maxAnswer = 64 << 10
 	// MaxReport is the maximum length of an answer to [Transport.AskReport]. The status of
 	// a cluster with the maximum number of members has about 300 KiB.
 	MaxReport = 1 << 20

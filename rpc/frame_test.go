@@ -31,7 +31,7 @@ func newBuffer(b []byte) *bufio.Reader { return bufio.NewReaderSize(bytes.NewRea
 var anyFrame = func() frameLimits {
 	limits := make(frameLimits)
 	for kind := range 256 {
-		limits[frameKind(kind)] = MaxMessage
+		limits[frameKind(kind)] = maxMessage
 	}
 	return limits
 }()
@@ -215,7 +215,7 @@ func FuzzFrame(f *testing.F) {
 		{frameExecuted, &result{Payload: []byte("x")}},
 		{frameChunk, &chunkBody{Chunk: node.Chunk{Data: []byte("x")}}},
 	} {
-		b, _ := appendFrame(nil, content.kind, 9, MaxMessage, content.value)
+		b, _ := appendFrame(nil, content.kind, 9, maxMessage, content.value)
 		f.Add(b)
 		f.Add(b[:len(b)-1])
 	}

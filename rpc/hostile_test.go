@@ -89,9 +89,9 @@ func TestInvalidBytesCloseOnlyTheirConnection(t *testing.T) {
 	}{
 		{"garbage", classRaft, bytes.Repeat([]byte{0xa5}, 4096)},
 		{"zeros", classRaft, make([]byte, 4096)},
-		{"a length over the limit", classRaft, claim(MaxMessage + frameFixed + 1)},
+		{"a length over the limit", classRaft, claim(maxMessage + frameFixed + 1)},
 		{"the largest possible number", classRaft, claim(1<<32 - 1)},
-		{"the largest allowed length and then silence", classRaft, claim(MaxMessage + frameFixed)},
+		{"the largest allowed length and then silence", classRaft, claim(maxMessage + frameFixed)},
 		{"half a header and then silence", classRaft, good[:9]},
 		{"half a frame and then silence", classRaft, good[:len(good)-4]},
 		{"a wrong checksum", classRaft, flipped},
@@ -107,7 +107,7 @@ func TestInvalidBytesCloseOnlyTheirConnection(t *testing.T) {
 		{"a message for another node", classRaft, deliver(numberedMessage(3, 2, 666))},
 		{"a command without a timeout", classCommands, rawFrame(frameExecute, 1, []byte{1, 2, 3})},
 		{"a change without a timeout", classCommands, rawFrame(frameChangeMembers, 1, []byte{1, 2, 3})},
-		{"a plan that is too long", classQuestion, claimOf(frameBootstrap, MaxAnswer+1)},
+		{"a plan that is too long", classQuestion, claimOf(frameBootstrap, maxAnswer+1)},
 		{"a question about admission with a body", classQuestion, rawFrame(frameAdmission, 1, []byte{0})},
 		{"a change of members instead of a question", classQuestion, mustFrame(t, frameChangeMembers, 1, &command{})},
 		{"silence instead of a question", classQuestion, nil},
@@ -180,7 +180,7 @@ func TestClaimedLengthAllocatesNothing(t *testing.T) {
 	d := newDirectory()
 	a := start(t, d, 1, &host{}, func(c *Config) { c.Limits.Connections = 1000 })
 	claim := make([]byte, frameHeader)
-	binary.LittleEndian.PutUint32(claim, MaxMessage+frameFixed)
+	binary.LittleEndian.PutUint32(claim, maxMessage+frameFixed)
 	claim[8] = byte(frameDeliver)
 
 	const attackers = 50
@@ -196,13 +196,13 @@ func TestClaimedLengthAllocatesNothing(t *testing.T) {
 	const perAttacker = firstStep + 64<<10 + 32<<10 // first step, read buffer, and everything else
 	if grown := after.TotalAlloc - before.TotalAlloc; grown > attackers*perAttacker {
 		t.Errorf("%d claims of %d bytes made the process allocate %d bytes, at most %d are allowed",
-			attackers, MaxMessage, grown, attackers*perAttacker)
+			attackers, maxMessage, grown, attackers*perAttacker)
 	}
 }
 
 func TestFrameMemoryGrowsWithReceivedBytes(t *testing.T) {
 	level.Alone(t)
-	const claimed = MaxMessage
+	const claimed = maxMessage
 	r := &frameReader{limits: anyFrame}
 	for _, arrived := range []int{0, 1000, firstStep, 1 << 20, 5 << 20} {
 		frame := make([]byte, frameHeader+arrived)

@@ -90,7 +90,7 @@ func protocolOf(c class) (protocol, bool) {
 	case classRaft:
 		return protocol{
 			service: "Raft",
-			methods: []method{{methodDeliver, frameDeliver, MaxMessage}},
+			methods: []method{{methodDeliver, frameDeliver, maxMessage}},
 			reply:   frameDelivered, maxReply: maxDelivered,
 			buffer: 64 << 10,
 		}, true
@@ -108,10 +108,10 @@ func protocolOf(c class) (protocol, bool) {
 		return protocol{
 			service: "Questions",
 			methods: []method{
-				{methodBootstrap, frameBootstrap, MaxAnswer},
+				{methodBootstrap, frameBootstrap, maxAnswer},
 				{methodAdmission, frameAdmission, 0},
 			},
-			reply: frameAnswer, maxReply: MaxAnswer,
+			reply: frameAnswer, maxReply: maxAnswer,
 			buffer: 4 << 10,
 		}, true
 	case classSnapshot:

@@ -130,11 +130,11 @@ type queued struct {
 
 func (s *sender) queue(m raft.Message) {
 	size := batchHeader + m.Size()
-	if size > MaxMessage {
+	if size > maxMessage {
 		s.peer.counters.dropped.Add(1)
 		s.tooLarge.Do(func() {
 			s.peer.t.log.Error("dropped a Raft message that is too large to send; lower the limit on the size of an AppendEntries message",
-				"peer", s.peer.id, "bytes", size, "limit", MaxMessage)
+				"peer", s.peer.id, "bytes", size, "limit", maxMessage)
 		})
 		return
 	}

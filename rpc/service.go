@@ -91,7 +91,7 @@ type questionService struct{ in *inbound }
 func (s questionService) Bootstrap(question, answer *payload) (err error) {
 	defer s.in.t.recoverPanic(s.in.conn, methodBootstrap, &err)
 	*answer = s.in.t.config.Handler.Bootstrap(s.in.ctx, *question)
-	return raft.CheckSize("the answer", len(*answer), MaxAnswer)
+	return raft.CheckSize("the answer", len(*answer), maxAnswer)
 }
 
 // Admission tells a node whether it belongs to this node's cluster.

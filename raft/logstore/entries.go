@@ -20,7 +20,7 @@ func (s *Store) Entries(first, last raft.Index, maxBytes int) ([]raft.Entry, err
 	s.reading.RLock()
 	defer s.reading.RUnlock()
 	if s.closed {
-		return nil, ErrClosed
+		return nil, errClosed
 	}
 	stored := raft.Index(s.last.Load())
 	if first <= s.start.Load().Index || first > stored || first > last {

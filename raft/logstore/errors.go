@@ -18,11 +18,11 @@ var (
 	// ErrUnusable matches a [CorruptError] or [MarkerError] after which the node cannot run with this
 	// log. It must be replaced, or a cluster must be recovered from it.
 	ErrUnusable = errors.New("the node cannot run with this log")
-	// ErrClosed means that the store is closed.
-	ErrClosed = errors.New("the log store is closed")
-	// ErrNotEmpty means that this data directory already belongs to a cluster, so it
+	// errClosed means that the store is closed.
+	errClosed = errors.New("the log store is closed")
+	// errNotEmpty means that this data directory already belongs to a cluster, so it
 	// cannot be used to bootstrap a new one.
-	ErrNotEmpty = errors.New("the data directory already holds the state of a cluster member: " +
+	errNotEmpty = errors.New("the data directory already holds the state of a cluster member: " +
 		"start the node without bootstrapping a cluster, or bootstrap the cluster with a new data directory")
 	// ErrNothingToRecover means that the data directory has no log to recover a cluster
 	// from.
@@ -42,33 +42,33 @@ func (e *WrongNodeError) Error() string {
 		e.Dir, uint64(e.Stored), uint64(e.Given), uint64(e.Stored), uint64(e.Given))
 }
 
-// WrongClusterError means that the node already belongs to another cluster. A node
+// wrongClusterError means that the node already belongs to another cluster. A node
 // never changes its cluster; only [Store.Recover] makes a new cluster from an old one.
-type WrongClusterError struct {
-	Dir           string
-	Stored, Given [16]byte
+type wrongClusterError struct {
+	dir           string
+	stored, given [16]byte
 }
 
-func (e *WrongClusterError) Error() string {
+func (e *wrongClusterError) Error() string {
 	return fmt.Sprintf("%q belongs to cluster %s and cannot join cluster %s: "+
 		"correct the addresses of the seed nodes, or give this node a new data directory",
-		e.Dir, formatUUID(e.Stored), formatUUID(e.Given))
+		e.dir, formatUUID(e.stored), formatUUID(e.given))
 }
 
-// FormatError means that another version of the program wrote the store, with a layout
+// formatError means that another version of the program wrote the store, with a layout
 // that this one does not know. The store is not damaged.
-type FormatError struct {
-	Dir           string
-	Stored, Known uint32
+type formatError struct {
+	dir           string
+	stored, known uint32
 }
 
-func (e *FormatError) Error() string {
-	if e.Stored > e.Known {
+func (e *formatError) Error() string {
+	if e.stored > e.known {
 		return fmt.Sprintf("%q was written by a newer version of balsa: it has layout version %d, but this program supports only up to version %d. "+
-			"Nothing is lost: keep the data directory, and start the node with the newer version", e.Dir, e.Stored, e.Known)
+			"Nothing is lost: keep the data directory, and start the node with the newer version", e.dir, e.stored, e.known)
 	}
 	return fmt.Sprintf("%q is a log store of layout version %d, which is older than the first release; this program writes version %d: "+
-		"use the version of balsa that wrote it", e.Dir, e.Stored, e.Known)
+		"use the version of balsa that wrote it", e.dir, e.stored, e.known)
 }
 
 // CorruptError means that stored data is damaged or missing. The node must not continue

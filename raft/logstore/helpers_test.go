@@ -27,7 +27,7 @@ func openForTest(t testing.TB, fs vfs.FS) *Store {
 	t.Helper()
 	s := mustOpen(t, fs)
 	t.Cleanup(func() {
-		if err := s.Close(); err != nil && err != ErrClosed {
+		if err := s.Close(); err != nil && err != errClosed {
 			t.Errorf("Close: %v", err)
 		}
 	})

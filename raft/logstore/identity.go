@@ -49,7 +49,7 @@ var errNoClusterID = errors.New("the cluster id is zero")
 // Bootstrap makes this node one of the first members of a new cluster. In one atomic
 // operation it stores the cluster's ID and the initial state, which is the same on all
 // of these members. The entries must begin at index 1. Bootstrap fails with
-// [ErrNotEmpty] if the store is not empty.
+// errNotEmpty if the store is not empty.
 func (s *Store) Bootstrap(clusterID [16]byte, hs raft.HardState, entries []raft.Entry) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -60,7 +60,7 @@ func (s *Store) Bootstrap(clusterID [16]byte, hs raft.HardState, entries []raft.
 		return errNoClusterID
 	}
 	if !s.empty() {
-		return ErrNotEmpty
+		return errNotEmpty
 	}
 	w := raft.Write{HardState: hs, Entries: entries}
 	if n := len(entries); n > 0 {
@@ -70,7 +70,7 @@ func (s *Store) Bootstrap(clusterID [16]byte, hs raft.HardState, entries []raft.
 }
 
 // Join stores the ID of the cluster that this node has joined. Joining the same cluster
-// again changes nothing; joining another one fails with a [WrongClusterError].
+// again changes nothing; joining another one fails with a wrongClusterError.
 func (s *Store) Join(clusterID [16]byte) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -86,7 +86,7 @@ func (s *Store) Join(clusterID [16]byte) error {
 	case [16]byte{}:
 		return s.setIdentity(clusterID, nil)
 	default:
-		return &WrongClusterError{Dir: s.dir, Stored: stored, Given: clusterID}
+		return &wrongClusterError{dir: s.dir, stored: stored, given: clusterID}
 	}
 }
 

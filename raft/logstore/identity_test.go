@@ -58,7 +58,7 @@ func TestBootstrapIsDurableAndHappensOnce(t *testing.T) {
 			t.Fatalf("after Bootstrap: empty %v, %+v", s.Empty(), s.Identity())
 		}
 		mustContain(t, s, raft.BootstrapHardState(), entries)
-		if err := s.Bootstrap(clusterB, raft.BootstrapHardState(), entries); !errors.Is(err, ErrNotEmpty) {
+		if err := s.Bootstrap(clusterB, raft.BootstrapHardState(), entries); !errors.Is(err, errNotEmpty) {
 			t.Fatalf("a second Bootstrap: %v", err)
 		}
 		s = reopen(t, s, fs)
@@ -86,7 +86,7 @@ func TestBootstrapRequiresEmptyStore(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := s.Bootstrap(clusterB, raft.BootstrapHardState(), []raft.Entry{bootstrapped(t)}); !errors.Is(err, ErrNotEmpty) {
+			if err := s.Bootstrap(clusterB, raft.BootstrapHardState(), []raft.Entry{bootstrapped(t)}); !errors.Is(err, errNotEmpty) {
 				t.Fatalf("Bootstrap: %v", err)
 			}
 			after, err := read(reopen(t, s, fs))
@@ -115,8 +115,8 @@ func TestJoinRejectsOtherCluster(t *testing.T) {
 	if err := s.Join(clusterA); err != nil || s.Stats().Syncs != syncs {
 		t.Fatalf("joining the same cluster again: %v, %d syncs", err, s.Stats().Syncs-syncs)
 	}
-	wrong, ok := errors.AsType[*WrongClusterError](s.Join(clusterB))
-	if !ok || wrong.Stored != clusterA || wrong.Given != clusterB ||
+	wrong, ok := errors.AsType[*wrongClusterError](s.Join(clusterB))
+	if !ok || wrong.stored != clusterA || wrong.given != clusterB ||
 		!strings.Contains(wrong.Error(), "belongs to cluster aa010203-0000-0000-0000-000000000000") {
 		t.Fatalf("joining another cluster: %v", wrong)
 	}

@@ -272,7 +272,7 @@ func (s *Store) SyncMarker() error {
 	s.reading.RLock()
 	defer s.reading.RUnlock()
 	if s.closed {
-		return ErrClosed
+		return errClosed
 	}
 	if err := s.failure.err(); err != nil {
 		return err

@@ -51,7 +51,7 @@ func readMarker(files vfs.FS, dir string) (storedMarker, error) {
 	}
 	// Damage would not give all slots the same new version.
 	if v := versionOfSlot(content, slotMagic); v > slotVersion && versions[v] == slots {
-		return m, &FormatError{Dir: m.name, Stored: v, Known: slotVersion}
+		return m, &formatError{dir: m.name, stored: v, known: slotVersion}
 	}
 	m.problem = markerUnreadable
 	return m, nil

@@ -162,7 +162,7 @@ func TestNewerMarkerIsNotCalledDamaged(t *testing.T) {
 	m, _ := storeOfThree(t)
 	for _, recovery := range []bool{false, true} {
 		_, _, err := openImage(t, m.with(testMarker, otherVersion(m[testMarker])), recovery)
-		if _, ok := errors.AsType[*FormatError](err); !ok || !strings.Contains(err.Error(), "newer version") {
+		if _, ok := errors.AsType[*formatError](err); !ok || !strings.Contains(err.Error(), "newer version") {
 			t.Errorf("Open: %v", err)
 		}
 	}

@@ -219,8 +219,8 @@ func TestUnknownFormatIsRejected(t *testing.T) {
 		return db.Set(formatKey, appendChecksum(formatKey, encodeFormat(7)), pebble.Sync)
 	})
 	_, err := Open(testDir, Options{NodeID: 1, FS: fs})
-	format, ok := errors.AsType[*FormatError](err)
-	if !ok || format.Stored != 7 || format.Known != formatVersion || !strings.Contains(err.Error(), "newer version") {
+	format, ok := errors.AsType[*formatError](err)
+	if !ok || format.stored != 7 || format.known != formatVersion || !strings.Contains(err.Error(), "newer version") {
 		t.Fatalf("Open of layout version 7: %v", err)
 	}
 }
@@ -228,7 +228,7 @@ func TestUnknownFormatIsRejected(t *testing.T) {
 func TestNewerPebbleFormatIsNotCalledDamaged(t *testing.T) {
 	m := imageOf(t, storeWith(t, commands(1, 1, 3)...))
 	_, _, err := openImage(t, m.with(testDir+"/marker.format-version.000099.099", []byte{}), false)
-	if format, ok := errors.AsType[*FormatError](err); !ok || format.Stored != 99 || !strings.Contains(err.Error(), "newer version") {
+	if format, ok := errors.AsType[*formatError](err); !ok || format.stored != 99 || !strings.Contains(err.Error(), "newer version") {
 		t.Fatalf("Open: %v", err)
 	}
 }

@@ -242,7 +242,7 @@ func TestRecoveredServerCannotRejoinOldCluster(t *testing.T) {
 	if err := s.Recover(clusterB, raft.Snapshot{}, false); err != nil {
 		t.Fatal(err)
 	}
-	if wrong, ok := errors.AsType[*WrongClusterError](s.Join(clusterA)); !ok || wrong.Stored != clusterB {
+	if wrong, ok := errors.AsType[*wrongClusterError](s.Join(clusterA)); !ok || wrong.stored != clusterB {
 		t.Fatalf("joining the old cluster: %v", wrong)
 	}
 }

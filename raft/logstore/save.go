@@ -54,7 +54,7 @@ func batchSize(writes []raft.Write) int {
 // writing.
 func (s *Store) checkUsable() error {
 	if s.closed {
-		return ErrClosed
+		return errClosed
 	}
 	return s.failure.err()
 }

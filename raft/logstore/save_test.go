@@ -240,7 +240,7 @@ func TestClosedStoreReturnsErrClosed(t *testing.T) {
 		"Join":    s.Join([16]byte{1}),
 		"Close":   s.Close(),
 	} {
-		if !errors.Is(err, ErrClosed) {
+		if !errors.Is(err, errClosed) {
 			t.Errorf("%s on a closed store: %v", name, err)
 		}
 	}

@@ -16,7 +16,7 @@ func (s *Store) State() (raft.HardState, raft.LogState, error) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	if s.closed {
-		return raft.HardState{}, raft.LogState{}, ErrClosed
+		return raft.HardState{}, raft.LogState{}, errClosed
 	}
 	known, _ := s.marker.state()
 	log := raft.LogState{

@@ -54,7 +54,7 @@ func (s *Store) Size(first, last raft.Index) (uint64, error) {
 	s.reading.RLock()
 	defer s.reading.RUnlock()
 	if s.closed {
-		return 0, ErrClosed
+		return 0, errClosed
 	}
 	first = max(first, s.start.Load().Index+1)
 	last = min(last, raft.Index(s.last.Load()))

@@ -205,7 +205,7 @@ func (s *Store) openError(err error) error {
 	// Pebble has no error value for this.
 	if _, version, newer := strings.Cut(err.Error(), "written in unknown format major version "); newer {
 		stored, _ := strconv.ParseUint(version, 10, 32)
-		return &FormatError{Dir: s.dir, Stored: uint32(stored), Known: uint32(pebble.FormatNewest)}
+		return &formatError{dir: s.dir, stored: uint32(stored), known: uint32(pebble.FormatNewest)}
 	}
 	if _, system := errors.AsType[syscall.Errno](err); system {
 		return fmt.Errorf("%q: %w (check the disk and the permissions, then start the node again)", s.dir, err)
@@ -232,7 +232,7 @@ func (s *Store) load(marker storedMarker, o Options) error {
 		return s.create(marker, o)
 	}
 	if format != formatVersion {
-		return &FormatError{Dir: s.dir, Stored: format, Known: formatVersion}
+		return &formatError{dir: s.dir, stored: format, known: formatVersion}
 	}
 	if err := s.loadIdentityAndStart(o.NodeID); err != nil {
 		return err
@@ -375,7 +375,7 @@ func mustReadRecord[T any](s *Store, key []byte, decode func([]byte) (T, error))
 }
 
 // Close closes the store and unlocks the directory. It waits for calls in progress;
-// later calls return [ErrClosed]. If the store has failed, Close returns the failure
+// later calls return errClosed. If the store has failed, Close returns the failure
 // and changes nothing: the directory stays locked until the process ends.
 func (s *Store) Close() error {
 	if err := s.end(); err != nil {
@@ -396,7 +396,7 @@ func (s *Store) end() error {
 	s.reading.Lock()
 	defer s.reading.Unlock()
 	if s.closed {
-		return ErrClosed
+		return errClosed
 	}
 	s.closed = true
 	return s.failure.err()

@@ -21,8 +21,8 @@ const (
 	GossipKeyFile = "gossip.key"
 )
 
-// ErrNotANode means that a valid certificate does not name a node.
-var ErrNotANode = errors.New("the certificate does not name a node")
+// errNotANode means that a valid certificate does not name a node.
+var errNotANode = errors.New("the certificate does not name a node")
 
 // Directory contains the certificates that a node or client uses. It is safe for concurrent use.
 type Directory struct {

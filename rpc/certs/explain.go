@@ -31,8 +31,8 @@ func Explain(err error) string {
 		return fmt.Sprintf("%s is valid for %s, not for %.100q: use one of these names, or create a certificate with the other one",
 			describe(host.Certificate), hostsOf(host.Certificate), host.Host)
 	}
-	if errors.Is(err, ErrNotANode) {
-		return ErrNotANode.Error() + ": create one with balsa cert node"
+	if errors.Is(err, errNotANode) {
+		return errNotANode.Error() + ": create one with balsa cert node"
 	}
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
 		return withoutTLS

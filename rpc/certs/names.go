@@ -46,7 +46,7 @@ func NodeID(certificate *x509.Certificate) (uint64, error) {
 	}
 	id, err := strconv.ParseUint(name, 10, 64)
 	if err != nil || id == 0 {
-		return 0, fmt.Errorf("%w: create one with balsa cert node", ErrNotANode)
+		return 0, fmt.Errorf("%w: create one with balsa cert node", errNotANode)
 	}
 	return id, nil
 }

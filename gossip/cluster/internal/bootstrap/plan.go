@@ -11,9 +11,9 @@ import (
 	"balsa/gossip"
 )
 
-// MaxServers is the maximum number of nodes that bootstrap a cluster together. More
+// maxServers is the maximum number of nodes that bootstrap a cluster together. More
 // voters make a cluster slower, not safer; add further nodes later, as learners.
-const MaxServers = 15
+const maxServers = 15
 
 // Plan lists the first voters of a cluster that is about to be created. Plans that
 // differ in any way have different values of [Plan.ClusterID].
@@ -69,8 +69,8 @@ func Describe(ids []uint64) string {
 
 // CheckIDs returns an error unless these can be the IDs of a cluster's first voters.
 func CheckIDs(ids []uint64) error {
-	if len(ids) < 1 || len(ids) > MaxServers {
-		return fmt.Errorf("name 1 to %d first voters, not %d; further nodes join by themselves", MaxServers, len(ids))
+	if len(ids) < 1 || len(ids) > maxServers {
+		return fmt.Errorf("name 1 to %d first voters, not %d; further nodes join by themselves", maxServers, len(ids))
 	}
 	for i, id := range ids {
 		if id == 0 {

@@ -51,7 +51,7 @@ func TestInvalidPlansAreRejected(t *testing.T) {
 		"no address":     func(p *Plan) { p.Servers[1].RPCAddr = "" },
 		"a long address": func(p *Plan) { p.Servers[2].RPCAddr += "x" },
 		"too many nodes": func(p *Plan) {
-			for len(p.Servers) <= MaxServers {
+			for len(p.Servers) <= maxServers {
 				p.Servers = append(p.Servers, Server{p.Servers[len(p.Servers)-1].ID + 1, gossip.UUID{1}, "a:1"})
 			}
 		},

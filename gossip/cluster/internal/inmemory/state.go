@@ -84,14 +84,14 @@ func (s *State) saved(applied raft.Snapshot, data []byte) {
 // SnapshotSize returns the size of the file in bytes, or 0 if there is none yet. See [node.Config].SnapshotSize.
 func (s *State) SnapshotSize() int { return int(s.size.Load()) }
 
-// View calls f while no command is applied, so that f can read the machine. Several calls may run at
-// the same time. If the machine has failed, View returns that error instead.
-func (s *State) View(f func()) error {
+// view calls f while no command is applied, so that f can read the machine. Several calls may run at
+// the same time. If the machine has failed, view returns that error instead.
+func (s *State) view(f func()) error {
 	s.mu.lockForReading(nil, nil)
 	return s.viewAndUnlock(f)
 }
 
-// ViewContext is like View, but stops waiting for the machine when ctx ends, or with [node.ErrStopped] at
+// ViewContext is like view, but stops waiting for the machine when ctx ends, or with [node.ErrStopped] at
 // Interrupt. After an error, f was not called and never will be. Once f has started, ViewContext waits for it.
 func (s *State) ViewContext(ctx context.Context, f func()) error {
 	switch {
@@ -117,12 +117,12 @@ func (s *State) BusyWith() string { return s.mu.holder() }
 
 // Interrupt lets a stopping node end sooner: Apply fails with [node.ErrStopped] before the next command of its
 // batch, and so do ViewContext, Snapshot and Install instead of waiting for another method of the machine.
-// View and Flush still work. Call it only after [node.Node.Done] is closed.
+// view and Flush still work. Call it only after [node.Node.Done] is closed.
 func (s *State) Interrupt() { s.interruptOnce.Do(func() { close(s.interrupted) }) }
 
 // AppliedState implements [node.StateMachine].
 func (s *State) AppliedState() (state raft.Snapshot, installed bool, err error) {
-	err = s.View(func() { state, installed = s.applied, s.installed })
+	err = s.view(func() { state, installed = s.applied, s.installed })
 	return state, installed, err
 }
 

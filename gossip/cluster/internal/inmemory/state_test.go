@@ -320,7 +320,7 @@ func TestFailedMachineIsNeitherReadNorSaved(t *testing.T) {
 		check(t, s.Flush())
 		failure := fail(s)
 		_, snapshotErr := s.Snapshot()
-		for _, err := range []error{failure, snapshotErr, s.Flush(), applyText(s, "d"), s.View(func() { t.Error("the state was read") })} {
+		for _, err := range []error{failure, snapshotErr, s.Flush(), applyText(s, "d"), s.view(func() { t.Error("the state was read") })} {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("the error is %v, want %q", err, want)
 			}
