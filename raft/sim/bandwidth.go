@@ -15,15 +15,15 @@ const maxQueueing = 10
 // throttleSome throttles one link, or all links of a node in both directions.
 func (net *network) throttleSome() {
 	w, f := net.w, net.w.faults
-	n, peer, length := w.randomNode(), pick(w.faultRandom, w.nodes...), w.faultRandom.around(f.ThrottleTicks)
+	n, peer, length := w.randomNode(), pick(w.faultRandom, w.nodes...), w.faultRandom.around(f.throttleTicks)
 	all := w.faultRandom.coin()
 	for _, other := range w.nodes {
 		if other == n || !all && other != peer {
 			continue
 		}
-		w.act(Action{Verb: Throttle, Node: n.id, Peer: other.id, Count: f.Bandwidth, Length: length})
+		w.act(Action{Verb: Throttle, node: n.id, peer: other.id, count: f.bandwidth, length: length})
 		if all {
-			w.act(Action{Verb: Throttle, Node: other.id, Peer: n.id, Count: f.Bandwidth, Length: length})
+			w.act(Action{Verb: Throttle, node: other.id, peer: n.id, count: f.bandwidth, length: length})
 		}
 	}
 }
@@ -59,7 +59,7 @@ func (net *network) transmit(from, to *node, bytes int) *call {
 	}
 	begins, ends := c.ends, c.ends
 	if now < l.throttledUntil {
-		ends += Time(bytes) * Tick / Time(l.bytesPerTick)
+		ends += Time(bytes) * oneTick / Time(l.bytesPerTick)
 	}
 	if ends > now+maxQueueing*net.w.timeout() {
 		return nil
@@ -73,7 +73,7 @@ func (net *network) transmit(from, to *node, bytes int) *call {
 // arrived.
 func (net *network) receiving(from, to *node, begins, ends Time) {
 	instance := to.instance
-	for t := begins + Tick; t < ends; t += Tick {
+	for t := begins + oneTick; t < ends; t += oneTick {
 		net.w.at(t, func() {
 			if to.up && to.instance == instance {
 				to.receive(func() { to.full.Receiving(from.id) })

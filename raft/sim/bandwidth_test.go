@@ -8,19 +8,19 @@ func TestHeartbeatWaitsBehindEntriesOnSlowLink(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := newWorld(o)
-	w.network.throttle(1, 2, 100, 50*Tick)
-	longest := int(maxQueueing * w.timeout() / Tick)
+	w.network.throttle(1, 2, 100, 50*oneTick)
+	longest := int(maxQueueing * w.timeout() / oneTick)
 	for _, send := range []struct {
 		at    Time
 		bytes int
 		ends  Time
 	}{
-		{0, 1000, 10 * Tick},
-		{Tick, 50, 10*Tick + Tick/2},
-		{20 * Tick, 100, 21 * Tick},
-		{21 * Tick, 100*longest + 100, 0}, // would take too long, and is lost
-		{21 * Tick, 4000, 61 * Tick},
-		{55 * Tick, 4000, 61 * Tick}, // the link is fast again, but messages keep their order
+		{0, 1000, 10 * oneTick},
+		{oneTick, 50, 10*oneTick + oneTick/2},
+		{20 * oneTick, 100, 21 * oneTick},
+		{21 * oneTick, 100*longest + 100, 0}, // would take too long, and is lost
+		{21 * oneTick, 4000, 61 * oneTick},
+		{55 * oneTick, 4000, 61 * oneTick}, // the link is fast again, but messages keep their order
 	} {
 		w.now = send.at
 		ends := Time(0)
@@ -39,10 +39,10 @@ func TestMessagesSentTogetherArriveTogether(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := newWorld(o)
-	w.network.throttle(1, 2, 100, 50*Tick)
+	w.network.throttle(1, 2, 100, 50*oneTick)
 	first := w.network.transmit(w.nodes[0], w.nodes[1], 1000)
 	second := w.network.transmit(w.nodes[0], w.nodes[1], 1000)
-	if first.ends != 20*Tick || second.ends != 20*Tick {
+	if first.ends != 20*oneTick || second.ends != 20*oneTick {
 		t.Errorf("they arrive at ticks %s and %s, want 20", first.ends, second.ends)
 	}
 }

@@ -20,7 +20,7 @@ import (
 // action of a Hand, except that the Text of Deliver describes the message.
 func (w *world) moved(a Action) {
 	if w.moves != nil {
-		a.At = ticks(len(*w.moves))
+		a.at = ticks(len(*w.moves))
 		*w.moves = append(*w.moves, a)
 	}
 }
@@ -79,7 +79,7 @@ func withDisks(moves []Action, slow bool, servers int) []Action {
 	}
 	var all []Action
 	for id := range servers {
-		all = append(all, Action{Verb: SlowDisk, Node: raft.NodeID(id + 1)})
+		all = append(all, Action{Verb: SlowDisk, node: raft.NodeID(id + 1)})
 	}
 	return append(all, moves...)
 }
@@ -102,7 +102,7 @@ type imitator struct {
 // that has led to it.
 func (s Scenario) imitate(rule string) (Scenario, error) {
 	moves := s.Actions
-	s.Actions, s.Ending, s.Ticks, s.Settle = nil, nil, MaxScenarioTicks, 0
+	s.Actions, s.Ending, s.Ticks, s.Settle = nil, nil, maxScenarioTicks, 0
 	hand, err := Explore(s)
 	if err != nil {
 		return s, err
@@ -114,28 +114,28 @@ func (s Scenario) imitate(rule string) (Scenario, error) {
 	}
 	arrivals := map[message]int{} // from now on
 	for _, a := range moves {
-		arrivals[message{a.Node, a.Peer, a.Text}]++
+		arrivals[message{a.node, a.peer, a.text}]++
 	}
 	for _, a := range moves {
-		m := message{a.Node, a.Peer, a.Text}
+		m := message{a.node, a.peer, a.text}
 		arrivals[m]--
 		switch a.Verb {
 		case Ticks:
-			i.ticks[a.Node] += a.Count
+			i.ticks[a.node] += a.count
 		case Deliver:
 			i.deliver(a, arrivals[m] > 0)
 		case Timeout:
-			i.ticks[a.Node] = 0
+			i.ticks[a.node] = 0
 			i.do(a)
 		case Compact, CompactAll: // only what has been flushed can be compacted
-			i.do(Action{Verb: Flush, Node: a.Node})
+			i.do(Action{Verb: Flush, node: a.node})
 			fallthrough
 		default:
-			i.passTime(a.Node)
+			i.passTime(a.node)
 			i.do(a)
 		}
 		if i.violation != nil {
-			i.violation.At = a.At
+			i.violation.At = a.at
 			s.Actions = i.actions
 			return s, i.violation
 		}
@@ -147,7 +147,7 @@ func (i *imitator) do(a Action) {
 	if i.violation != nil {
 		return
 	}
-	a.At = i.hand.w.now + Tick
+	a.at = i.hand.w.now + oneTick
 	if _, err := i.hand.Do(a.Line()); err != nil {
 		return
 	}
@@ -169,15 +169,15 @@ func (i *imitator) passTime(id raft.NodeID) {
 		count = min(count, timeout-elapsed-1)
 	}
 	if n.up && count > 0 {
-		i.do(Action{Verb: Ticks, Node: id, Count: count})
+		i.do(Action{Verb: Ticks, node: id, count: count})
 	}
 }
 
 // deliver delivers the message in flight that is most similar to the described one. If that
 // arrives again later, a copy stays in flight.
 func (i *imitator) deliver(a Action, again bool) {
-	i.passTime(a.Node)
-	i.passTime(a.Peer)
+	i.passTime(a.node)
+	i.passTime(a.peer)
 	best, similarity := 0, 0
 	for _, m := range i.hand.waiting {
 		if !a.matches(m) {
@@ -186,7 +186,7 @@ func (i *imitator) deliver(a Action, again bool) {
 		if i.texts[m.ID] == "" {
 			i.texts[m.ID] = describeMessage(m.Message)
 		}
-		if n := commonPrefix(i.texts[m.ID], a.Text); n > similarity {
+		if n := commonPrefix(i.texts[m.ID], a.text); n > similarity {
 			best, similarity = m.ID, n
 		}
 	}

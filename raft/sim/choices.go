@@ -94,34 +94,34 @@ var choicePoints = [...]struct {
 	crashLogNotCut:         {"crash.log-not-cut", atNode, isFlag, 0, false, "crash after a snapshot is installed, before the log is replaced"},
 	writeFails:             {"write.fails", atNode, isFlag, 0, false, "a write fails, which stops the process"},
 	choiceDraw:             {"draw", atNode, isNumber, maxLimit, false, "the random number for the core's next election timeout"},
-	choicePhase:            {"phase", atNode, isTime, int64(2 * Tick), false, "time from a start to the first tick (1.000)"},
-	choiceClock:            {"clock", atNode, isTime, int64(Tick * 21 / 20), false, "length of a tick of this node's clock, in accurate ticks (1.000)"},
+	choicePhase:            {"phase", atNode, isTime, int64(2 * oneTick), false, "time from a start to the first tick (1.000)"},
+	choiceClock:            {"clock", atNode, isTime, int64(oneTick * 21 / 20), false, "length of a tick of this node's clock, in accurate ticks (1.000)"},
 	choiceSurvive:          {"survive", atNode, isNumber, maxLimit, false, "how many unfinished writes survive a crash (0)"},
 	choiceReception:        {"chunks-survive", atNode, isNumber, maxLimit, false, "how many received chunks of a snapshot survive a crash (all)"},
 	choiceMarkerLate:       {"marker-late", atNode, isFlag, 1, false, "the tail marker does not cover the writes that survive a crash"},
 	choiceMarkerUnsynced:   {"marker-unsynced", atNode, isFlag, 1, false, "the tail marker is lazy, and a crash is a power failure that undoes its last writes"},
 	choiceWake:             {"wake", atNode, isTime, 0, true, "how long the inbox fills before the server processes it (0.000)"},
-	choiceWrite:            {"write", atNode, isTime, int64(Tick / 2), true, "duration of a write (0.050)"},
+	choiceWrite:            {"write", atNode, isTime, int64(oneTick / 2), true, "duration of a write (0.050)"},
 	choiceMessagesFirst:    {"messages-first", atNode, isFlag, 1, false, "messages that waited for a write are sent before the write is reported to the core"},
-	choiceReportLate:       {"second", atNode, isTime, int64(Tick / 2), true, "time between the report of a write and the sending of its messages (0.000)"},
-	choiceLoad:             {"load", atNode, isTime, int64(Tick / 2), true, "duration of loading old entries (0.050)"},
+	choiceReportLate:       {"second", atNode, isTime, int64(oneTick / 2), true, "time between the report of a write and the sending of its messages (0.000)"},
+	choiceLoad:             {"load", atNode, isTime, int64(oneTick / 2), true, "duration of loading old entries (0.050)"},
 	choiceLoadedLate:       {"loaded-late", atNode, isFlag, 1, false, "old entries are read at the end of that time, not at its beginning"},
-	choiceApply:            {"apply", atNode, isTime, int64(Tick / 2), true, "duration of applying entries (0.050)"},
+	choiceApply:            {"apply", atNode, isTime, int64(oneTick / 2), true, "duration of applying entries (0.050)"},
 	choiceEntries:          {"apply-batch", atNode, isNumber, maxLimit, false, "how many entries are applied at a time (all)"},
 	choiceBytes:            {"bytes", atNode, isNumber, maxLimit, false, "how many bytes of entries are read at a time for applying them (1000)"},
 	choiceUnflushed:        {"unflushed", atNode, isFlag, 1, false, "the state machine does not write its new state to disk"},
-	choiceSnapshot:         {"take-snapshot", atNode, isTime, int64(Tick / 2), true, "duration of taking a snapshot (0.050)"},
+	choiceSnapshot:         {"take-snapshot", atNode, isTime, int64(oneTick / 2), true, "duration of taking a snapshot (0.050)"},
 	choiceChunks:           {"chunks", atNode, isNumber, maxLimit, false, "number of chunks of a snapshot (1)"},
-	choiceTimeout:          {"snapshot-timeout", atNode, isTime, int64(5 * Tick), false, "how long the sender of a snapshot waits for a response (3.000)"},
-	choiceReport:           {"report", atNode, isTime, int64(Tick / 2), true, "time until the core learns that a snapshot was sent (0.050)"},
+	choiceTimeout:          {"snapshot-timeout", atNode, isTime, int64(5 * oneTick), false, "how long the sender of a snapshot waits for a response (3.000)"},
+	choiceReport:           {"report", atNode, isTime, int64(oneTick / 2), true, "time until the core learns that a snapshot was sent (0.050)"},
 	choiceReject:           {"refuse", atNode, isNumber, 0, false, "whether the receiver rejects a snapshot: 1 yes, 0 no (1 if it does not need it)"},
 	choiceArrive:           {"arrive", atNode, isTime, 0, true, "time until the core learns that a snapshot has arrived (0.000)"},
 	choiceArriveAgain:      {"arrive-again", atNode, isTime, 0, true, "time from then until it is told again (never)"},
-	choiceInstall:          {"install", atNode, isTime, int64(Tick / 2), true, "duration of installing a snapshot (0.050)"},
+	choiceInstall:          {"install", atNode, isTime, int64(oneTick / 2), true, "duration of installing a snapshot (0.050)"},
 	choiceReplyLost:        {"response-lost", atNode, isFlag, 0, false, "the response to a client is lost"},
 	choiceNode:             {"choose", anywhere, isNumber, maxLimit, false, "a choice in the recovery check (0)"},
 	choiceLost:             {"lost", onLink, isFlag, 0, false, "a message of this kind is lost"},
-	choiceDelay:            {"delay", onLink, isTime, int64(Tick / 2), true, "delay of a message (0.250)"},
+	choiceDelay:            {"delay", onLink, isTime, int64(oneTick / 2), true, "delay of a message (0.250)"},
 	choiceDuplicate:        {"again", onLink, isTime, 0, true, "time until a message is delivered a second time (never)"},
 }
 
@@ -206,7 +206,7 @@ type visit struct {
 
 // expect adds an override to be used during a replay.
 func (t *choiceLog) expect(a Action) {
-	p := place{a.Point, a.Kind, a.Node, a.Peer}
+	p := place{a.point, a.kind, a.node, a.peer}
 	t.overrides[p] = append(t.overrides[p], a)
 }
 
@@ -233,14 +233,14 @@ func (w *world) decide(p place, usual int64, draw func() int64) int64 {
 		before, drawn := t.visit(p, w.now), draw()
 		if drawn != usual {
 			t.actions = append(t.actions, Action{
-				At: w.now, Verb: Next, Skip: before,
-				Point: p.point, Kind: p.kind, Node: p.at, Peer: p.to, Value: drawn,
+				at: w.now, Verb: Next, skip: before,
+				point: p.point, kind: p.kind, node: p.at, peer: p.to, value: drawn,
 			})
 		}
 		return drawn
 	}
 	ahead := t.overrides[p]
-	for !w.faultsActive && len(ahead) > 0 && ahead[0].At <= ticks(w.options.Ticks) {
+	for !w.faultsActive && len(ahead) > 0 && ahead[0].at <= ticks(w.options.Ticks) {
 		ahead = ahead[1:] // due before the faults ended
 	}
 	t.overrides[p] = ahead
@@ -248,12 +248,12 @@ func (w *world) decide(p place, usual int64, draw func() int64) int64 {
 		return usual
 	}
 	before := t.visit(p, w.now)
-	if first := ahead[0]; first.At > w.now || first.At == w.now && first.Skip > before {
+	if first := ahead[0]; first.at > w.now || first.at == w.now && first.skip > before {
 		return usual
 	}
 	t.overrides[p] = ahead[1:]
-	value, calm := ahead[0].Value, choicePoints[p.point].calmMax
-	if !w.faultsActive && (value > calm || p.point == choiceClock && value < int64(2*Tick)-calm) {
+	value, calm := ahead[0].value, choicePoints[p.point].calmMax
+	if !w.faultsActive && (value > calm || p.point == choiceClock && value < int64(2*oneTick)-calm) {
 		return usual
 	}
 	return value

@@ -17,7 +17,7 @@ type client struct {
 	// waitingFor is the request in flight, or nil.
 	waitingFor *request
 	// seen is the revision at which the client last saw each key.
-	seen [MaxKeys]raft.Index
+	seen [maxKeys]raft.Index
 }
 
 // request is an operation of a client.
@@ -65,7 +65,7 @@ func (c *client) pause() {
 
 func (c *client) ask() {
 	w := c.w
-	ask, leaderProbability := Action{Verb: Write, Client: c.number}, 0.9
+	ask, leaderProbability := Action{Verb: Write, client: c.number}, 0.9
 	if w.clientRandom.chance(w.options.Workload.Reads) {
 		ask.Verb, leaderProbability = Read, 0.3
 	}
@@ -74,10 +74,10 @@ func (c *client) ask() {
 		c.pause()
 		return
 	}
-	ask.Node, ask.Key = n.id, w.clientRandom.IntN(w.options.Workload.Keys)
+	ask.node, ask.key = n.id, w.clientRandom.IntN(w.options.Workload.Keys)
 	if ask.Verb == Write {
-		ask.Padding = w.clientRandom.IntN(w.options.Workload.MaxPadding + 1)
-		ask.Unchanged = w.clientRandom.IntN(3) == 0
+		ask.padding = w.clientRandom.IntN(w.options.Workload.maxPadding + 1)
+		ask.unchanged = w.clientRandom.IntN(3) == 0
 		if w.clientRandom.IntN(5) == 0 {
 			ask.Verb = Erase
 		}
@@ -109,7 +109,7 @@ func (c *client) retryLater(after Time) {
 			return
 		}
 		if n := c.chooseNode(0.9); n.up {
-			w.act(Action{Verb: Retry, Node: n.id, Client: c.number})
+			w.act(Action{Verb: Retry, node: n.id, client: c.number})
 		} else {
 			c.retryLater(after)
 		}
@@ -120,8 +120,8 @@ func (c *client) retryLater(after Time) {
 // requests in flight.
 func (w *world) clientRequest(n *node, a Action) {
 	c := &client{w: w}
-	if a.Client > 0 {
-		c = w.clients[a.Client-1]
+	if a.client > 0 {
+		c = w.clients[a.client-1]
 	}
 	if (a.Verb == Retry) == (c.waitingFor != nil) { // otherwise nothing happens
 		w.moved(a)
@@ -134,10 +134,10 @@ func (w *world) clientRequest(n *node, a Action) {
 		}
 	case c.waitingFor != nil: // one request at a time
 	case a.Verb == Read:
-		w.get(n, c, a.Key)
+		w.get(n, c, a.key)
 	default:
-		for text := range strings.SplitSeq(a.Text, ",") {
-			w.write(n, c, a.writes(), a.Key, append([]byte(text), make([]byte, a.Padding)...))
+		for text := range strings.SplitSeq(a.text, ",") {
+			w.write(n, c, a.writes(), a.key, append([]byte(text), make([]byte, a.padding)...))
 		}
 	}
 }
@@ -145,11 +145,11 @@ func (w *world) clientRequest(n *node, a Action) {
 // writes returns the kind of write of an action.
 func (a Action) writes() OperationKind {
 	switch {
-	case a.Verb == Erase && a.Unchanged:
+	case a.Verb == Erase && a.unchanged:
 		return CompareAndDelete
 	case a.Verb == Erase:
 		return Delete
-	case a.Unchanged:
+	case a.unchanged:
 		return CompareAndSet
 	}
 	return Put
@@ -182,7 +182,7 @@ func (w *world) get(n *node, c *client, key int) *request {
 }
 
 func (w *world) request(c *client, kind OperationKind, key int) *request {
-	w.history = append(w.history, Operation{Client: c.number, Kind: kind, Key: keyName(key), Call: w.now, Return: Never})
+	w.history = append(w.history, Operation{Client: c.number, Kind: kind, Key: keyName(key), Call: w.now, Return: never})
 	c.waitingFor = &request{client: c, place: len(w.history) - 1, key: key, open: true}
 	return c.waitingFor
 }
@@ -203,7 +203,7 @@ func (w *world) send(n *node, r *request) {
 		return
 	}
 	sent := r.sent
-	w.at(w.now+ticks(4*w.options.Core.ElectionTicks), func() {
+	w.at(w.now+ticks(4*w.options.core.ElectionTicks), func() {
 		if r.sent == sent {
 			w.close(r, Unknown)
 		}
@@ -230,7 +230,7 @@ func (n *node) answer(r *request, a reply) {
 	if !r.open {
 		return
 	}
-	if c.number > 0 && n.flag(choiceReplyLost, func() bool { return w.clientRandom.chance(w.faults.ResponseLoss) }) {
+	if c.number > 0 && n.flag(choiceReplyLost, func() bool { return w.clientRandom.chance(w.faults.responseLoss) }) {
 		w.stats.Clients.LostResponses++
 		w.note(n, "answers client %d, but the response is lost", c.number)
 		return

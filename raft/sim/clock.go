@@ -11,14 +11,14 @@ type clock struct {
 
 // setClock draws a rate for the clock.
 func (n *node) setClock() {
-	slowest, fastest := n.w.faults.SlowestClock, n.w.faults.FastestClock
+	slowest, fastest := n.w.faults.slowestClock, n.w.faults.fastestClock
 	if slowest == 0 {
 		slowest, fastest = 0.98, 1.02
 	}
-	n.clock.period = n.time(choiceClock, Tick, func() Time {
+	n.clock.period = n.time(choiceClock, oneTick, func() Time {
 		// The explicit conversion prevents a fused multiply-add, which some machines use
 		// and which rounds differently.
-		return Time(float64(Tick) / (slowest + float64(n.random.Float64()*(fastest-slowest))))
+		return Time(float64(oneTick) / (slowest + float64(n.random.Float64()*(fastest-slowest))))
 	})
 }
 
@@ -62,9 +62,9 @@ func (n *node) pause(length Time, missed int) {
 
 // tickCore passes a tick to the core.
 func (n *node) tickCore() {
-	a, before := Action{Verb: Ticks, Node: n.id, Count: 1}, n.campaigns
+	a, before := Action{Verb: Ticks, node: n.id, count: 1}, n.campaigns
 	if n.core.Tick(); n.campaigns > before {
-		a.Verb, a.Count = Timeout, 0
+		a.Verb, a.count = Timeout, 0
 	}
 	n.view.ticks++
 	n.w.moved(a)

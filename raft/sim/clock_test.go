@@ -19,8 +19,8 @@ func TestClocksMayRunAtAnySpeed(t *testing.T) {
 	for seed := uint64(1); seed <= seeds; seed++ {
 		result, err := Run(Options{
 			Seed: seed, Nodes: 3, Ticks: 600,
-			Core:     &raft.Config{ElectionTicks: 10, HeartbeatTicks: 2},
-			Faults:   &Faults{MaxDelay: Tick / 4, SlowestClock: 0.3, FastestClock: 3, LeaderFailure: 0.5, DownTicks: 10},
+			core:     &raft.Config{ElectionTicks: 10, HeartbeatTicks: 2},
+			Faults:   &Faults{maxDelay: oneTick / 4, slowestClock: 0.3, fastestClock: 3, leaderFailure: 0.5, downTicks: 10},
 			Workload: &Workload{Clients: 4, Keys: 2, Reads: 0.7, ThinkTicks: 2},
 		})
 		if err != nil {

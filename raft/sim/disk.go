@@ -76,7 +76,7 @@ func (n *node) startWriting(p *pendingWrite) {
 // finishLater schedules the end of a write.
 func (n *node) finishLater(p *pendingWrite) {
 	d := &n.disk
-	d.busyUntil = max(d.busyUntil, n.w.now+n.hostDelay(choiceWrite, n.w.faults.DiskTicks), n.syncEnds())
+	d.busyUntil = max(d.busyUntil, n.w.now+n.hostDelay(choiceWrite, n.w.faults.diskTicks), n.syncEnds())
 	p.finishesAt = d.busyUntil
 	n.w.at(d.busyUntil, func() {
 		if len(d.unfinished) > 0 && d.unfinished[0] == p { // no crash came before
@@ -114,7 +114,7 @@ func (n *node) writeFinished() {
 	if n.writeFails() {
 		return
 	}
-	n.w.moved(Action{Verb: Written, Node: n.id})
+	n.w.moved(Action{Verb: Written, node: n.id})
 	done := n.finishWrite()
 	if unfinished := n.disk.unfinished; len(unfinished) > 0 && unfinished[0].finishesAt == done.finishesAt && !n.disk.stalled {
 		// The group is not complete yet. Nothing is sent or reported before it is.
@@ -153,9 +153,9 @@ func (n *node) writeFinished() {
 // pages. The next start finds some of the unfinished writes on the disk.
 func (n *node) writeFails() bool {
 	fails := n.flag(writeFails, func() bool {
-		probability := n.w.faults.WriteFails
+		probability := n.w.faults.writeFails
 		if n.w.now < n.diskFullUntil {
-			probability = max(probability, n.w.faults.WriteFailsWhenFull)
+			probability = max(probability, n.w.faults.writeFailsWhenFull)
 		}
 		return n.random.chance(probability)
 	})

@@ -7,67 +7,67 @@ import "balsa/raft"
 func (w *world) scheduleFaults() {
 	f := w.options.Faults
 	w.network.degrade()
-	w.repeatedly(f.PartitionEvery, func() {
+	w.repeatedly(f.partitionEvery, func() {
 		w.network.partitionRandomly()
-		w.healAfter(w.faultRandom.around(f.PartitionTicks))
+		w.healAfter(w.faultRandom.around(f.partitionTicks))
 	})
-	w.repeatedly(f.ClogEvery, w.network.clogSome)
-	w.repeatedly(f.CrashEvery, func() {
+	w.repeatedly(f.clogEvery, w.network.clogSome)
+	w.repeatedly(f.crashEvery, func() {
 		if n := w.randomNode(); n.up {
-			w.act(Action{Verb: Crash, Node: n.id})
+			w.act(Action{Verb: Crash, node: n.id})
 		}
 	})
-	w.repeatedly(f.PowerLossEvery, func() {
+	w.repeatedly(f.powerLossEvery, func() {
 		w.stats.PowerLosses++
 		w.comment(nil, "power failure")
 		for _, n := range w.nodes {
 			if n.up {
-				w.act(Action{Verb: Crash, Node: n.id})
+				w.act(Action{Verb: Crash, node: n.id})
 			}
 		}
 	})
-	w.repeatedly(f.PauseEvery, func() {
+	w.repeatedly(f.pauseEvery, func() {
 		if n := w.randomNode(); n.up && w.now >= n.pausedUntil {
-			w.pause(n, w.faultRandom.around(f.PauseTicks))
+			w.pause(n, w.faultRandom.around(f.pauseTicks))
 		}
 	})
-	w.repeatedly(f.CompactEvery, func() {
+	w.repeatedly(f.compactEvery, func() {
 		if leader := w.leader(); leader != nil && w.options.announces {
-			w.act(Action{Verb: announce, Node: leader.id})
+			w.act(Action{Verb: announce, node: leader.id})
 		}
 		switch n := w.randomNode(); {
 		case !n.up:
-		case w.faultRandom.chance(f.FullCompaction):
-			w.act(Action{Verb: CompactAll, Node: n.id})
+		case w.faultRandom.chance(f.fullCompaction):
+			w.act(Action{Verb: CompactAll, node: n.id})
 		default:
-			w.act(Action{Verb: Compact, Node: n.id, Count: w.faultRandom.IntN(30)})
+			w.act(Action{Verb: Compact, node: n.id, count: w.faultRandom.IntN(30)})
 		}
 	})
-	w.repeatedly(f.ExtraSnapshotEvery, func() {
+	w.repeatedly(f.extraSnapshotEvery, func() {
 		if leader, to := w.leader(), pick(w.faultRandom, w.members()...); leader != nil && leader != to {
-			w.act(Action{Verb: ExtraSnapshot, Node: leader.id, Peer: to.id})
+			w.act(Action{Verb: ExtraSnapshot, node: leader.id, peer: to.id})
 		}
 	})
-	w.repeatedly(f.DiskFullEvery, func() {
-		n, length := w.randomNode(), w.faultRandom.around(f.DiskFullTicks)
-		w.act(Action{Verb: Full, Node: n.id, Length: length})
-		w.act(Action{Verb: Room, Node: n.id, Count: 1 + w.faultRandom.IntN(int(raft.NoRoom))})
-		w.plan(w.now+length, func() { w.act(Action{Verb: Room, Node: n.id}) })
+	w.repeatedly(f.diskFullEvery, func() {
+		n, length := w.randomNode(), w.faultRandom.around(f.diskFullTicks)
+		w.act(Action{Verb: Full, node: n.id, length: length})
+		w.act(Action{Verb: Room, node: n.id, count: 1 + w.faultRandom.IntN(int(raft.NoRoom))})
+		w.plan(w.now+length, func() { w.act(Action{Verb: Room, node: n.id}) })
 	})
-	w.repeatedly(f.DataLossEvery, w.forget)
-	w.repeatedly(f.ChangeEvery, w.changeMembers)
-	w.repeatedly(f.TransferEvery, w.transferLeadership)
-	w.repeatedly(f.WipeEvery, func() { w.act(Action{Verb: Wipe, Node: w.randomNode().id}) })
-	w.repeatedly(f.DiskStallEvery, func() {
+	w.repeatedly(f.dataLossEvery, w.forget)
+	w.repeatedly(f.changeEvery, w.changeMembers)
+	w.repeatedly(f.transferEvery, w.transferLeadership)
+	w.repeatedly(f.wipeEvery, func() { w.act(Action{Verb: Wipe, node: w.randomNode().id}) })
+	w.repeatedly(f.diskStallEvery, func() {
 		w.stats.StalledDisks++
-		w.slowDisks([]*node{w.randomNode()}, 0, f.DiskStallTicks)
+		w.slowDisks([]*node{w.randomNode()}, 0, f.diskStallTicks)
 	})
-	w.repeatedly(f.SlowDiskEvery, func() {
+	w.repeatedly(f.slowDiskEvery, func() {
 		w.stats.SlowDisks++
-		w.slowDisks(w.someNodes(), ticks(f.SyncTicks), f.SlowDiskTicks)
+		w.slowDisks(w.someNodes(), ticks(f.syncTicks), f.slowDiskTicks)
 	})
-	w.repeatedly(f.ThrottleEvery, w.network.throttleSome)
-	w.repeatedly(f.FalseHintEvery, func() {
+	w.repeatedly(f.throttleEvery, w.network.throttleSome)
+	w.repeatedly(f.falseHintEvery, func() {
 		if n, other := w.randomNode(), w.randomNode(); n.up && n != other {
 			w.stats.FalseHints++
 			w.hint(n, other.id)
@@ -80,11 +80,11 @@ func (w *world) scheduleFaults() {
 // end. It ends even if another such fault has begun on these disks by then.
 func (w *world) slowDisks(nodes []*node, sync Time, meanTicks int) {
 	for _, n := range nodes {
-		w.act(Action{Verb: SlowDisk, Node: n.id, Length: sync})
+		w.act(Action{Verb: SlowDisk, node: n.id, length: sync})
 	}
 	w.plan(w.now+w.faultRandom.around(meanTicks), func() {
 		for _, n := range nodes {
-			w.act(Action{Verb: FastDisk, Node: n.id})
+			w.act(Action{Verb: FastDisk, node: n.id})
 		}
 	})
 }
@@ -104,18 +104,18 @@ func (w *world) someNodes() []*node {
 
 // forget makes a disk lose data, or copies a directory so that it can be restored later.
 func (w *world) forget() {
-	a := Action{Node: w.randomNode().id}
+	a := Action{node: w.randomNode().id}
 	switch w.faultRandom.IntN(8) {
 	case 0, 1:
 		a.Verb = BackUp
 	case 2:
 		a.Verb = Restore
 	case 3, 4:
-		a.Verb, a.Unsafe = RestoreAll, w.faults.UnsafeRestore
+		a.Verb, a.unsafe = RestoreAll, w.faults.unsafeRestore
 	case 5:
-		a.Verb, a.Count = Damage, 1+w.faultRandom.IntN(10)
+		a.Verb, a.count = Damage, 1+w.faultRandom.IntN(10)
 	default:
-		a.Verb, a.Count = LoseWrites, 1+w.faultRandom.IntN(6)
+		a.Verb, a.count = LoseWrites, 1+w.faultRandom.IntN(6)
 	}
 	w.act(a)
 }
@@ -127,9 +127,9 @@ func (w *world) isRandom() bool { return w.faultsActive && !w.scripted }
 // pause pauses a process. In half of the cases, it receives all missed ticks at once
 // afterwards.
 func (w *world) pause(n *node, length Time) {
-	pause := Action{Verb: Pause, Node: n.id, Length: length}
+	pause := Action{Verb: Pause, node: n.id, length: length}
 	if w.faultRandom.coin() {
-		pause.Count = int(length / n.clock.period)
+		pause.count = int(length / n.clock.period)
 	}
 	w.act(pause)
 }
@@ -141,16 +141,16 @@ func (w *world) elected(n *node) {
 		return
 	}
 	w.recallFormerLeader(n)
-	if !w.faultRandom.chance(w.faults.LeaderFailure) {
+	if !w.faultRandom.chance(w.faults.leaderFailure) {
 		return
 	}
 	w.stats.LeaderFailures++
 	how, length := w.faultRandom.IntN(3), w.faultRandom.around(w.options.leaderDownTicks())
-	w.planFor(n, w.faultRandom.between(0, 6*max(Tick/2, w.faults.MaxDelay)), func() {
+	w.planFor(n, w.faultRandom.between(0, 6*max(oneTick/2, w.faults.maxDelay)), func() {
 		switch how {
 		case 0:
 			w.comment(n, "was just elected")
-			w.act(Action{Verb: Crash, Node: n.id})
+			w.act(Action{Verb: Crash, node: n.id})
 		case 1:
 			w.pause(n, length)
 		default:
@@ -210,10 +210,10 @@ func (w *world) crashed(n *node) {
 	for _, other := range w.nodes {
 		w.trueHint(other, n)
 	}
-	down := w.faultRandom.around(max(1, w.faults.DownTicks))
-	if w.faultRandom.chance(w.faults.FastRestart) {
+	down := w.faultRandom.around(max(1, w.faults.downTicks))
+	if w.faultRandom.chance(w.faults.fastRestart) {
 		w.stats.FastRestarts++
-		down = w.faultRandom.between(0, Tick)
+		down = w.faultRandom.between(0, oneTick)
 	}
 	w.startAt(n, w.now+down)
 }
@@ -226,14 +226,14 @@ func (w *world) startAt(n *node, t Time) {
 		case w.now < n.diskFullUntil:
 			w.startAt(n, w.now)
 		default:
-			w.act(Action{Verb: Start, Node: n.id})
+			w.act(Action{Verb: Start, node: n.id})
 		}
 	})
 }
 
 // trueHint may notify a node that its connection to another one is lost.
 func (w *world) trueHint(n, lost *node) {
-	if w.isRandom() && n.up && w.faultRandom.chance(w.faults.TrueHints) {
+	if w.isRandom() && n.up && w.faultRandom.chance(w.faults.trueHints) {
 		w.stats.TrueHints++
 		w.hint(n, lost.id)
 	}
@@ -241,7 +241,7 @@ func (w *world) trueHint(n, lost *node) {
 
 // hint notifies a node soon that its connection to another one is lost.
 func (w *world) hint(n *node, lost raft.NodeID) {
-	w.planFor(n, w.faultRandom.between(0, Tick), func() {
-		w.act(Action{Verb: Hint, Node: n.id, Peer: lost})
+	w.planFor(n, w.faultRandom.between(0, oneTick), func() {
+		w.act(Action{Verb: Hint, node: n.id, peer: lost})
 	})
 }

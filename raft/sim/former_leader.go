@@ -26,7 +26,7 @@ func (w *world) deposeLeader() {
 	w.comment(leader, "is cut off with a minority, and will be asked to lead again")
 	w.network.cut(func(from, to raft.NodeID) bool { return inMinority(from) == inMinority(to) })
 	w.deposed = deposed{leader, followers}
-	w.healAfter(ticks(10 * w.options.Core.ElectionTicks))
+	w.healAfter(ticks(10 * w.options.core.ElectionTicks))
 }
 
 // deposed is a leader that waits for its return, and the followers that were cut off with it.
@@ -46,13 +46,13 @@ func (w *world) recallFormerLeader(successor *node) {
 	if w.faultRandom.coin() {
 		absent = nil
 	}
-	w.planFor(successor, w.faultRandom.between(0, ticks(w.options.Core.ElectionTicks)), func() {
+	w.planFor(successor, w.faultRandom.between(0, ticks(w.options.core.ElectionTicks)), func() {
 		w.network.cut(func(from, to raft.NodeID) bool {
 			return !slices.Contains(absent, w.node(from)) && !slices.Contains(absent, w.node(to))
 		})
-		w.healAfter(w.faultRandom.around(3 * w.options.Core.ElectionTicks))
-		w.planFor(successor, w.faultRandom.between(0, ticks(w.options.Core.ElectionTicks)), func() {
-			w.act(Action{Verb: Transfer, Node: successor.id, Peer: former.id})
+		w.healAfter(w.faultRandom.around(3 * w.options.core.ElectionTicks))
+		w.planFor(successor, w.faultRandom.between(0, ticks(w.options.core.ElectionTicks)), func() {
+			w.act(Action{Verb: Transfer, node: successor.id, peer: former.id})
 		})
 	})
 }

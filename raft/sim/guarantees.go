@@ -13,12 +13,12 @@ type Guarantee struct {
 	// Title is the guarantee in a few plain words, and Text explains it. Violated is the
 	// opposite of Title: a sentence for a cluster that has violated the guarantee.
 	Title, Text, Violated string
-	// Rules lists the rules whose violation also violates the guarantee.
-	Rules []string
-	// Precautions lists the rules that prevent such violations. If one of them is violated,
+	// rules lists the rules whose violation also violates the guarantee.
+	rules []string
+	// precautions lists the rules that prevent such violations. If one of them is violated,
 	// the guarantee still holds, but another crash or a late message can end that. Example:
 	// a leader that lacks the votes of a majority is harmless until there is a second one.
-	Precautions []string
+	precautions []string
 }
 
 // Guarantees lists all guarantees.
@@ -28,48 +28,48 @@ var Guarantees = []Guarantee{
 		Title:       "At most one leader per term",
 		Text:        "Two leaders in one term could commit different entries at the same index.",
 		Violated:    "One term has two leaders.",
-		Rules:       []string{"Election Safety"},
-		Precautions: []string{"Campaign", "Configuration", "Disjoint Quorums", "Election Quorum", "One Change", "Retirement", "Transfer"},
+		rules:       []string{"Election Safety"},
+		precautions: []string{"Campaign", "Configuration", "Disjoint Quorums", "Election Quorum", "One Change", "Retirement", "Transfer"},
 	},
 	{
 		Name:        "Leader Completeness",
 		Title:       "Committed entries are never lost",
 		Text:        "A leader has all entries that were committed in earlier terms. Otherwise it would replace some of them, and clients would lose acknowledged writes.",
 		Violated:    "A leader has committed an entry that is being lost.",
-		Rules:       []string{"Acknowledged Writes", "Leader Completeness"},
-		Precautions: []string{"Match Index", "Recovery", "Tail Marker"},
+		rules:       []string{"Acknowledged Writes", "Leader Completeness"},
+		precautions: []string{"Match Index", "Recovery", "Tail Marker"},
 	},
 	{
 		Name:        "State Machine Safety",
 		Title:       "Servers apply the same commands",
 		Text:        "All servers apply the same commands in the same order, and a repeated request only once. So their states are equal.",
 		Violated:    "The states of the servers diverge.",
-		Rules:       []string{"Exactly Once", "State Machine Safety"},
-		Precautions: []string{"Apply", "Commit Monotonic", "Compaction", "Core", "Snapshots"},
+		rules:       []string{"Exactly Once", "State Machine Safety"},
+		precautions: []string{"Apply", "Commit Monotonic", "Compaction", "Core", "Snapshots"},
 	},
 	{
 		Name:     "Log Matching",
 		Title:    "Logs agree up to a common entry",
 		Text:     "If two logs contain an entry with the same index and term, they are equal up to that entry.",
 		Violated: "Two logs contain the same entry, but differ before it.",
-		Rules:    []string{"Log Matching"},
+		rules:    []string{"Log Matching"},
 		// A leader that removes entries can send others with the same index and term.
-		Precautions: []string{"Leader Append-Only"},
+		precautions: []string{"Leader Append-Only"},
 	},
 	{
 		Name:        "Linearizable Reads",
 		Title:       "Reads return the latest value",
 		Text:        "A read returns the result of every write that was known to be committed before the read began.",
 		Violated:    "A read returns an old value.",
-		Rules:       []string{"Linearizable Reads"},
-		Precautions: []string{"Confirmation", "Reads"},
+		rules:       []string{"Linearizable Reads"},
+		precautions: []string{"Confirmation", "Reads"},
 	},
 	{
 		Name:     "Durability",
 		Title:    "Servers store what they confirm",
 		Text:     "A vote or an entry is on disk before a server confirms it. So a crash cannot undo what a server has confirmed.",
 		Violated: "A server has confirmed something that is not safe.",
-		Rules:    []string{"Durability", "One Vote", "Term Durability", "Vote Durability"},
+		rules:    []string{"Durability", "One Vote", "Term Durability", "Vote Durability"},
 	},
 }
 
@@ -95,7 +95,7 @@ func Consequence(rule string) string {
 func GuaranteeOf(rule string) (g *Guarantee, violated bool) {
 	for i := range Guarantees {
 		g := &Guarantees[i]
-		if violated := slices.Contains(g.Rules, rule); violated || slices.Contains(g.Precautions, rule) {
+		if violated := slices.Contains(g.rules, rule); violated || slices.Contains(g.precautions, rule) {
 			return g, violated
 		}
 	}

@@ -11,7 +11,7 @@ import (
 func TestRulesProtectOneGuarantee(t *testing.T) {
 	mapped := map[string]int{}
 	for _, g := range Guarantees {
-		for _, rule := range slices.Concat(g.Rules, g.Precautions) {
+		for _, rule := range slices.Concat(g.rules, g.precautions) {
 			mapped[rule]++
 		}
 	}

@@ -77,7 +77,7 @@ func (h *Hand) Do(line string) ([]Happening, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sim: %q: %w", strings.TrimSpace(line), err)
 	}
-	a.At = h.w.now + Tick
+	a.at = h.w.now + oneTick
 	h.happened = nil
 	if a.Verb == Next {
 		h.w.choices.expect(a)
@@ -117,7 +117,7 @@ func (h *Hand) replay() {
 }
 
 func (h *Hand) act(a Action) {
-	if h.w.until(a.At, nil); h.w.failure == nil {
+	if h.w.until(a.at, nil); h.w.failure == nil {
 		h.record.times = append(h.record.times, h.w.now)
 		h.w.action = h.Actions()
 		h.w.perform(a)
@@ -132,8 +132,8 @@ func (h *Hand) settle() { h.w.until(h.w.now, nil) }
 // for any other action.
 func (h *Hand) perform(a Action) bool {
 	var n *node
-	if a.Node != raft.None {
-		n = h.w.node(a.Node)
+	if a.node != raft.None {
+		n = h.w.node(a.node)
 	}
 	switch a.Verb {
 	case Deliver, Copy, Lose, shorten:
@@ -149,16 +149,16 @@ func (h *Hand) perform(a Action) bool {
 	case Elect:
 		h.elect(n)
 	case Log:
-		terms, _ := parseTerms(a.Text) // validateAction has checked them
-		n.startWith(terms, raft.Term(a.Count))
+		terms, _ := parseTerms(a.text) // validateAction has checked them
+		n.startWith(terms, raft.Term(a.count))
 	case Written:
-		for range min(max(1, a.Count), len(n.disk.unfinished)) {
+		for range min(max(1, a.count), len(n.disk.unfinished)) {
 			n.writeFinished()
 		}
 	case Flush:
 		n.machine.flush()
 	case SendSnapshot:
-		h.sendSnapshot(n, h.w.node(a.Peer))
+		h.sendSnapshot(n, h.w.node(a.peer))
 	default:
 		return false
 	}
@@ -179,20 +179,20 @@ func (h *Hand) hold(m raft.Message, arrive func()) {
 // matches reports whether an action applies to a message: the sender, receiver and kind
 // must match, if the action gives them.
 func (a Action) matches(m *waitingMessage) bool {
-	return (a.Node == raft.None || a.Node == m.From) && (a.Peer == raft.None || a.Peer == m.To) &&
-		(a.Kind == noMessage || a.Kind == messageKindOf(m.Message))
+	return (a.node == raft.None || a.node == m.From) && (a.peer == raft.None || a.peer == m.To) &&
+		(a.kind == noMessage || a.kind == messageKindOf(m.Message))
 }
 
 // handle delivers, copies, shortens or loses the oldest message that an action applies to, after
-// skipping Count of them.
+// skipping count of them.
 func (h *Hand) handle(a Action) {
 	matching := slices.DeleteFunc(slices.Clone(h.waiting), func(m *waitingMessage) bool { return !a.matches(m) })
-	if a.Count >= len(matching) {
+	if a.count >= len(matching) {
 		return
 	}
-	m := matching[a.Count]
+	m := matching[a.count]
 	if a.Verb == shorten {
-		h.shorten(m, a.Value)
+		h.shorten(m, a.value)
 		return
 	}
 	if a.Verb == Copy {
@@ -256,7 +256,7 @@ func (h *Hand) elect(n *node) {
 			continue
 		}
 		other.receive(func() {
-			for range h.w.options.Core.ElectionTicks {
+			for range h.w.options.core.ElectionTicks {
 				other.core.Tick() // so that it does not ignore vote requests because of the old leader
 			}
 		})

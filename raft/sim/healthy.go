@@ -67,7 +67,7 @@ func (w *world) checkTransferToDownNode(remaining remainingFaults) {
 		return
 	}
 	leader.receive(func() { leader.transferLeadership(lost[0].id) })
-	w.until(w.now+w.timeout()+3*Tick, nil)
+	w.until(w.now+w.timeout()+3*oneTick, nil)
 	w.checkProgress(remaining)
 }
 
@@ -103,7 +103,7 @@ func (w *world) checkChange(remaining remainingFaults) {
 		return newest.Index > c.Index && !newest.Configuration.Joint()
 	}
 	// A leader that was just elected rejects the first attempt.
-	for deadline := w.now + 4*w.timeout(); !w.until(min(deadline, w.now+2*Tick), done) && w.failure == nil; {
+	for deadline := w.now + 4*w.timeout(); !w.until(min(deadline, w.now+2*oneTick), done) && w.failure == nil; {
 		if w.now >= deadline {
 			w.notLiveViolation("a membership change did not complete", remaining)
 			return

@@ -74,5 +74,5 @@ const (
 
 func (o Outcome) String() string { return [...]string{"unknown", "done", "failed", "conflict"}[o] }
 
-// Never is the Return of an operation without a response.
-const Never Time = math.MaxInt64
+// never is the Return of an operation without a response.
+const never Time = math.MaxInt64

@@ -79,7 +79,7 @@ func (n *node) load(load raft.Load) {
 	}
 	read := func() []raft.Entry { return n.disk.log.Read(load.First, load.Last, load.MaxBytes) }
 	early := read()
-	n.later(n.hostDelay(choiceLoad, n.w.faults.LoadTicks), func() {
+	n.later(n.hostDelay(choiceLoad, n.w.faults.loadTicks), func() {
 		entries := early
 		if n.flag(choiceLoadedLate, n.random.coin) {
 			entries = read()
@@ -91,11 +91,11 @@ func (n *node) load(load raft.Load) {
 // hostDelay returns the duration of an operation: usually short, sometimes up to
 // maxTicks.
 func (n *node) hostDelay(p choicePoint, maxTicks int) Time {
-	return n.time(p, Tick/20, func() Time {
+	return n.time(p, oneTick/20, func() Time {
 		if maxTicks > 0 && n.random.IntN(6) == 0 {
 			return n.random.between(0, ticks(maxTicks))
 		}
-		return n.random.between(Tick/50, Tick/10)
+		return n.random.between(oneTick/50, oneTick/10)
 	})
 }
 
@@ -103,7 +103,7 @@ func (n *node) hostDelay(p choicePoint, maxTicks int) Time {
 // part.
 func (n *node) apply(a raft.Apply) {
 	n.applying = true
-	n.later(n.hostDelay(choiceApply, n.w.faults.ApplyTicks), func() {
+	n.later(n.hostDelay(choiceApply, n.w.faults.applyTicks), func() {
 		if n.crashPoint(crashBeforeApply) {
 			return
 		}
@@ -117,7 +117,7 @@ func (n *node) apply(a raft.Apply) {
 			n.resolve(e, reply)
 		}
 		inMemory := func() bool {
-			every := n.w.faults.FlushEvery
+			every := n.w.faults.flushEvery
 			return every > 0 && n.random.IntN(every) >= len(batch)
 		}
 		if n.w.hand == nil && !n.flag(choiceUnflushed, inMemory) {

@@ -102,14 +102,14 @@ func (n *node) arrived(p *snapshotCopy) {
 		if n.random.IntN(3) > 0 {
 			return 0
 		}
-		return n.random.between(0, ticks(max(n.w.faults.LateTicks, n.w.faults.ReportTicks)))
+		return n.random.between(0, ticks(max(n.w.faults.lateTicks, n.w.faults.reportTicks)))
 	})
 	n.later(delay, tell)
 	again := n.time(choiceArriveAgain, 0, func() Time {
-		if !n.random.chance(n.w.faults.Duplicate) {
+		if !n.random.chance(n.w.faults.duplicate) {
 			return 0
 		}
-		return n.random.between(1, ticks(n.w.faults.DuplicateTicks))
+		return n.random.between(1, ticks(n.w.faults.duplicateTicks))
 	})
 	if again > 0 {
 		n.later(delay+again, tell)
@@ -146,12 +146,12 @@ func (n *node) offerToCore(p *snapshotCopy) {
 // crash before that, before the core learns of it, and before the stored log is replaced.
 func (n *node) startInstalling(snapshot raft.Snapshot) {
 	n.w.oracle.checkInstallRequest(n, snapshot)
-	slow := ticks(max(n.w.faults.ApplyTicks, n.w.faults.ReportTicks))
-	delay := n.time(choiceInstall, Tick/20, func() Time {
+	slow := ticks(max(n.w.faults.applyTicks, n.w.faults.reportTicks))
+	delay := n.time(choiceInstall, oneTick/20, func() Time {
 		if n.random.coin() {
 			return n.random.between(0, slow)
 		}
-		return n.random.between(Tick/50, Tick/10)
+		return n.random.between(oneTick/50, oneTick/10)
 	})
 	n.later(delay, func() {
 		if n.crashesInstalling(crashBeforeInstall) {
@@ -195,7 +195,7 @@ func (n *node) installationReported(write *raft.Write) {
 // crashesInstalling crashes the process with the probability for the steps of an
 // installation.
 func (n *node) crashesInstalling(where choicePoint) bool {
-	return n.crashesAt(where, max(n.w.faults.InstallCrash, n.w.faults.CrashPoint))
+	return n.crashesAt(where, max(n.w.faults.installCrash, n.w.faults.crashPoint))
 }
 
 // crashedInstalling counts which stage a crash has interrupted. It decides how much of a

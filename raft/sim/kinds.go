@@ -24,125 +24,125 @@ type faultKind struct {
 
 var faultKinds = []faultKind{
 	{"drop", "messages are lost", 2, false, func(r random, f *Faults, _ raft.Config) {
-		f.Loss = pick(r, 0.01, 0.05, 0.2)
+		f.loss = pick(r, 0.01, 0.05, 0.2)
 	}},
 	{"duplicate", "messages are delivered twice, perhaps much later", 2, false, func(r random, f *Faults, core raft.Config) {
 		e := core.ElectionTicks
-		f.Duplicate, f.DuplicateTicks = pick(r, 0.01, 0.1, 0.3), pick(r, 1, 2*e, 6*e, 15*e)
+		f.duplicate, f.duplicateTicks = pick(r, 0.01, 0.1, 0.3), pick(r, 1, 2*e, 6*e, 15*e)
 	}},
 	{"delay", "messages take up to two ticks, not a quarter of one", 2, false, func(r random, f *Faults, _ raft.Config) {
-		f.MaxDelay = pick(r, Tick, 2*Tick)
+		f.maxDelay = pick(r, oneTick, 2*oneTick)
 	}},
 	{"reorder", "some messages are overtaken by much later ones", 2, false, func(r random, f *Faults, core raft.Config) {
 		e := core.ElectionTicks
-		f.Late, f.LateTicks = pick(r, 0.01, 0.05, 0.2), pick(r, e/2, 2*e, 5*e, 15*e)
+		f.late, f.lateTicks = pick(r, 0.01, 0.05, 0.2), pick(r, e/2, 2*e, 5*e, 15*e)
 	}},
 	{"links", "some links lose or delay more messages than others, in one direction", 2, false, func(r random, f *Faults, _ raft.Config) {
-		f.LinkLoss, f.LinkDelay = pick(r, 0.1, 0.5, 1), pick(r, Tick, 5*Tick)
+		f.linkLoss, f.linkDelay = pick(r, 0.1, 0.5, 1), pick(r, oneTick, 5*oneTick)
 	}},
 	{"partition", "the network is partitioned: halves, bridges, chains, rings, one-way links", 2, false, func(r random, f *Faults, core raft.Config) {
 		e := core.ElectionTicks
-		f.PartitionEvery, f.PartitionTicks = pick(r, 3*e, 8*e, 20*e), pick(r, e, 3*e, 8*e)
+		f.partitionEvery, f.partitionTicks = pick(r, 3*e, 8*e, 20*e), pick(r, e, 3*e, 8*e)
 	}},
 	{"clog", "a link holds back all messages for a while", 2, false, func(r random, f *Faults, core raft.Config) {
 		e := core.ElectionTicks
-		f.ClogEvery, f.ClogTicks = pick(r, 2*e, 6*e, 15*e), pick(r, e, 4*e, 10*e)
+		f.clogEvery, f.clogTicks = pick(r, 2*e, 6*e, 15*e), pick(r, e, 4*e, 10*e)
 	}},
 	{"crash", "servers crash and lose writes that were not synced", 2, false, func(r random, f *Faults, core raft.Config) {
 		e := core.ElectionTicks
-		f.CrashEvery = pick(r, 5*e, 15*e, 40*e)
+		f.crashEvery = pick(r, 5*e, 15*e, 40*e)
 	}},
 	{"crash-points", "servers crash between a write, its report to the core, and the messages that wait for it", 2, false, func(r random, f *Faults, _ raft.Config) {
-		f.CrashPoint, f.InstallCrash = pick(r, 0.0005, 0.002, 0.005), pick(r, 0, 0.05, 0.2)
+		f.crashPoint, f.installCrash = pick(r, 0.0005, 0.002, 0.005), pick(r, 0, 0.05, 0.2)
 	}},
 	{"power-failure", "all servers crash at once", 4, false, func(r random, f *Faults, core raft.Config) {
 		e := core.ElectionTicks
-		f.PowerLossEvery = pick(r, 20*e, 50*e)
+		f.powerLossEvery = pick(r, 20*e, 50*e)
 	}},
 	{"pause", "processes are paused and continue without noticing", 2, false, func(r random, f *Faults, core raft.Config) {
 		e := core.ElectionTicks
-		f.PauseEvery, f.PauseTicks = pick(r, 5*e, 15*e), pick(r, e/2, 3*e, 8*e)
+		f.pauseEvery, f.pauseTicks = pick(r, 5*e, 15*e), pick(r, e/2, 3*e, 8*e)
 	}},
 	{"leader-failure", "leaders crash, are paused or disconnected right after their election", 2, false, func(r random, f *Faults, _ raft.Config) {
-		f.LeaderFailure = pick(r, 0.3, 0.6, 0.9)
+		f.leaderFailure = pick(r, 0.3, 0.6, 0.9)
 	}},
 	{"fast-restart", "crashed servers restart within a tick", 2, false, func(r random, f *Faults, _ raft.Config) {
-		f.FastRestart = pick(r, 0.3, 0.9)
+		f.fastRestart = pick(r, 0.3, 0.9)
 	}},
 	{"disk", "some writes take long", 2, false, func(r random, f *Faults, core raft.Config) {
 		e := core.ElectionTicks
-		f.DiskTicks = pick(r, 1, e/2, 2*e, 4*e)
+		f.diskTicks = pick(r, 1, e/2, 2*e, 4*e)
 	}},
 	{"disk-errors", "writes fail, which stops the server", 2, false, func(r random, f *Faults, _ raft.Config) {
-		f.WriteFails = pick(r, 0.0005, 0.005)
+		f.writeFails = pick(r, 0.0005, 0.005)
 	}},
 	{"disk-full", "disks are full for a while: snapshots or log writes fail", 2, false, func(r random, f *Faults, core raft.Config) {
 		e := core.ElectionTicks
-		f.DiskFullEvery, f.DiskFullTicks = pick(r, 3*e, 10*e), pick(r, e, 4*e)
-		f.WriteFailsWhenFull = pick(r, 0, 0.05, 1)
+		f.diskFullEvery, f.diskFullTicks = pick(r, 3*e, 10*e), pick(r, e, 4*e)
+		f.writeFailsWhenFull = pick(r, 0, 0.05, 1)
 	}},
 	{"lost-writes", "disks lose or damage synced log entries, or are replaced by an old copy", 3, false, func(r random, f *Faults, core raft.Config) {
 		e := core.ElectionTicks
-		f.DataLossEvery = pick(r, e, 4*e, 15*e)
+		f.dataLossEvery = pick(r, e, 4*e, 15*e)
 	}},
 	{"unsafe-restore", "whole disks are replaced by old copies even if the cluster needs the missing data: acknowledged writes are lost, and the checks report it", 1, true, func(_ random, f *Faults, core raft.Config) {
-		f.DataLossEvery, f.UnsafeRestore = core.ElectionTicks, true
+		f.dataLossEvery, f.unsafeRestore = core.ElectionTicks, true
 	}},
 	{"apply", "the state machine is slow, and so is reading old entries", 2, false, func(r random, f *Faults, core raft.Config) {
 		e := core.ElectionTicks
-		f.ApplyTicks, f.LoadTicks = pick(r, 1, e/2, 3*e), pick(r, 1, e/2, 3*e)
+		f.applyTicks, f.loadTicks = pick(r, 1, e/2, 3*e), pick(r, 1, e/2, 3*e)
 	}},
 	{"flush", "the newest state of the state machine is only in memory", 2, false, func(r random, f *Faults, _ raft.Config) {
-		f.FlushEvery = pick(r, 3, 20, 100)
+		f.flushEvery = pick(r, 3, 20, 100)
 	}},
 	{"clock", "clocks run at different rates", 2, false, func(_ random, f *Faults, _ raft.Config) {
-		f.SlowestClock, f.FastestClock = 0.5, 2
+		f.slowestClock, f.fastestClock = 0.5, 2
 	}},
 	{"compaction", "logs are compacted, so that slow followers need a snapshot", 2, false, func(r random, f *Faults, core raft.Config) {
 		e := core.ElectionTicks
-		f.CompactEvery, f.FullCompaction = pick(r, e/4, e, 4*e), pick(r, 0, 0.3, 1)
+		f.compactEvery, f.fullCompaction = pick(r, e/4, e, 4*e), pick(r, 0, 0.3, 1)
 	}},
 	{"snapshots", "unneeded snapshots are sent, and leaders learn late that a snapshot was sent", 2, false, func(r random, f *Faults, core raft.Config) {
 		e := core.ElectionTicks
-		f.ExtraSnapshotEvery, f.ReportTicks = pick(r, e, 5*e), pick(r, 0, e, 6*e)
+		f.extraSnapshotEvery, f.reportTicks = pick(r, e, 5*e), pick(r, 0, e, 6*e)
 	}},
 	{"members", "operators change the membership", 2, false, func(r random, f *Faults, core raft.Config) {
 		e := core.ElectionTicks
-		f.ChangeEvery = pick(r, e/2, 2*e, 8*e)
+		f.changeEvery = pick(r, e/2, 2*e, 8*e)
 	}},
 	{"wrong-status", "operators act on wrong information about the servers", 4, false, func(r random, f *Faults, _ raft.Config) {
-		f.WrongStatus = pick(r, 0.1, 0.5)
+		f.wrongStatus = pick(r, 0.1, 0.5)
 	}},
 	{"wipe", "servers lose their disks", 4, false, func(r random, f *Faults, core raft.Config) {
 		e := core.ElectionTicks
-		f.WipeEvery = pick(r, 8*e, 30*e)
+		f.wipeEvery = pick(r, 8*e, 30*e)
 	}},
 	{"transfer", "operators transfer leadership, and TimeoutNow messages can be late", 2, false, func(r random, f *Faults, core raft.Config) {
 		e := core.ElectionTicks
-		f.TransferEvery, f.TimeoutNowTicks = pick(r, 2*e, 8*e), pick(r, 0, e, 6*e, 15*e)
+		f.transferEvery, f.timeoutNowTicks = pick(r, 2*e, 8*e), pick(r, 0, e, 6*e, 15*e)
 	}},
 	{"connection-hints", "servers are notified of lost connections, correctly or not", 2, false, func(r random, f *Faults, core raft.Config) {
 		e := core.ElectionTicks
-		f.TrueHints, f.FalseHintEvery = pick(r, 0.3, 1), pick(r, 0, 2*e, 10*e)
+		f.trueHints, f.falseHintEvery = pick(r, 0.3, 1), pick(r, 0, 2*e, 10*e)
 	}},
 	{"inbox", "servers process their inbox late", 2, false, func(r random, f *Faults, core raft.Config) {
 		e := core.ElectionTicks
-		f.MaxWake = pick(r, Tick/10, Tick, ticks(e/2), ticks(2*e))
+		f.maxWake = pick(r, oneTick/10, oneTick, ticks(e/2), ticks(2*e))
 	}},
 	{"lost-responses", "responses to clients are lost, so that they retry", 2, false, func(r random, f *Faults, _ raft.Config) {
-		f.ResponseLoss = pick(r, 0.02, 0.1, 0.4)
+		f.responseLoss = pick(r, 0.02, 0.1, 0.4)
 	}},
 	{"disk-stall", "a disk stops completing writes for a while", 4, false, func(r random, f *Faults, core raft.Config) {
 		e := core.ElectionTicks
-		f.DiskStallEvery, f.DiskStallTicks = pick(r, 8*e, 20*e), pick(r, 3*e, 10*e)
+		f.diskStallEvery, f.diskStallTicks = pick(r, 8*e, 20*e), pick(r, 3*e, 10*e)
 	}},
 	{"slow-disk", "every sync of one disk, a minority or all takes long", 4, false, func(r random, f *Faults, core raft.Config) {
 		e := core.ElectionTicks
-		f.SlowDiskEvery, f.SlowDiskTicks, f.SyncTicks = pick(r, 10*e, 30*e), pick(r, 5*e, 20*e), pick(r, e/3, e, 2*e)
+		f.slowDiskEvery, f.slowDiskTicks, f.syncTicks = pick(r, 10*e, 30*e), pick(r, 5*e, 20*e), pick(r, e/3, e, 2*e)
 	}},
 	{"bandwidth", "a link, or all links of a server, carry few bytes per tick", 4, false, func(r random, f *Faults, core raft.Config) {
 		e := core.ElectionTicks
-		f.ThrottleEvery, f.ThrottleTicks, f.Bandwidth = pick(r, 5*e, 20*e), pick(r, 3*e, 10*e), pick(r, 50, 200, 1000)
+		f.throttleEvery, f.throttleTicks, f.bandwidth = pick(r, 5*e, 20*e), pick(r, 3*e, 10*e), pick(r, 50, 200, 1000)
 	}},
 	{lazyMarkerKind, "tail markers are synced late, as with --log-loss-detection lazy, and power failures undo their last writes", 2, false, func(_ random, f *Faults, _ raft.Config) {
 		f.lazyMarker = true

@@ -61,7 +61,7 @@ func TestFaultCanBeExcluded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	with.Faults.CrashEvery = 0
+	with.Faults.crashEvery = 0
 	if *with.Faults != *without.Faults {
 		t.Errorf("without crashes: %+v\nwith: %+v", without.Faults, with.Faults)
 	}

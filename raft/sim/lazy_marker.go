@@ -14,7 +14,7 @@ import "balsa/raft"
 const lazyMarkerKind = "lazy-marker"
 
 // lazyMarkerDelay is the time after which a lazy marker is synced.
-const lazyMarkerDelay = 5 * Tick
+const lazyMarkerDelay = 5 * oneTick
 
 // lazyMarker is what a power failure would leave of a lazy tail marker.
 type lazyMarker struct {

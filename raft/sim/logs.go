@@ -133,7 +133,7 @@ func (o *oracle) checkMatchIndexes(n *node) {
 		o.about(n.process(), 0)("Commit Monotonic", "%s has commitIndex %d after %d and lastApplied %d", n.id, status.CommitIndex, v.commit, status.LastApplied)
 	}
 	members := v.log.InForce().Configuration
-	var match [MaxNodes]matchIndex
+	var match [maxNodes]matchIndex
 	for _, p := range status.Peers {
 		m, _ := members.Member(p.ID)
 		remains, known := o.durableStateOf(m), v.match[p.ID-1]

@@ -20,7 +20,7 @@ func (w *world) changeMembers() {
 		return
 	}
 	basis := n.full.Configuration()
-	mistaken := w.operatorRandom.chance(w.faults.WrongStatus)
+	mistaken := w.operatorRandom.chance(w.faults.wrongStatus)
 	if mistaken && w.operatorRandom.IntN(2) == 0 {
 		basis = pick(w.operatorRandom, w.oracle.configurations...).IndexedConfiguration
 	}
@@ -34,7 +34,7 @@ func (w *world) changeMembers() {
 	if w.operatorRandom.IntN(2) == 0 {
 		change.BaseIndex = basis.Index
 	}
-	w.act(Action{Verb: Change, Node: n.id, Change: w.described(change)})
+	w.act(Action{Verb: Change, node: n.id, change: w.described(change)})
 }
 
 // ifFaultsContinue wraps an operator's request so that the node drops it if the faults
@@ -59,7 +59,7 @@ func (w *world) believedLeader() *node {
 
 // changeMembers requests a change from the core.
 func (n *node) changeMembers(change raft.Change) {
-	n.w.moved(Action{Verb: Change, Node: n.id, Change: n.w.described(change)})
+	n.w.moved(Action{Verb: Change, node: n.id, change: n.w.described(change)})
 	stats := &n.w.stats.Members
 	before := n.full.Configuration().Configuration
 	id, err := n.full.ChangeMembers(change)
@@ -270,7 +270,7 @@ func (w *world) transferLeadership() {
 	if w.operatorRandom.IntN(8) == 0 {
 		to = pick(w.operatorRandom, w.nodes...).id
 	}
-	w.act(Action{Verb: Transfer, Node: n.id, Peer: to})
+	w.act(Action{Verb: Transfer, node: n.id, peer: to})
 }
 
 func (n *node) transferLeadership(to raft.NodeID) {

@@ -66,7 +66,7 @@ func (net *network) carry(from, to *node, kind messageKind, bytes int, arrives f
 	}
 	link := net.link(from, to)
 	at := func(p choicePoint) place { return place{p, kind, from.id, to.id} }
-	if link.cut || w.flag(at(choiceLost), func() bool { return net.random.chance(max(w.faults.Loss, link.loss)) }) {
+	if link.cut || w.flag(at(choiceLost), func() bool { return net.random.chance(max(w.faults.loss, link.loss)) }) {
 		w.stats.Lost++
 		return
 	}
@@ -88,17 +88,17 @@ func (net *network) carry(from, to *node, kind messageKind, bytes int, arrives f
 		}
 		arrives()
 	}
-	delay = Time(w.decide(at(choiceDelay), int64(Tick/4), func() int64 { return int64(net.delay(link, kind)) }))
+	delay = Time(w.decide(at(choiceDelay), int64(oneTick/4), func() int64 { return int64(net.delay(link, kind)) }))
 	if clogged := link.cloggedUntil - w.now; clogged > 0 {
 		w.stats.Clogged++
 		delay += clogged
 	}
 	w.at(w.now+delay, deliver)
 	again := Time(w.decide(at(choiceDuplicate), 0, func() int64 {
-		if !net.random.chance(w.faults.Duplicate) {
+		if !net.random.chance(w.faults.duplicate) {
 			return 0
 		}
-		return int64(net.random.between(1, ticks(w.faults.DuplicateTicks)))
+		return int64(net.random.between(1, ticks(w.faults.duplicateTicks)))
 	}))
 	if again > 0 {
 		w.stats.Duplicated++
@@ -131,18 +131,18 @@ func (net *network) encoded(m raft.Message) raft.Message {
 	return decoded
 }
 
-const shortestDelay = Tick / 20
+const shortestDelay = oneTick / 20
 
 // delay returns the delay of a message on a link that is not clogged.
 func (net *network) delay(l *link, kind messageKind) Time {
 	w := net.w
-	delay := l.slowness + net.random.between(shortestDelay, max(w.faults.MaxDelay, shortestDelay))
+	delay := l.slowness + net.random.between(shortestDelay, max(w.faults.maxDelay, shortestDelay))
 	if kind == messageTimeoutNow && net.random.IntN(3) == 0 {
-		delay += net.random.between(0, ticks(w.faults.TimeoutNowTicks))
+		delay += net.random.between(0, ticks(w.faults.timeoutNowTicks))
 	}
-	if net.random.chance(w.faults.Late) {
+	if net.random.chance(w.faults.late) {
 		w.stats.Late++
-		delay += net.random.between(0, ticks(w.faults.LateTicks))
+		delay += net.random.between(0, ticks(w.faults.lateTicks))
 	}
 	return delay
 }
@@ -184,7 +184,7 @@ func (net *network) cut(connected func(from, to raft.NodeID) bool) {
 	for _, from := range net.w.nodes {
 		for _, to := range net.w.nodes {
 			if from != to && !connected(from.id, to.id) {
-				cut.Links = append(cut.Links, Link{from.id, to.id})
+				cut.links = append(cut.links, Link{from.id, to.id})
 			}
 		}
 	}
@@ -225,7 +225,7 @@ func (net *network) partitionRandomly() {
 func (net *network) clogSome() {
 	from, to := pick(net.random, net.w.nodes...), pick(net.random, net.w.nodes...)
 	if from != to {
-		net.w.act(Action{Verb: Clog, Node: from.id, Peer: to.id, Length: net.random.around(net.w.faults.ClogTicks)})
+		net.w.act(Action{Verb: Clog, node: from.id, peer: to.id, length: net.random.around(net.w.faults.clogTicks)})
 	}
 }
 
@@ -244,11 +244,11 @@ func (net *network) degrade() {
 		for i := range links {
 			switch net.random.IntN(4) {
 			case 0:
-				links[i].loss = net.random.Float64() * f.LinkLoss
+				links[i].loss = net.random.Float64() * f.linkLoss
 			case 1:
-				links[i].slowness = net.random.between(0, f.LinkDelay)
+				links[i].slowness = net.random.between(0, f.linkDelay)
 			case 2:
-				links[i].loss, links[i].slowness = net.random.Float64()*f.LinkLoss, net.random.between(0, f.LinkDelay)
+				links[i].loss, links[i].slowness = net.random.Float64()*f.linkLoss, net.random.between(0, f.linkDelay)
 			}
 		}
 	}

@@ -114,7 +114,7 @@ func (n *node) schedule(delay Time, rank rank, do func()) {
 
 // start starts the process with the data on its disk.
 func (n *node) start() {
-	n.w.moved(Action{Verb: Start, Node: n.id})
+	n.w.moved(Action{Verb: Start, node: n.id})
 	n.detectDamage(0, n.disk.log.Last())
 	// After a crash, the tail marker may be behind the log. Update it before the server
 	// answers anyone. Otherwise the server could acknowledge entries whose loss it would
@@ -128,7 +128,7 @@ func (n *node) start() {
 	n.disk.lastWrite = 0
 	n.applying, n.install, n.compacted = false, installation{}, raft.EntryID{}
 	n.inbox, n.proposed, n.asked, n.confirmed = nil, map[raft.Index][]*proposal{}, map[uint64]*read{}, nil
-	cfg := *n.w.options.Core
+	cfg := *n.w.options.core
 	cfg.ID, cfg.Instance = n.id, n.instance
 	cfg.Random = n.draw
 	cfg.Trace = n.trace
@@ -149,7 +149,7 @@ func (n *node) start() {
 		n.disk.hardState.CurrentTerm, n.disk.log.Start.Index+1, n.disk.log.LastID(), n.machine.applied)
 	n.clock = clock{}
 	n.setClock()
-	n.scheduleTick(n.time(choicePhase, Tick, func() Time { return n.random.between(0, n.clock.period) }))
+	n.scheduleTick(n.time(choicePhase, oneTick, func() Time { return n.random.between(0, n.clock.period) }))
 }
 
 // crash ends the process. Some of its unfinished writes may survive, oldest first.
@@ -158,9 +158,9 @@ func (n *node) crash(cause string) {
 	survivors := n.number(choiceSurvive, 0, all, 0, func() int { return n.random.IntN(all + 1) })
 	marker := n.disk.marker
 	if survivors > 0 {
-		n.w.moved(Action{Verb: Written, Node: n.id, Count: survivors})
+		n.w.moved(Action{Verb: Written, node: n.id, count: survivors})
 	}
-	n.w.moved(Action{Verb: Crash, Node: n.id})
+	n.w.moved(Action{Verb: Crash, node: n.id})
 	n.w.note(n, "crashes (%s); %d of %d unfinished writes survive", cause, survivors, len(n.disk.unfinished))
 	n.w.stats.Crashes++
 	n.w.stats.LostWrites += len(n.disk.unfinished) - survivors
@@ -181,9 +181,9 @@ func (n *node) crash(cause string) {
 	n.w.crashed(n)
 }
 
-// crashPoint crashes the process with probability [Faults].CrashPoint, and returns
+// crashPoint crashes the process with probability [Faults].crashPoint, and returns
 // whether it did.
-func (n *node) crashPoint(where choicePoint) bool { return n.crashesAt(where, n.w.faults.CrashPoint) }
+func (n *node) crashPoint(where choicePoint) bool { return n.crashesAt(where, n.w.faults.crashPoint) }
 
 func (n *node) crashesAt(where choicePoint, probability float64) bool {
 	if !n.flag(where, func() bool { return n.random.chance(probability) }) {
@@ -220,12 +220,12 @@ func (n *node) put(in input) {
 // wakeDelay returns how long the inbox fills: usually briefly, sometimes so long that
 // messages of several leaders are processed in one turn.
 func (n *node) wakeDelay() Time {
-	longest := n.w.faults.MaxWake
+	longest := n.w.faults.maxWake
 	if longest == 0 {
 		return 0
 	}
 	if n.random.IntN(10) > 0 {
-		longest = min(longest, Tick/2)
+		longest = min(longest, oneTick/2)
 	}
 	return n.random.between(0, longest)
 }

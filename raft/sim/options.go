@@ -26,10 +26,10 @@ type Options struct {
 	// kinds of faults for each run. Using all kinds in every run would be worse: they
 	// hide each other's effects.
 	Faults *Faults
-	// Core sets the timeouts and limits of every core. If it is nil, the seed chooses,
+	// core sets the timeouts and limits of every core. If it is nil, the seed chooses,
 	// and prefers limits so small that every one of them is reached. One seed in 16 has the
 	// defaults, which servers use. The simulator sets ID, Instance, Random and Trace itself.
-	Core *raft.Config
+	core *raft.Config
 	// Kinds switches some kinds of faults on or off, by name, if Faults is nil: see
 	// [ParseKinds]. The seed decides about the other kinds.
 	Kinds map[string]bool
@@ -43,8 +43,8 @@ type Options struct {
 
 	// Trace, if set, receives every event as a line of text.
 	Trace io.Writer
-	// TraceLength is the number of events that a [Violation] contains. Default 200.
-	TraceLength int
+	// traceLength is the number of events that a [Violation] contains. Default 200.
+	traceLength int
 
 	// announces reports whether leaders call AnnounceStored, which a host need not do.
 	announces bool
@@ -52,129 +52,129 @@ type Options struct {
 	stage int
 }
 
-// MaxNodes is the largest number of servers in a simulation, MaxKeys that of keys.
+// maxNodes is the largest number of servers in a simulation, maxKeys that of keys.
 const (
-	MaxNodes = 9
-	MaxKeys  = 256
+	maxNodes = 9
+	maxKeys  = 256
 )
 
 // Faults sets the faults and how often they occur. The zero value means no faults. Times
 // are in ticks. A field named Every is the mean time between two faults of a kind in the
 // whole cluster; zero means never.
 type Faults struct {
-	// Loss is the probability that a message is lost.
-	Loss float64
-	// Duplicate is the probability that a message is delivered a second time, up to
-	// DuplicateTicks after the first. By then its term may be long over.
-	Duplicate      float64
-	DuplicateTicks int
-	// Late is the probability that a message is delayed by up to LateTicks, so that it
+	// loss is the probability that a message is lost.
+	loss float64
+	// duplicate is the probability that a message is delivered a second time, up to
+	// duplicateTicks after the first. By then its term may be long over.
+	duplicate      float64
+	duplicateTicks int
+	// late is the probability that a message is delayed by up to lateTicks, so that it
 	// arrives out of order, perhaps in another term.
-	Late      float64
-	LateTicks int
-	// MaxDelay is the longest ordinary delay of a message.
-	MaxDelay Time
-	// LinkLoss and LinkDelay bound the additional loss and delay of a single link, in one
+	late      float64
+	lateTicks int
+	// maxDelay is the longest ordinary delay of a message.
+	maxDelay Time
+	// linkLoss and linkDelay bound the additional loss and delay of a single link, in one
 	// direction.
-	LinkLoss  float64
-	LinkDelay Time
+	linkLoss  float64
+	linkDelay Time
 
-	// PartitionEvery is how often the network is partitioned, PartitionTicks for how long
+	// partitionEvery is how often the network is partitioned, partitionTicks for how long
 	// on average.
-	PartitionEvery, PartitionTicks int
-	// ClogEvery is how often a link, in one direction, holds back all messages. ClogTicks
+	partitionEvery, partitionTicks int
+	// clogEvery is how often a link, in one direction, holds back all messages. clogTicks
 	// is the mean time until it delivers them.
-	ClogEvery, ClogTicks int
+	clogEvery, clogTicks int
 
-	// ThrottleEvery is how often a link, in one direction, or all links of a node carry only
-	// Bandwidth bytes per tick. ThrottleTicks is for how long on average.
-	ThrottleEvery, ThrottleTicks, Bandwidth int
+	// throttleEvery is how often a link, in one direction, or all links of a node carry only
+	// bandwidth bytes per tick. throttleTicks is for how long on average.
+	throttleEvery, throttleTicks, bandwidth int
 
-	// CrashEvery is how often a node crashes at a random time. DownTicks is how long it
+	// crashEvery is how often a node crashes at a random time. downTicks is how long it
 	// stays down on average.
-	CrashEvery, DownTicks int
-	// CrashPoint is the probability of a crash at each critical point: before and after
-	// each write, each message and each application of entries. InstallCrash is the
+	crashEvery, downTicks int
+	// crashPoint is the probability of a crash at each critical point: before and after
+	// each write, each message and each application of entries. installCrash is the
 	// probability at each step of installing a snapshot.
-	CrashPoint, InstallCrash float64
-	// PowerLossEvery is how often all nodes crash at once.
-	PowerLossEvery int
-	// PauseEvery is how often a process is paused, and PauseTicks for how long on
+	crashPoint, installCrash float64
+	// powerLossEvery is how often all nodes crash at once.
+	powerLossEvery int
+	// pauseEvery is how often a process is paused, and pauseTicks for how long on
 	// average. It then continues without noticing.
-	PauseEvery, PauseTicks int
+	pauseEvery, pauseTicks int
 
-	// LeaderFailure is the probability that a new leader crashes, is paused or is
+	// leaderFailure is the probability that a new leader crashes, is paused or is
 	// disconnected soon after its election, when it has just begun to change logs.
-	LeaderFailure float64
+	leaderFailure float64
 	// formerLeaderEvery is how often a leader is deposed and then recalled: see former_leader.go.
 	formerLeaderEvery int
 
-	// DiskTicks, ApplyTicks and LoadTicks are the longest times for a write, for applying
+	// diskTicks, applyTicks and loadTicks are the longest times for a write, for applying
 	// some entries, and for loading old entries. Most operations take a fraction of a
 	// tick; with zero, all of them do.
-	DiskTicks, ApplyTicks, LoadTicks int
-	// DiskStallEvery is how often a disk stops completing writes, DiskStallTicks for how
+	diskTicks, applyTicks, loadTicks int
+	// diskStallEvery is how often a disk stops completing writes, diskStallTicks for how
 	// long on average.
-	DiskStallEvery, DiskStallTicks int
-	// SlowDiskEvery is how often one disk, a minority or all need SyncTicks for each sync.
-	// SlowDiskTicks is for how long on average.
-	SlowDiskEvery, SlowDiskTicks, SyncTicks int
-	// WriteFails is the probability that a write to the log fails, which stops the
+	diskStallEvery, diskStallTicks int
+	// slowDiskEvery is how often one disk, a minority or all need syncTicks for each sync.
+	// slowDiskTicks is for how long on average.
+	slowDiskEvery, slowDiskTicks, syncTicks int
+	// writeFails is the probability that a write to the log fails, which stops the
 	// process.
-	WriteFails float64
-	// FlushEvery is the mean number of applied entries after which the state machine
+	writeFails float64
+	// flushEvery is the mean number of applied entries after which the state machine
 	// writes its state to disk. After a crash, the later entries are applied again. Zero
 	// means that the state is written after every application.
-	FlushEvery int
+	flushEvery int
 
-	// CompactEvery is how often a node compacts its log. FullCompaction is the probability that
+	// compactEvery is how often a node compacts its log. fullCompaction is the probability that
 	// it deletes all entries that it may delete.
-	CompactEvery   int
-	FullCompaction float64
-	// ExtraSnapshotEvery is how often a leader sends a snapshot to a server that may not
+	compactEvery   int
+	fullCompaction float64
+	// extraSnapshotEvery is how often a leader sends a snapshot to a server that may not
 	// need it.
-	ExtraSnapshotEvery int
-	// DiskFullEvery is how often a node has no disk space for incoming snapshots, and
-	// DiskFullTicks for how long on average.
-	DiskFullEvery, DiskFullTicks int
-	// WriteFailsWhenFull replaces WriteFails while the disk is full, if it is larger.
-	WriteFailsWhenFull float64
-	// ReportTicks is the longest delay until a core learns that the transfer of a
+	extraSnapshotEvery int
+	// diskFullEvery is how often a node has no disk space for incoming snapshots, and
+	// diskFullTicks for how long on average.
+	diskFullEvery, diskFullTicks int
+	// writeFailsWhenFull replaces writeFails while the disk is full, if it is larger.
+	writeFailsWhenFull float64
+	// reportTicks is the longest delay until a core learns that the transfer of a
 	// snapshot has ended.
-	ReportTicks int
+	reportTicks int
 
-	// DataLossEvery is how often a disk loses durable data, or a copy of a directory is
+	// dataLossEvery is how often a disk loses durable data, or a copy of a directory is
 	// made that can be restored later.
-	DataLossEvery int
-	// UnsafeRestore restores old copies of whole disks even if the cluster needs the data
+	dataLossEvery int
+	// unsafeRestore restores old copies of whole disks even if the cluster needs the data
 	// that they lack. No protocol survives that.
-	UnsafeRestore bool
+	unsafeRestore bool
 	// lazyMarker makes the tail markers lazy, and every second crash a power failure.
 	lazyMarker bool
 
-	// ChangeEvery is how often an operator requests a membership change. WrongStatus is the
+	// changeEvery is how often an operator requests a membership change. wrongStatus is the
 	// probability that the operator acts on wrong information.
-	ChangeEvery int
-	WrongStatus float64
-	// WipeEvery is how often a server loses its disk and restarts with an empty one.
-	WipeEvery int
-	// TransferEvery is how often an operator requests a transfer of leadership.
-	// TimeoutNowTicks is the longest delay of the resulting TimeoutNow message.
-	TransferEvery, TimeoutNowTicks int
+	changeEvery int
+	wrongStatus float64
+	// wipeEvery is how often a server loses its disk and restarts with an empty one.
+	wipeEvery int
+	// transferEvery is how often an operator requests a transfer of leadership.
+	// timeoutNowTicks is the longest delay of the resulting TimeoutNow message.
+	transferEvery, timeoutNowTicks int
 
-	// SlowestClock and FastestClock bound the rates of the clocks that produce ticks. If
+	// slowestClock and fastestClock bound the rates of the clocks that produce ticks. If
 	// they are zero, clocks are accurate to 2%.
-	SlowestClock, FastestClock float64
-	// FastRestart is the probability that a crashed node is up again within a tick.
-	FastRestart float64
-	// TrueHints is the probability that a node is notified when the connection to another
-	// one breaks. FalseHintEvery is how often a node is notified by mistake.
-	TrueHints      float64
-	FalseHintEvery int
-	// MaxWake is the longest time that a node lets its inbox fill before it processes it.
-	MaxWake Time
-	// ResponseLoss is the probability that the response to a client is lost.
-	ResponseLoss float64
+	slowestClock, fastestClock float64
+	// fastRestart is the probability that a crashed node is up again within a tick.
+	fastRestart float64
+	// trueHints is the probability that a node is notified when the connection to another
+	// one breaks. falseHintEvery is how often a node is notified by mistake.
+	trueHints      float64
+	falseHintEvery int
+	// maxWake is the longest time that a node lets its inbox fill before it processes it.
+	maxWake Time
+	// responseLoss is the probability that the response to a client is lost.
+	responseLoss float64
 }
 
 // Workload describes the clients. A client that receives no response retries its request.
@@ -188,9 +188,9 @@ type Workload struct {
 	Reads float64
 	// ThinkTicks is the mean pause between two operations of a client.
 	ThinkTicks int
-	// MaxPadding is the largest number of bytes in a command in addition to its key and
+	// maxPadding is the largest number of bytes in a command in addition to its key and
 	// value.
-	MaxPadding int
+	maxPadding int
 }
 
 // withDefaults fills in the options that are left to the seed.
@@ -212,8 +212,8 @@ func (o Options) withDefaults() (Options, error) {
 	if o.Nodes == 0 {
 		o.Nodes = nodes
 	}
-	if o.Core != nil {
-		core = *o.Core
+	if o.core != nil {
+		core = *o.core
 	}
 	// The simulator measures times in these, so the core must not choose them.
 	if core.ElectionTicks == 0 {
@@ -222,7 +222,7 @@ func (o Options) withDefaults() (Options, error) {
 	if core.HeartbeatTicks == 0 {
 		core.HeartbeatTicks = raft.DefaultHeartbeatTicks
 	}
-	o.Core = &core
+	o.core = &core
 	if o.Faults == nil {
 		o.Faults = &faults
 	}
@@ -231,15 +231,15 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	if o.Servers == 0 {
 		o.Servers = o.Nodes
-		if o.Faults.ChangeEvery > 0 {
-			o.Servers = min(max(o.Nodes, MaxNodes), o.Nodes+others)
+		if o.Faults.changeEvery > 0 {
+			o.Servers = min(max(o.Nodes, maxNodes), o.Nodes+others)
 		}
 	}
 	if o.Ticks == 0 {
 		o.Ticks = 1500
 	}
-	if o.TraceLength == 0 {
-		o.TraceLength = 200
+	if o.traceLength == 0 {
+		o.traceLength = 200
 	}
 	return o, o.validate()
 }
@@ -254,17 +254,17 @@ func (o Options) validate() error {
 	switch {
 	case unknownKind(o.Kinds) != "":
 		return fmt.Errorf("sim: unknown kind of fault %q: choose from %s", unknownKind(o.Kinds), strings.Join(KindNames(), ", "))
-	case o.Nodes < 1 || o.Nodes > MaxNodes:
-		return fmt.Errorf("sim: cannot simulate %d nodes: choose 1 to %d", o.Nodes, MaxNodes)
-	case o.Servers < o.Nodes || o.Servers > MaxNodes:
-		return fmt.Errorf("sim: cannot simulate %d servers for a cluster of %d nodes: choose %d to %d", o.Servers, o.Nodes, o.Nodes, MaxNodes)
-	case o.Ticks < 0 || o.TraceLength < 0:
-		return fmt.Errorf("sim: %d ticks and a trace of %d events: neither may be negative", o.Ticks, o.TraceLength)
-	case o.Workload.Clients > 0 && (o.Workload.Keys < 1 || o.Workload.Keys > MaxKeys):
-		return fmt.Errorf("sim: %d keys for the clients: choose 1 to %d", o.Workload.Keys, MaxKeys)
-	case o.Workload.ThinkTicks < 0 || o.Workload.MaxPadding < 0:
+	case o.Nodes < 1 || o.Nodes > maxNodes:
+		return fmt.Errorf("sim: cannot simulate %d nodes: choose 1 to %d", o.Nodes, maxNodes)
+	case o.Servers < o.Nodes || o.Servers > maxNodes:
+		return fmt.Errorf("sim: cannot simulate %d servers for a cluster of %d nodes: choose %d to %d", o.Servers, o.Nodes, o.Nodes, maxNodes)
+	case o.Ticks < 0 || o.traceLength < 0:
+		return fmt.Errorf("sim: %d ticks and a trace of %d events: neither may be negative", o.Ticks, o.traceLength)
+	case o.Workload.Clients > 0 && (o.Workload.Keys < 1 || o.Workload.Keys > maxKeys):
+		return fmt.Errorf("sim: %d keys for the clients: choose 1 to %d", o.Workload.Keys, maxKeys)
+	case o.Workload.ThinkTicks < 0 || o.Workload.maxPadding < 0:
 		return fmt.Errorf("sim: a pause of %d ticks and a padding of %d bytes: neither may be negative",
-			o.Workload.ThinkTicks, o.Workload.MaxPadding)
+			o.Workload.ThinkTicks, o.Workload.maxPadding)
 	}
 	return nil
 }
@@ -285,7 +285,7 @@ func (o Options) Repeat() string {
 	if len(o.Kinds) > 0 {
 		command += " --faults " + FormatKinds(o.Kinds)
 	}
-	if o.Faults != nil || o.Core != nil || o.Workload != nil {
+	if o.Faults != nil || o.core != nil || o.Workload != nil {
 		command = fmt.Sprintf("sim.Run with seed %d and the same Faults, Core and Workload", o.Seed)
 	}
 	return command

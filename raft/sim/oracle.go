@@ -205,7 +205,7 @@ func (o *oracle) checkRole(n *node, e raft.Event) {
 		}
 		o.leaders[e.Term] = append(o.leaders[e.Term], chosen{n.id, o.w.action})
 		v.leads, v.electedIn, v.elected = e.Term, e.Term, true
-		v.match = [MaxNodes]matchIndex{}
+		v.match = [maxNodes]matchIndex{}
 		v.confirmations = newConfirmations()
 		o.countTransfer(n, e.Term)
 		o.w.elected(n)

@@ -130,7 +130,7 @@ func TestFollowerCatchesUpBySnapshot(t *testing.T) {
 		}
 	}
 	s.compactAll()
-	s.until(s.now+Tick, nil)
+	s.until(s.now+oneTick, nil)
 	if s.leader.core.Status().FirstIndex <= s.follower.disk.log.Last() {
 		t.Fatal("the leader still has the entries that the follower needs")
 	}

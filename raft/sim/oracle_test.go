@@ -297,7 +297,7 @@ func TestViolationIncludesReplayAndTrace(t *testing.T) {
 			t.Errorf("the error does not contain %q:\n%s", want, v)
 		}
 	}
-	if lines := strings.Count(v.Trace, "\n"); lines > s.options.TraceLength+1 {
-		t.Errorf("the trace has %d lines, want at most %d and a heading", lines, s.options.TraceLength)
+	if lines := strings.Count(v.Trace, "\n"); lines > s.options.traceLength+1 {
+		t.Errorf("the trace has %d lines, want at most %d and a heading", lines, s.options.traceLength)
 	}
 }

@@ -29,7 +29,7 @@ func scenarioPage() string {
 			words = append(words, "n1>n2 n2>n1")
 		}
 		for _, f := range form.fields {
-			words = append(words, f.unit.assign(f.name, map[unit]int64{isTime: int64(2 * Tick), isNumber: 2, isServer: 2}[f.unit]))
+			words = append(words, f.unit.assign(f.name, map[unit]int64{isTime: int64(2 * oneTick), isNumber: 2, isServer: 2}[f.unit]))
 		}
 		example := strings.Join(words, " ")
 		if example != "" {

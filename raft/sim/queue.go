@@ -9,13 +9,13 @@ import (
 // time.
 type Time int64
 
-// Tick is the length of one tick of an accurate clock.
-const Tick Time = 1000
+// oneTick is the length of one tick of an accurate clock.
+const oneTick Time = 1000
 
 // String returns the time in ticks, with three decimals.
-func (t Time) String() string { return fmt.Sprintf("%d.%03d", t/Tick, t%Tick) }
+func (t Time) String() string { return fmt.Sprintf("%d.%03d", t/oneTick, t%oneTick) }
 
-func ticks(n int) Time { return Time(n) * Tick }
+func ticks(n int) Time { return Time(n) * oneTick }
 
 // queue holds the scheduled events. Events run in order of time, then of rank, then in
 // the order in which they were scheduled, so that a run is repeatable. Actions come

@@ -59,10 +59,10 @@ func (h *Hand) Delivery(id int) string {
 		return ""
 	}
 	m := h.waiting[i].Message
-	a := Action{Verb: Deliver, Node: m.From, Peer: m.To, Kind: messageKindOf(m)}
+	a := Action{Verb: Deliver, node: m.From, peer: m.To, kind: messageKindOf(m)}
 	for _, earlier := range h.waiting[:i] {
 		if a.matches(earlier) {
-			a.Count++
+			a.count++
 		}
 	}
 	return a.Line()
@@ -83,7 +83,7 @@ func (h *Hand) Requests() []Request {
 	var requests []Request
 	for _, op := range h.w.history {
 		r := Request{Operation: op, Text: h.record.texts[op.Value], Began: h.record.during(op.Call)}
-		if op.Return != Never {
+		if op.Return != never {
 			r.Ended = h.record.during(op.Return)
 		}
 		requests = append(requests, r)

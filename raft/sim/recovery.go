@@ -43,7 +43,7 @@ func (w *world) recovery() {
 		n.detectDamage(0, n.disk.log.Last())
 	}
 	w.runByItself()
-	w.faults = Faults{MaxDelay: Tick / 4, FlushEvery: w.options.Faults.FlushEvery}
+	w.faults = Faults{maxDelay: oneTick / 4, flushEvery: w.options.Faults.flushEvery}
 	for _, n := range w.nodes {
 		n.setSpeed(0, false)
 	}
@@ -100,7 +100,7 @@ func (w *world) checkLeadersHaveQuorum() {
 		if w.hand == nil || !n.up || n.core.Role() != raft.Leader {
 			continue
 		}
-		s, bound := n.core.Status(), stepDownBound*w.options.Core.ElectionTicks
+		s, bound := n.core.Status(), stepDownBound*w.options.core.ElectionTicks
 		hasReplied := func(m raft.Member) bool {
 			return !slices.ContainsFunc(s.Peers, func(p raft.PeerStatus) bool {
 				return p.ID == m.ID && p.TicksSinceReply > bound
@@ -114,7 +114,7 @@ func (w *world) checkLeadersHaveQuorum() {
 }
 
 // timeout is the minimum election timeout.
-func (w *world) timeout() Time { return ticks(w.options.Core.ElectionTicks) }
+func (w *world) timeout() Time { return ticks(w.options.core.ElectionTicks) }
 
 // compactAll makes every node compact its log as far as possible, so that followers that
 // are behind need a snapshot.
@@ -147,7 +147,7 @@ func (w *world) checkProgress(remaining remainingFaults) []*node {
 		}
 		if !w.until(deadline, agreed) {
 			// A membership change may have to wait for a new voter to catch up.
-			if more := w.backlog(w.changing()) * ticksPerEntry * Tick; more > 0 && !waited {
+			if more := w.backlog(w.changing()) * ticksPerEntry * oneTick; more > 0 && !waited {
 				waited = true
 				deadline += more
 				continue
@@ -168,7 +168,7 @@ func (w *world) checkProgress(remaining remainingFaults) []*node {
 		}
 		if !extended {
 			extended = true
-			deadline += (2+snapshotBound)*w.timeout() + w.backlog(group)*ticksPerEntry*Tick
+			deadline += (2+snapshotBound)*w.timeout() + w.backlog(group)*ticksPerEntry*oneTick
 		}
 		if w.probe(prober, group, deadline) {
 			if w.stats.Snapshots.Needed > needed {
@@ -232,10 +232,10 @@ func (w *world) probe(prober *client, group []*node, deadline Time) bool {
 	if leader.full.CheckRoom() != nil {
 		verb = Erase // this must be possible even if all disks are full
 	}
-	w.moved(Action{Verb: verb, Node: leader.id})
+	w.moved(Action{Verb: verb, node: leader.id})
 	requests := []*request{w.write(leader, prober, Action{Verb: verb}.writes(), 0, nil)}
 	for _, n := range group {
-		w.moved(Action{Verb: Read, Node: n.id})
+		w.moved(Action{Verb: Read, node: n.id})
 		requests = append(requests, w.get(n, prober, 0))
 	}
 	outcomes := func() (open, failed bool) {
@@ -253,7 +253,7 @@ func (w *world) probe(prober *client, group []*node, deadline Time) bool {
 		return succeeded || failed || lost
 	})
 	if !succeeded {
-		w.until(w.now+Tick, nil)
+		w.until(w.now+oneTick, nil)
 	}
 	return succeeded
 }

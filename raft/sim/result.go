@@ -8,13 +8,13 @@ import (
 
 // Result is the outcome of a run.
 type Result struct {
-	Seed  uint64
+	seed  uint64
 	Nodes int
 	// Hash is a hash of every event of the run. The same options always give the same
 	// hash.
 	Hash uint64
-	// State is a hash of the final state only.
-	State uint64
+	// state is a hash of the final state only.
+	state uint64
 	Statistics
 	// History lists the clients' operations, in the order of their first requests.
 	History []Operation
@@ -186,7 +186,7 @@ func (s Statistics) operations() string {
 
 // Violation is the error of a run in which a guarantee was violated.
 type Violation struct {
-	Seed uint64
+	seed uint64
 	// Rule is the name of the violated guarantee.
 	Rule   string
 	Detail string
@@ -196,16 +196,16 @@ type Violation struct {
 	// would not have happened, if known: for example, the one in which an entry was
 	// committed that a new leader lacks.
 	Action, CausedAt int
-	// Repeat is a command that repeats the run, or a description of the call that does.
-	Repeat string
+	// repeat is a command that repeats the run, or a description of the call that does.
+	repeat string
 	// Trace is the end of the run's trace, up to the violation.
 	Trace string
 }
 
 func (v *Violation) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "sim: seed %d violates %s at tick %s: %s\n", v.Seed, v.Rule, v.At, v.Detail)
-	fmt.Fprintf(&b, "To see the whole run: %s\n", v.Repeat)
+	fmt.Fprintf(&b, "sim: seed %d violates %s at tick %s: %s\n", v.seed, v.Rule, v.At, v.Detail)
+	fmt.Fprintf(&b, "To see the whole run: %s\n", v.repeat)
 	b.WriteString(v.Trace)
 	return b.String()
 }

@@ -34,10 +34,10 @@ import (
 // next PreVote message from n1 to n2. "next+2" skips two visits at the same time. "cut"
 // also accepts groups of nodes that remain connected: "cut n1,n2|n3".
 type Scenario struct {
-	// Nodes, Servers and Ticks have the meaning of [Options].
-	Nodes, Servers, Ticks int
-	// Clients is the number of clients, Keys the number of keys that they use.
-	Clients, Keys int
+	// nodes, Servers and Ticks have the meaning of [Options].
+	nodes, Servers, Ticks int
+	// clients is the number of clients, keys the number of keys that they use.
+	clients, keys int
 	// Core sets the timeouts and limits of every core.
 	Core raft.Config
 	// Settle is how long effects of the actions may last after the last one: at least the
@@ -59,20 +59,20 @@ type Scenario struct {
 type Ending struct {
 	// Rule is the violated guarantee, or empty.
 	Rule string
-	// State is the hash of the final state: see [Result].
-	State uint64
+	// state is the hash of the final state: see [Result].
+	state uint64
 }
 
 func (e Ending) String() string {
 	if e.Rule == "" {
-		return fmt.Sprintf("%016x clean", e.State)
+		return fmt.Sprintf("%016x clean", e.state)
 	}
-	return fmt.Sprintf("%016x violates %s", e.State, e.Rule)
+	return fmt.Sprintf("%016x violates %s", e.state, e.Rule)
 }
 
 // EndingOf returns the ending of a run, given its results.
 func EndingOf(r Result, err error) *Ending {
-	e := &Ending{State: r.State}
+	e := &Ending{state: r.state}
 	if violation, ok := errors.AsType[*Violation](err); ok {
 		e.Rule = violation.Rule
 	}
@@ -81,17 +81,17 @@ func EndingOf(r Result, err error) *Ending {
 
 // Limits for scenarios, because files may come from any source.
 const (
-	MaxActions = 400_000
-	MaxClients = 64
-	// MaxScenarioTicks limits the length of a scenario.
-	MaxScenarioTicks = 100_000
+	maxActions = 400_000
+	maxClients = 64
+	// maxScenarioTicks limits the length of a scenario.
+	maxScenarioTicks = 100_000
 	maxElectionTicks = 1000
 	maxLimit         = 1 << 30
 	// maxPadding limits one command, maxPaddingInAll the sum of all commands.
 	maxPadding, maxPaddingInAll = 4096, 16 << 20
 	// maxTicksAtOnce limits the ticks of one action, maxTicksInAll their sum.
 	maxTicksAtOnce, maxTicksInAll = 10_000, 1_000_000
-	slowestPeriod, fastestPeriod  = 10 * Tick, Tick / 10
+	slowestPeriod, fastestPeriod  = 10 * oneTick, oneTick / 10
 )
 
 // Record simulates a cluster like [Run], and also returns the run as a scenario.
@@ -103,17 +103,17 @@ func Record(o Options) (Scenario, Result, error) {
 		return Scenario{}, result, err
 	}
 	o, _ = o.withDefaults()
-	core := *o.Core
+	core := *o.core
 	core.Random, core.Trace = nil, nil
 	return Scenario{
-		Nodes: o.Nodes, Servers: o.Servers, Ticks: o.Ticks, Clients: o.Workload.Clients, Keys: max(1, o.Workload.Keys),
+		nodes: o.Nodes, Servers: o.Servers, Ticks: o.Ticks, clients: o.Workload.Clients, keys: max(1, o.Workload.Keys),
 		Core: core, Settle: o.settleTime(),
 		Actions: t.actions, Ending: EndingOf(result, err),
 	}, result, err
 }
 
 // Replay runs a scenario. Like [Run], it writes every event to trace, unless that is nil.
-// It does not compare the result with Ending: see [Check].
+// It does not compare the result with Ending: see [checkScenario].
 func Replay(s Scenario, trace io.Writer) (Result, error) {
 	if err := s.validate(); err != nil {
 		return Result{}, err
@@ -125,11 +125,11 @@ func Replay(s Scenario, trace io.Writer) (Result, error) {
 func (s Scenario) world(trace io.Writer) *world {
 	s.Core.SendAtOnce = s.Core.SendAtOnce || s.ByHand // by hand, each step should be visible
 	w := newWorld(Options{
-		Nodes: s.Nodes, Servers: s.Servers, Ticks: s.Ticks, Core: &s.Core, Faults: &Faults{},
-		Workload: &Workload{Clients: s.Clients, Keys: s.Keys}, Trace: trace, TraceLength: 200, stage: s.stage,
+		Nodes: s.nodes, Servers: s.Servers, Ticks: s.Ticks, core: &s.Core, Faults: &Faults{},
+		Workload: &Workload{Clients: s.clients, Keys: s.keys}, Trace: trace, traceLength: 200, stage: s.stage,
 	})
 	w.scripted = true
-	w.settleTime = cmp.Or(s.Settle, Tick+2*s.longest())
+	w.settleTime = cmp.Or(s.Settle, oneTick+2*s.longest())
 	w.repeat = "balsa sim --scenario FILE --trace"
 	w.choices = &choiceLog{overrides: map[place][]Action{}, visited: map[place]visit{}}
 	if s.ByHand {
@@ -140,14 +140,14 @@ func (s Scenario) world(trace io.Writer) *world {
 		case a.Verb == Next:
 			w.choices.expect(a)
 		case !s.ByHand:
-			w.plan(a.At, func() { w.perform(a) })
+			w.plan(a.at, func() { w.perform(a) })
 		}
 	}
 	return w
 }
 
-// Check replays a scenario and returns an error if the result differs from its Ending.
-func Check(s Scenario, trace io.Writer) (Result, error) {
+// checkScenario replays a scenario and returns an error if the result differs from its Ending.
+func checkScenario(s Scenario, trace io.Writer) (Result, error) {
 	result, err := Replay(s, trace)
 	if err != nil && !errors.As(err, new(*Violation)) {
 		return result, err
@@ -157,7 +157,7 @@ func Check(s Scenario, trace io.Writer) (Result, error) {
 		return result, errors.New("sim: the scenario has no end line, so there is no result to compare with")
 	case e.Rule != s.Ending.Rule:
 		return result, fmt.Errorf("sim: the scenario should end with %q, but ends with %q: %w", s.Ending, e, cmp.Or(err, errNoViolation))
-	case e.State != s.Ending.State:
+	case e.state != s.Ending.state:
 		return result, fmt.Errorf("sim: the scenario should end with %q, but ends with %q", s.Ending, e)
 	}
 	return result, nil
@@ -189,12 +189,12 @@ func (w *world) runByItself() {
 func (s Scenario) longest() Time {
 	var longest Time
 	for _, a := range s.Actions {
-		longest = max(longest, a.Length)
+		longest = max(longest, a.length)
 		if a.Verb == Throttle {
 			longest = max(longest, maxQueueing*ticks(s.Core.ElectionTicks))
 		}
-		if a.Verb == Next && choicePoints[a.Point].unit == isTime && choicePoints[a.Point].mayOutlastFaults {
-			longest = max(longest, Time(a.Value))
+		if a.Verb == Next && choicePoints[a.point].unit == isTime && choicePoints[a.point].mayOutlastFaults {
+			longest = max(longest, Time(a.value))
 		}
 	}
 	return longest
@@ -204,17 +204,17 @@ func (s Scenario) longest() Time {
 func (s Scenario) validate() error {
 	invalid := func(format string, args ...any) error { return fmt.Errorf("sim: "+format, args...) }
 	switch c := s.Core; {
-	case s.Nodes < 1 || s.Nodes > MaxNodes || s.Servers < s.Nodes || s.Servers > MaxNodes:
-		return invalid("nodes=%d max-nodes=%d: both must be 1 to %d, and nodes must not exceed max-nodes", s.Nodes, s.Servers, MaxNodes)
-	case s.Ticks < 1 || s.Ticks > MaxScenarioTicks:
-		return invalid("ticks=%d: must be 1 to %d", s.Ticks, MaxScenarioTicks)
-	case s.Clients < 0 || s.Clients > MaxClients || s.Keys < 1 || s.Keys > MaxKeys:
-		return invalid("clients=%d keys=%d: must be 0 to %d clients and 1 to %d keys", s.Clients, s.Keys, MaxClients, MaxKeys)
+	case s.nodes < 1 || s.nodes > maxNodes || s.Servers < s.nodes || s.Servers > maxNodes:
+		return invalid("nodes=%d max-nodes=%d: both must be 1 to %d, and nodes must not exceed max-nodes", s.nodes, s.Servers, maxNodes)
+	case s.Ticks < 1 || s.Ticks > maxScenarioTicks:
+		return invalid("ticks=%d: must be 1 to %d", s.Ticks, maxScenarioTicks)
+	case s.clients < 0 || s.clients > maxClients || s.keys < 1 || s.keys > maxKeys:
+		return invalid("clients=%d keys=%d: must be 0 to %d clients and 1 to %d keys", s.clients, s.keys, maxClients, maxKeys)
 	case c.ElectionTicks < 2 || c.ElectionTicks > maxElectionTicks || c.HeartbeatTicks < 1 || 2*c.HeartbeatTicks > c.ElectionTicks:
 		return invalid("election-ticks=%d heartbeat-ticks=%d: election-ticks must be 2 to %d, and at least twice heartbeat-ticks",
 			c.ElectionTicks, c.HeartbeatTicks, maxElectionTicks)
-	case len(s.Actions) > MaxActions:
-		return invalid("%d actions: at most %d are allowed", len(s.Actions), MaxActions)
+	case len(s.Actions) > maxActions:
+		return invalid("%d actions: at most %d are allowed", len(s.Actions), maxActions)
 	}
 	if err := s.validateStage(); err != nil {
 		return err
@@ -229,17 +229,17 @@ func (s Scenario) validate() error {
 		if err := s.validateAction(a); err != nil {
 			return fmt.Errorf("sim: %q: %w", a, err)
 		}
-		if a.At < last {
+		if a.at < last {
 			return invalid("%q follows an action at %s: order the actions by time", a, last)
 		}
-		last = a.At
-		padding += a.Padding + len(a.Text)
+		last = a.at
+		padding += a.padding + len(a.text)
 		if a.Verb == Ticks || a.Verb == Pause {
-			ticksInAll += a.Count
+			ticksInAll += a.count
 		}
 	}
 	switch {
-	case s.Settle < 0 || s.Settle > 2*ticks(MaxScenarioTicks) || s.Settle > 0 && s.Settle < s.longest():
+	case s.Settle < 0 || s.Settle > 2*ticks(maxScenarioTicks) || s.Settle > 0 && s.Settle < s.longest():
 		return invalid("settle=%s: must be at least the longest time in any action, %s", s.Settle, s.longest())
 	case padding > maxPaddingInAll:
 		return invalid("%d bytes of padding: at most %d are allowed", padding, maxPaddingInAll)
@@ -262,7 +262,7 @@ func (s Scenario) validateAction(a Action) error {
 	} else if s.stage > 0 && !slices.Contains(courseVerbs, a.Verb) {
 		return fmt.Errorf("the course has no action %q", a.Verb)
 	}
-	if a.At < 0 || a.At > ticks(s.Ticks) && a.Verb != Next || a.At > 2*ticks(MaxScenarioTicks) {
+	if a.at < 0 || a.at > ticks(s.Ticks) && a.Verb != Next || a.at > 2*ticks(maxScenarioTicks) {
 		return fmt.Errorf("the time must be between 0 and %d ticks", s.Ticks)
 	}
 	isNode := func(id raft.NodeID) bool { return id >= 1 && int(id) <= s.Servers }
@@ -281,42 +281,42 @@ func (s Scenario) validateAction(a Action) error {
 		most = int(raft.NoRoom)
 	}
 	switch {
-	case who == atNode && !isNode(a.Node), who == onLink && (!isNode(a.Node) || !isNode(a.Peer)):
+	case who == atNode && !isNode(a.node), who == onLink && (!isNode(a.node) || !isNode(a.peer)):
 		return fmt.Errorf("unknown node: choose n1 to n%d", s.Servers)
-	case who == onLink && a.Node == a.Peer:
+	case who == onLink && a.node == a.peer:
 		return errors.New("a link must connect two different nodes")
-	case who != onLink && a.Peer != raft.None && !isNode(a.Peer):
+	case who != onLink && a.peer != raft.None && !isNode(a.peer):
 		return fmt.Errorf("unknown node: choose n1 to n%d", s.Servers)
-	case a.Verb == Hint && a.Peer == raft.None:
+	case a.Verb == Hint && a.peer == raft.None:
 		return errors.New("lost= is missing: it names the node at the other end of the connection")
-	case a.Length < 0 || a.Length > ticks(MaxScenarioTicks):
-		return fmt.Errorf("a time must be between 0 and %d ticks", MaxScenarioTicks)
-	case a.Count < 0 || a.Count > most, a.Verb == shorten && a.Value < 0:
+	case a.length < 0 || a.length > ticks(maxScenarioTicks):
+		return fmt.Errorf("a time must be between 0 and %d ticks", maxScenarioTicks)
+	case a.count < 0 || a.count > most, a.Verb == shorten && a.value < 0:
 		return fmt.Errorf("a number must be between 0 and %d", most)
-	case a.Client < 0 || a.Client > s.Clients || a.Key < 0 || a.Key >= s.Keys:
-		return fmt.Errorf("unknown client or key: there are clients 0 to %d and %d keys, numbered from 0", s.Clients, s.Keys)
-	case a.Padding < 0 || a.Padding > maxPadding || len(a.Text) > maxPadding:
+	case a.client < 0 || a.client > s.clients || a.key < 0 || a.key >= s.keys:
+		return fmt.Errorf("unknown client or key: there are clients 0 to %d and %d keys, numbered from 0", s.clients, s.keys)
+	case a.padding < 0 || a.padding > maxPadding || len(a.text) > maxPadding:
 		return fmt.Errorf("the padding must be between 0 and %d bytes", maxPadding)
-	case a.Client > 0 && strings.Contains(a.Text, ","):
+	case a.client > 0 && strings.Contains(a.text, ","):
 		return errors.New("only client 0 can make several requests at once")
-	case (a.Verb == Change) != (a.Change != nil):
+	case (a.Verb == Change) != (a.change != nil):
 		return errors.New("set= and remove= are for the action change only")
 	}
 	if a.Verb == Log {
-		if terms, err := parseTerms(a.Text); err != nil {
+		if terms, err := parseTerms(a.text); err != nil {
 			return err
-		} else if last := terms[len(terms)-1]; last > raft.Term(a.Count) {
-			return fmt.Errorf("a server in term %d cannot have an entry of term %d", a.Count, last)
+		} else if last := terms[len(terms)-1]; last > raft.Term(a.count) {
+			return fmt.Errorf("a server in term %d cannot have an entry of term %d", a.count, last)
 		}
 	}
-	for _, l := range a.Links {
+	for _, l := range a.links {
 		if !isNode(l.From) || !isNode(l.To) || l.From == l.To {
 			return fmt.Errorf("unknown link %s>%s", l.From, l.To)
 		}
 	}
-	if c := a.Change; c != nil {
-		if slices.ContainsFunc(c.Set, func(s Server) bool { return !isNode(s.ID) || s.Disk < 0 || s.Disk > 1<<16-1 }) ||
-			slices.ContainsFunc(c.Remove, func(id raft.NodeID) bool { return !isNode(id) }) || len(c.Set) > MaxNodes || len(c.Remove) > MaxNodes {
+	if c := a.change; c != nil {
+		if slices.ContainsFunc(c.set, func(s changedServer) bool { return !isNode(s.id) || s.disk < 0 || s.disk > 1<<16-1 }) ||
+			slices.ContainsFunc(c.remove, func(id raft.NodeID) bool { return !isNode(id) }) || len(c.set) > maxNodes || len(c.remove) > maxNodes {
 			return fmt.Errorf("unknown server: choose n1 to n%d, and disks up to 65535", s.Servers)
 		}
 	}
@@ -326,23 +326,23 @@ func (s Scenario) validateAction(a Action) error {
 // validateChoice checks the point and the value of an override, and returns where the
 // point is.
 func (a Action) validateChoice() (location, error) {
-	if int(a.Point) >= len(choicePoints) || a.Kind >= messageKind(len(messageKinds)) || a.Skip < 0 || a.Skip > maxLimit {
+	if int(a.point) >= len(choicePoints) || a.kind >= messageKind(len(messageKinds)) || a.skip < 0 || a.skip > maxLimit {
 		return anywhere, errors.New("unknown point")
 	}
-	p := choicePoints[a.Point]
+	p := choicePoints[a.point]
 	most := int64(maxLimit)
 	switch p.unit {
 	case isFlag:
 		most = 1
 	case isTime:
-		most = int64(ticks(MaxScenarioTicks))
+		most = int64(ticks(maxScenarioTicks))
 	}
 	switch {
-	case a.Value < 0 || a.Value > most || p.unit == isFlag && a.Value == 0:
+	case a.value < 0 || a.value > most || p.unit == isFlag && a.value == 0:
 		return anywhere, fmt.Errorf("the value must be between 0 and %d", most)
-	case a.Point == choiceClock && (Time(a.Value) < fastestPeriod || Time(a.Value) > slowestPeriod):
+	case a.point == choiceClock && (Time(a.value) < fastestPeriod || Time(a.value) > slowestPeriod):
 		return anywhere, fmt.Errorf("the length of a tick must be between %s and %s", fastestPeriod, slowestPeriod)
-	case (p.location == onLink) != (a.Kind != noMessage):
+	case (p.location == onLink) != (a.kind != noMessage):
 		return anywhere, errors.New("a kind of message is required for a point on a link, and not allowed elsewhere")
 	}
 	return p.location, nil

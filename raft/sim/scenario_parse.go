@@ -50,7 +50,7 @@ func ParseScenario(text []byte) (Scenario, error) {
 	if n := len(s.Actions); s.ByHand && s.Ticks == 0 {
 		s.Ticks = 1
 		if n > 0 {
-			s.Ticks += int(s.Actions[n-1].At / Tick)
+			s.Ticks += int(s.Actions[n-1].at / oneTick)
 		}
 	}
 	return s, s.validate()
@@ -79,7 +79,7 @@ func (p *parser) line(words []string) error {
 			return fmt.Errorf("want %q", scenarioMagic)
 		}
 	case readingWorld:
-		p.s.Keys = 1
+		p.s.keys = 1
 		if words[0] != "world" {
 			return errors.New("want a line that begins with world")
 		}
@@ -87,7 +87,7 @@ func (p *parser) line(words []string) error {
 			return err
 		}
 		if p.s.Servers == 0 {
-			p.s.Servers = p.s.Nodes
+			p.s.Servers = p.s.nodes
 		}
 	case readingCore:
 		if words[0] != "core" {
@@ -98,15 +98,15 @@ func (p *parser) line(words []string) error {
 		}
 	case readingActions:
 		if words[0] != "end" {
-			if len(p.s.Actions) == MaxActions {
-				return fmt.Errorf("more than %d actions", MaxActions)
+			if len(p.s.Actions) == maxActions {
+				return fmt.Errorf("more than %d actions", maxActions)
 			}
 			at, words, err := p.time(words)
 			if err != nil {
 				return err
 			}
 			a, err := parseAction(words)
-			a.At = at
+			a.at = at
 			p.s.Actions = append(p.s.Actions, a)
 			return err
 		}
@@ -128,7 +128,7 @@ func (p *parser) end(words []string) error {
 	if err != nil {
 		return fmt.Errorf("invalid hash %q: %w", words[0], err)
 	}
-	e := &Ending{State: state}
+	e := &Ending{state: state}
 	switch {
 	case words[1] == "clean" && len(words) == 2:
 	case words[1] == "violates" && len(words) > 2:
@@ -172,16 +172,16 @@ func (p *parser) time(words []string) (Time, []string, error) {
 	}
 	last := Time(0)
 	if n := len(p.s.Actions); n > 0 {
-		last = p.s.Actions[n-1].At
+		last = p.s.Actions[n-1].at
 	}
-	return last + Tick, words, nil
+	return last + oneTick, words, nil
 }
 
 func parseNode(word string) (raft.NodeID, error) {
-	if len(word) == 2 && word[0] == 'n' && word[1] >= '1' && word[1] <= '0'+MaxNodes {
+	if len(word) == 2 && word[0] == 'n' && word[1] >= '1' && word[1] <= '0'+maxNodes {
 		return raft.NodeID(word[1] - '0'), nil
 	}
-	return raft.None, fmt.Errorf("unknown node %q: choose n1 to n%d", word, MaxNodes)
+	return raft.None, fmt.Errorf("unknown node %q: choose n1 to n%d", word, maxNodes)
 }
 
 // parseLink parses a link. If several links are allowed, either end can be empty.
@@ -234,13 +234,13 @@ func (u unit) parse(text string) (int64, error) {
 			return 0, fmt.Errorf("invalid time %q: want ticks, with up to three decimals", text)
 		}
 		if part == "" {
-			return n * int64(Tick), nil
+			return n * int64(oneTick), nil
 		}
 		m, err := digits((part + "00")[:3], 3)
 		if err != nil {
 			return 0, fmt.Errorf("invalid time %q: want ticks, with up to three decimals", text)
 		}
-		return n*int64(Tick) + m, nil
+		return n*int64(oneTick) + m, nil
 	}
 	n, err := digits(text, 18)
 	if err != nil {

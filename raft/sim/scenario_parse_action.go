@@ -28,7 +28,7 @@ func parseAction(words []string) (Action, error) {
 		if err != nil || n == 0 {
 			return a, fmt.Errorf("%q: want a number after the +", words[0])
 		}
-		a.Skip = int(n)
+		a.skip = int(n)
 	}
 	return a, a.readOverride(words[1:])
 }
@@ -42,11 +42,11 @@ func (a *Action) readLocation(w location, words []string) ([]string, error) {
 	case len(words) == 0:
 		return nil, errors.New("the node or link is missing")
 	case w == atNode:
-		a.Node, err = parseNode(words[0])
+		a.node, err = parseNode(words[0])
 	default:
 		var l Link
 		l, err = parseLink(words[0], w == someLinks)
-		a.Node, a.Peer = l.From, l.To
+		a.node, a.peer = l.From, l.To
 	}
 	return words[1:], err
 }
@@ -65,20 +65,20 @@ func (a *Action) readRest(form form, words []string) error {
 		if len(words) == 0 {
 			return errors.New("the kind of message is missing")
 		}
-		if a.Kind, err = parseKind(words[0]); err != nil {
+		if a.kind, err = parseKind(words[0]); err != nil {
 			return err
 		}
 		words = words[1:]
 	case DeliverAll, LoseAll:
 		if len(words) > 0 {
-			a.Kind, err = parseKind(words[0])
+			a.kind, err = parseKind(words[0])
 			words = words[1:]
 		}
 	case Write, Log:
 		words = slices.DeleteFunc(slices.Clone(words), func(word string) bool {
 			text, is := strings.CutPrefix(word, a.Verb.text()+"=")
 			if is {
-				a.Text = text
+				a.text = text
 			}
 			return is
 		})
@@ -99,7 +99,7 @@ func (a *Action) readOverride(words []string) error {
 	}
 	words, err := a.readLocation(w, words)
 	if err == nil && w == onLink && len(words) > 0 {
-		a.Kind, err = parseKind(words[0])
+		a.kind, err = parseKind(words[0])
 		words = words[1:]
 	}
 	if err != nil {
@@ -112,12 +112,12 @@ func (a *Action) readOverride(words []string) error {
 		if p.name != words[0] || p.location != w {
 			continue
 		}
-		a.Point, a.Value = choicePoint(i), 1
+		a.point, a.value = choicePoint(i), 1
 		switch {
 		case p.unit == isFlag && len(words) == 1:
 			return nil
 		case p.unit != isFlag && len(words) == 2:
-			a.Value, err = p.unit.parse(words[1])
+			a.value, err = p.unit.parse(words[1])
 			return err
 		}
 		return fmt.Errorf("%q needs a value, unless it is a flag", p.name)
@@ -127,7 +127,7 @@ func (a *Action) readOverride(words []string) error {
 
 // readCut parses the links to cut, or the groups of nodes to separate.
 func (a *Action) readCut(words []string) error {
-	if len(words) > MaxNodes*MaxNodes {
+	if len(words) > maxNodes*maxNodes {
 		return errors.New("too many links")
 	}
 	if len(words) == 1 && strings.Contains(words[0], "|") {
@@ -138,7 +138,7 @@ func (a *Action) readCut(words []string) error {
 		if err != nil {
 			return err
 		}
-		a.Links = append(a.Links, l)
+		a.links = append(a.links, l)
 	}
 	return nil
 }
@@ -152,7 +152,7 @@ func (a *Action) readGroups(groups []string) error {
 			if _, twice := group[id]; err != nil || twice {
 				return fmt.Errorf("unknown or repeated node %q", name)
 			}
-			if len(all) == MaxNodes {
+			if len(all) == maxNodes {
 				return errors.New("too many nodes")
 			}
 			group[id] = i
@@ -162,7 +162,7 @@ func (a *Action) readGroups(groups []string) error {
 	for _, from := range all {
 		for _, to := range all {
 			if group[from] != group[to] {
-				a.Links = append(a.Links, Link{from, to})
+				a.links = append(a.links, Link{from, to})
 			}
 		}
 	}
@@ -170,7 +170,7 @@ func (a *Action) readGroups(groups []string) error {
 }
 
 func (a *Action) readChange(words []string) error {
-	a.Change = &MemberChange{}
+	a.change = &memberChange{}
 	seen := map[string]bool{}
 	for _, word := range words {
 		name, value, _ := strings.Cut(word, "=")
@@ -184,10 +184,10 @@ func (a *Action) readChange(words []string) error {
 			if err != nil {
 				return err
 			}
-			a.Change.BaseIndex = raft.Index(v)
+			a.change.baseIndex = raft.Index(v)
 		case "set", "remove":
 			for _, one := range strings.Split(value, ",") {
-				if err := a.Change.read(name, one); err != nil {
+				if err := a.change.read(name, one); err != nil {
 					return err
 				}
 			}
@@ -199,15 +199,15 @@ func (a *Action) readChange(words []string) error {
 }
 
 // read parses a server to set or to remove.
-func (c *MemberChange) read(name, word string) error {
+func (c *memberChange) read(name, word string) error {
 	if name == "remove" {
 		id, err := parseNode(word)
-		c.Remove = append(c.Remove, id)
+		c.remove = append(c.remove, id)
 		return err
 	}
-	var s Server
+	var s changedServer
 	server, role, said := strings.Cut(word, ":")
-	if s.Voter = role == "voter"; said && !s.Voter {
+	if s.voter = role == "voter"; said && !s.voter {
 		return fmt.Errorf("%q: want :voter, or nothing for a learner", word)
 	}
 	server, disk, said := strings.Cut(server, "#")
@@ -216,10 +216,10 @@ func (c *MemberChange) read(name, word string) error {
 		if err != nil || n == 0 {
 			return fmt.Errorf("%q: want the number of a disk after the #", word)
 		}
-		s.Disk = int(n)
+		s.disk = int(n)
 	}
 	var err error
-	s.ID, err = parseNode(server)
-	c.Set = append(c.Set, s)
+	s.id, err = parseNode(server)
+	c.set = append(c.set, s)
 	return err
 }

@@ -27,7 +27,7 @@ func TestReplayMatchesRecording(t *testing.T) {
 		if !reflect.DeepEqual(plain, recorded) {
 			t.Fatalf("seed %d: recording changes the run", seed)
 		}
-		replayed, err := Check(s, nil)
+		replayed, err := checkScenario(s, nil)
 		if err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
@@ -60,7 +60,7 @@ func TestShrinkFindsCause(t *testing.T) {
 	if len(s.Actions) < 10*len(short.Actions) || len(short.Actions) > 20 || short.Ending.Rule != s.Ending.Rule {
 		t.Errorf("%d actions that violate %s shrink to %d that violate %s", len(s.Actions), s.Ending.Rule, len(short.Actions), short.Ending.Rule)
 	}
-	if _, err := Check(short, nil); err != nil {
+	if _, err := checkScenario(short, nil); err != nil {
 		t.Error(err)
 	}
 }
@@ -84,7 +84,7 @@ func TestScenarios(t *testing.T) {
 				t.Fatal(err)
 			}
 			var trace strings.Builder
-			result, err := Check(s, &trace)
+			result, err := checkScenario(s, &trace)
 			if err != nil && *updateFlag {
 				_, replayed := Replay(s, nil)
 				before, _, _ := strings.Cut(string(text), "\nend ")

@@ -31,7 +31,7 @@ type form struct {
 	help     string
 }
 
-// text returns the name of the field that contains the action's Text.
+// text returns the name of the field that contains the action's text.
 func (v Verb) text() string {
 	if v == Log {
 		return "terms"
@@ -71,21 +71,21 @@ func assigned[T any](fields []field[T], t *T) []string {
 }
 
 var (
-	fieldFor       = numberField("for", isTime, func(a *Action) *Time { return &a.Length })
-	fieldClient    = numberField("client", isNumber, func(a *Action) *int { return &a.Client })
-	fieldKey       = numberField("key", isNumber, func(a *Action) *int { return &a.Key })
-	fieldPadding   = numberField("padding", isNumber, func(a *Action) *int { return &a.Padding })
-	fieldKeep      = numberField("keep", isNumber, func(a *Action) *int64 { return &a.Value })
-	fieldUnchanged = flagField("if-unchanged", func(a *Action) *bool { return &a.Unchanged })
-	fieldUnsafe    = flagField("unsafe", func(a *Action) *bool { return &a.Unsafe })
+	fieldFor       = numberField("for", isTime, func(a *Action) *Time { return &a.length })
+	fieldClient    = numberField("client", isNumber, func(a *Action) *int { return &a.client })
+	fieldKey       = numberField("key", isNumber, func(a *Action) *int { return &a.key })
+	fieldPadding   = numberField("padding", isNumber, func(a *Action) *int { return &a.padding })
+	fieldKeep      = numberField("keep", isNumber, func(a *Action) *int64 { return &a.value })
+	fieldUnchanged = flagField("if-unchanged", func(a *Action) *bool { return &a.unchanged })
+	fieldUnsafe    = flagField("unsafe", func(a *Action) *bool { return &a.unsafe })
 )
 
 func fieldCount(name string) field[Action] {
-	return numberField(name, isNumber, func(a *Action) *int { return &a.Count })
+	return numberField(name, isNumber, func(a *Action) *int { return &a.count })
 }
 
 func fieldPeer(name string) field[Action] {
-	return numberField(name, isServer, func(a *Action) *raft.NodeID { return &a.Peer })
+	return numberField(name, isServer, func(a *Action) *raft.NodeID { return &a.peer })
 }
 
 var forms = map[Verb]form{
@@ -125,7 +125,7 @@ var forms = map[Verb]form{
 	LoseAll:       {someLinks, nil, "like `deliver-all`, but the messages are lost"},
 	Stabilize:     {anywhere, nil, "messages are delivered until none is in flight, but at most 2,000"},
 	Elect:         {atNode, nil, "the server becomes leader, and all messages are delivered"},
-	SlowDisk:      {atNode, []field[Action]{numberField("sync", isTime, func(a *Action) *Time { return &a.Length })}, "from now on, each sync of the disk takes this long; without `sync`, no write finishes before `fast-disk` or `written`"},
+	SlowDisk:      {atNode, []field[Action]{numberField("sync", isTime, func(a *Action) *Time { return &a.length })}, "from now on, each sync of the disk takes this long; without `sync`, no write finishes before `fast-disk` or `written`"},
 	FastDisk:      {atNode, nil, "the disk is as fast as usual again"},
 	Written:       {atNode, []field[Action]{fieldCount("times")}, "the oldest write becomes durable"},
 	apply:         {atNode, nil, "a student's store applies its committed entries; on other servers, nothing happens"},
@@ -136,11 +136,11 @@ var forms = map[Verb]form{
 }
 
 var worldFields = []field[Scenario]{
-	numberField("nodes", isNumber, func(s *Scenario) *int { return &s.Nodes }),
+	numberField("nodes", isNumber, func(s *Scenario) *int { return &s.nodes }),
 	numberField("max-nodes", isNumber, func(s *Scenario) *int { return &s.Servers }),
 	numberField("ticks", isNumber, func(s *Scenario) *int { return &s.Ticks }),
-	numberField("clients", isNumber, func(s *Scenario) *int { return &s.Clients }),
-	numberField("keys", isNumber, func(s *Scenario) *int { return &s.Keys }),
+	numberField("clients", isNumber, func(s *Scenario) *int { return &s.clients }),
+	numberField("keys", isNumber, func(s *Scenario) *int { return &s.keys }),
 	numberField("settle", isTime, func(s *Scenario) *Time { return &s.Settle }),
 	flagField("by-hand", func(s *Scenario) *bool { return &s.ByHand }),
 	numberField("stage", isNumber, func(s *Scenario) *int { return &s.stage }),
@@ -174,31 +174,31 @@ func (s Scenario) String() string {
 
 // String returns an action as a line of a scenario.
 func (a Action) String() string {
-	words := []string{a.At.String(), string(a.Verb)}
+	words := []string{a.at.String(), string(a.Verb)}
 	if a.Verb == Next {
-		if a.Skip > 0 {
-			words[1] += "+" + strconv.Itoa(a.Skip)
+		if a.skip > 0 {
+			words[1] += "+" + strconv.Itoa(a.skip)
 		}
 		return strings.Join(append(words, a.override()...), " ")
 	}
 	form := forms[a.Verb]
 	switch {
 	case form.location == atNode:
-		words = append(words, a.Node.String())
-	case form.location == onLink, form.location == someLinks && (a.Node != raft.None || a.Peer != raft.None):
-		words = append(words, Link{a.Node, a.Peer}.String())
+		words = append(words, a.node.String())
+	case form.location == onLink, form.location == someLinks && (a.node != raft.None || a.peer != raft.None):
+		words = append(words, Link{a.node, a.peer}.String())
 	}
-	for _, l := range a.Links {
+	for _, l := range a.links {
 		words = append(words, l.String())
 	}
-	if a.Kind != noMessage && int(a.Kind) < len(messageKinds) {
-		words = append(words, messageKinds[a.Kind])
+	if a.kind != noMessage && int(a.kind) < len(messageKinds) {
+		words = append(words, messageKinds[a.kind])
 	}
 	words = append(words, assigned(form.fields, &a)...)
-	if a.Text != "" {
-		words = append(words, a.Verb.text()+"="+a.Text)
+	if a.text != "" {
+		words = append(words, a.Verb.text()+"="+a.text)
 	}
-	if c := a.Change; c != nil {
+	if c := a.change; c != nil {
 		words = append(words, c.words()...)
 	}
 	return strings.Join(words, " ")
@@ -212,20 +212,20 @@ func (a Action) Line() string {
 
 // override formats the location, the point and the value of an override.
 func (a Action) override() []string {
-	if int(a.Point) >= len(choicePoints) || int(a.Kind) >= len(messageKinds) {
+	if int(a.point) >= len(choicePoints) || int(a.kind) >= len(messageKinds) {
 		return []string{"?"}
 	}
-	p := choicePoints[a.Point]
+	p := choicePoints[a.point]
 	var words []string
 	switch p.location {
 	case atNode:
-		words = append(words, a.Node.String())
+		words = append(words, a.node.String())
 	case onLink:
-		words = append(words, Link{a.Node, a.Peer}.String(), messageKinds[a.Kind])
+		words = append(words, Link{a.node, a.peer}.String(), messageKinds[a.kind])
 	}
 	words = append(words, p.name)
 	if p.unit != isFlag {
-		words = append(words, p.unit.format(a.Value))
+		words = append(words, p.unit.format(a.value))
 	}
 	return words
 }
@@ -240,19 +240,19 @@ func (l Link) String() string {
 	return end(l.From) + ">" + end(l.To)
 }
 
-func (c *MemberChange) words() []string {
+func (c *memberChange) words() []string {
 	var words, set, remove []string
-	for _, s := range c.Set {
-		word := s.ID.String()
-		if s.Disk > 0 {
-			word += "#" + strconv.Itoa(s.Disk)
+	for _, s := range c.set {
+		word := s.id.String()
+		if s.disk > 0 {
+			word += "#" + strconv.Itoa(s.disk)
 		}
-		if s.Voter {
+		if s.voter {
 			word += ":voter"
 		}
 		set = append(set, word)
 	}
-	for _, id := range c.Remove {
+	for _, id := range c.remove {
 		remove = append(remove, id.String())
 	}
 	if set != nil {
@@ -261,8 +261,8 @@ func (c *MemberChange) words() []string {
 	if remove != nil {
 		words = append(words, "remove="+strings.Join(remove, ","))
 	}
-	if c.BaseIndex > 0 {
-		words = append(words, fmt.Sprintf("base-index=%d", c.BaseIndex))
+	if c.baseIndex > 0 {
+		words = append(words, fmt.Sprintf("base-index=%d", c.baseIndex))
 	}
 	return words
 }

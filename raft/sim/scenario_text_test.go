@@ -49,7 +49,7 @@ func TestActionsRoundTrip(t *testing.T) {
 			t.Errorf("%s is not tested", verb)
 		}
 	}
-	if want := (Ending{Rule: "Some Rule", State: 0x0123456789abcdef}); s.Ending == nil || *s.Ending != want {
+	if want := (Ending{Rule: "Some Rule", state: 0x0123456789abcdef}); s.Ending == nil || *s.Ending != want {
 		t.Errorf("the end is %v", s.Ending)
 	}
 	again, err := ParseScenario([]byte(s.String()))
@@ -64,8 +64,8 @@ func TestCutAcceptsGroups(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []Link{{1, 3}, {2, 3}, {3, 1}, {3, 2}}
-	if got := s.Actions[0]; !reflect.DeepEqual(got.Links, want) || got.At != Tick {
-		t.Errorf("it cuts %v at %s", got.Links, got.At)
+	if got := s.Actions[0]; !reflect.DeepEqual(got.links, want) || got.at != oneTick {
+		t.Errorf("it cuts %v at %s", got.links, got.at)
 	}
 }
 
@@ -76,9 +76,9 @@ func TestManualWorldNeedsNoTimes(t *testing.T) {
 	}
 	var times []Time
 	for _, a := range s.Actions {
-		times = append(times, a.At)
+		times = append(times, a.at)
 	}
-	if want := []Time{Tick, 2500, 3500}; !slices.Equal(times, want) || s.Ticks != 4 {
+	if want := []Time{oneTick, 2500, 3500}; !slices.Equal(times, want) || s.Ticks != 4 {
 		t.Errorf("actions at %v of %d ticks, want %v", times, s.Ticks, want)
 	}
 }
@@ -142,12 +142,12 @@ func TestReplayValidatesScenario(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, a := range []Action{
-		{Verb: Next, Point: choicePoint(len(choicePoints))},
-		{Verb: Next, Point: choiceLost, Node: 1, Peer: 2},
-		{Verb: Next, Point: choiceLost, Node: 1, Peer: 2, Kind: messageKind(len(messageKinds)), Value: 1},
-		{Verb: Change, Node: 1},
-		{Verb: Transfer, Node: 1, Peer: 9},
-		{Verb: Cut, Links: []Link{{1, 7}}},
+		{Verb: Next, point: choicePoint(len(choicePoints))},
+		{Verb: Next, point: choiceLost, node: 1, peer: 2},
+		{Verb: Next, point: choiceLost, node: 1, peer: 2, kind: messageKind(len(messageKinds)), value: 1},
+		{Verb: Change, node: 1},
+		{Verb: Transfer, node: 1, peer: 9},
+		{Verb: Cut, links: []Link{{1, 7}}},
 	} {
 		s := good
 		s.Actions = []Action{a}
@@ -203,50 +203,50 @@ func FuzzActions(f *testing.F) {
 // scenarioFrom converts any bytes to a scenario.
 func scenarioFrom(data []byte) Scenario {
 	s := Scenario{
-		Nodes: 1 + int(data[0])%4, Servers: 4, Ticks: 150, Clients: 2, Keys: 2, ByHand: data[1]%4 == 0,
+		nodes: 1 + int(data[0])%4, Servers: 4, Ticks: 150, clients: 2, keys: 2, ByHand: data[1]%4 == 0,
 		Core: raft.Config{ElectionTicks: 10, HeartbeatTicks: 2, MaxMessageBytes: int(data[2]) % 64, CacheBytes: int(data[3]) % 64},
 	}
 	at, verbs := Time(0), slices.Sorted(maps.Keys(forms))
 	verbs = slices.DeleteFunc(verbs, func(v Verb) bool { return v == Log }) // it may contradict the others
 	for data = data[4:]; len(data) >= 6; data = data[6:] {
-		at += Time(data[0]) * Tick / 8
+		at += Time(data[0]) * oneTick / 8
 		number := int(data[5])
-		a := Action{At: at, Verb: verbs[int(data[1])%len(verbs)], Node: 1 + raft.NodeID(data[2]%4), Peer: 1 + raft.NodeID(data[3]%4)}
+		a := Action{at: at, Verb: verbs[int(data[1])%len(verbs)], node: 1 + raft.NodeID(data[2]%4), peer: 1 + raft.NodeID(data[3]%4)}
 		switch form := forms[a.Verb]; {
 		case a.Verb == Next:
-			a.Point = choicePoint(int(data[4]) % len(choicePoints))
-			switch p := choicePoints[a.Point]; {
+			a.point = choicePoint(int(data[4]) % len(choicePoints))
+			switch p := choicePoints[a.point]; {
 			case p.unit == isFlag:
-				a.Value = 1
+				a.value = 1
 			case p.unit == isTime:
-				a.Value = int64(number) * int64(Tick) / 16
+				a.value = int64(number) * int64(oneTick) / 16
 			default:
-				a.Value = int64(number)
+				a.value = int64(number)
 			}
-			switch choicePoints[a.Point].location {
+			switch choicePoints[a.point].location {
 			case onLink:
-				a.Kind = 1 + messageKind(number%(len(messageKinds)-1))
+				a.kind = 1 + messageKind(number%(len(messageKinds)-1))
 			case atNode:
-				a.Peer = 0
+				a.peer = 0
 			default:
-				a.Node, a.Peer = 0, 0
+				a.node, a.peer = 0, 0
 			}
 		case a.Verb == Change:
-			a.Peer, a.Change = 0, &MemberChange{Set: []Server{{ID: 1 + raft.NodeID(number%4), Disk: number / 64, Voter: data[4]%2 == 0}}}
+			a.peer, a.change = 0, &memberChange{set: []changedServer{{id: 1 + raft.NodeID(number%4), disk: number / 64, voter: data[4]%2 == 0}}}
 			if data[4]%4 == 0 {
-				a.Change = &MemberChange{Remove: []raft.NodeID{1 + raft.NodeID(number%4)}}
+				a.change = &memberChange{remove: []raft.NodeID{1 + raft.NodeID(number%4)}}
 			}
 		case a.Verb == Cut:
-			a.Links, a.Node, a.Peer = []Link{{a.Node, a.Peer}, {a.Peer, a.Node}}, 0, 0
+			a.links, a.node, a.peer = []Link{{a.node, a.peer}, {a.peer, a.node}}, 0, 0
 		case form.location == onLink:
 			if a.Verb != Clog && a.Verb != ExtraSnapshot {
-				a.Kind = 1 + messageKind(int(data[4])%(len(messageKinds)-1))
+				a.kind = 1 + messageKind(int(data[4])%(len(messageKinds)-1))
 			}
-			a.Length = Time(number) * Tick / 8
+			a.length = Time(number) * oneTick / 8
 		case form.location == anywhere:
-			a.Node, a.Peer = 0, 0
+			a.node, a.peer = 0, 0
 		default:
-			a.Length, a.Count, a.Client, a.Key, a.Unchanged = Time(number)*Tick/8, number%16, int(data[4])%3, number%2, number%3 == 0
+			a.length, a.count, a.client, a.key, a.unchanged = Time(number)*oneTick/8, number%16, int(data[4])%3, number%2, number%3 == 0
 		}
 		s.Actions = append(s.Actions, a)
 	}

@@ -15,7 +15,7 @@ func TestSomeSeedsHaveSettingsOfServers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if o.Core.ElectionTicks != raft.DefaultElectionTicks {
+		if o.core.ElectionTicks != raft.DefaultElectionTicks {
 			continue
 		}
 		runs++
@@ -24,8 +24,8 @@ func TestSomeSeedsHaveSettingsOfServers(t *testing.T) {
 		if _, err := Run(o); err != nil {
 			t.Fatal(err)
 		}
-		if o.Core.SendAtOnce || o.Core.MaxWindowMessages != 0 || !strings.Contains(trace.String(), "announces that all members") {
-			t.Errorf("seed %d has no announcement, or other settings than a server: %+v", seed, *o.Core)
+		if o.core.SendAtOnce || o.core.MaxWindowMessages != 0 || !strings.Contains(trace.String(), "announces that all members") {
+			t.Errorf("seed %d has no announcement, or other settings than a server: %+v", seed, *o.core)
 		}
 	}
 	if runs < 3 {

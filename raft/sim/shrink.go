@@ -113,7 +113,7 @@ type shrinker struct {
 func (k *shrinker) done() bool { return k.left <= 0 || k.stop != nil && k.stop() }
 
 // size is the measure to minimize: mainly the number of actions.
-func (k *shrinker) size() int { return len(k.best.Actions)*MaxNodes + k.best.Servers }
+func (k *shrinker) size() int { return len(k.best.Actions)*maxNodes + k.best.Servers }
 
 // try replays a scenario, and makes it the best one if it violates the rule.
 func (k *shrinker) try(s Scenario) bool {
@@ -146,8 +146,8 @@ func (k *shrinker) without(drop func(Action) bool) Scenario {
 
 // endEarly removes the actions after the violation, and ends the faults right after it.
 func (k *shrinker) endEarly() {
-	s := k.without(func(a Action) bool { return a.At > k.at })
-	s.Ticks = min(s.Ticks, int(k.at/Tick)+1)
+	s := k.without(func(a Action) bool { return a.at > k.at })
+	s.Ticks = min(s.Ticks, int(k.at/oneTick)+1)
 	k.try(s)
 }
 
@@ -158,7 +158,7 @@ type group struct {
 	kind  messageKind
 }
 
-func groupOf(a Action) group { return group{a.Verb, a.Point, a.Kind} }
+func groupOf(a Action) group { return group{a.Verb, a.point, a.kind} }
 
 // dropKinds removes all overrides, and then all actions of a group, the largest group
 // first.
@@ -205,8 +205,8 @@ func (k *shrinker) dropNodes() {
 // withoutNode removes a node from a scenario. The IDs of the following nodes decrease by
 // one.
 func withoutNode(s Scenario, gone raft.NodeID) Scenario {
-	if int(gone) <= s.Nodes && s.Nodes > 1 {
-		s.Nodes--
+	if int(gone) <= s.nodes && s.nodes > 1 {
+		s.nodes--
 	}
 	s.Servers--
 	moved := func(id raft.NodeID) raft.NodeID {
@@ -217,31 +217,31 @@ func withoutNode(s Scenario, gone raft.NodeID) Scenario {
 	}
 	var actions []Action
 	for _, a := range s.Actions {
-		if a.Node == gone || a.Peer == gone {
+		if a.node == gone || a.peer == gone {
 			continue
 		}
-		a.Node, a.Peer = moved(a.Node), moved(a.Peer)
-		links := a.Links
-		a.Links = nil
+		a.node, a.peer = moved(a.node), moved(a.peer)
+		links := a.links
+		a.links = nil
 		for _, l := range links {
 			if l.From != gone && l.To != gone {
-				a.Links = append(a.Links, Link{moved(l.From), moved(l.To)})
+				a.links = append(a.links, Link{moved(l.From), moved(l.To)})
 			}
 		}
-		if a.Change != nil {
-			change := MemberChange{BaseIndex: a.Change.BaseIndex}
-			for _, server := range a.Change.Set {
-				if server.ID != gone {
-					server.ID = moved(server.ID)
-					change.Set = append(change.Set, server)
+		if a.change != nil {
+			change := memberChange{baseIndex: a.change.baseIndex}
+			for _, server := range a.change.set {
+				if server.id != gone {
+					server.id = moved(server.id)
+					change.set = append(change.set, server)
 				}
 			}
-			for _, id := range a.Change.Remove {
+			for _, id := range a.change.remove {
 				if id != gone {
-					change.Remove = append(change.Remove, moved(id))
+					change.remove = append(change.remove, moved(id))
 				}
 			}
-			a.Change = &change
+			a.change = &change
 		}
 		actions = append(actions, a)
 	}
@@ -260,11 +260,11 @@ func (k *shrinker) plainCore() {
 		}
 	}
 	s := k.best
-	s.Clients, s.Keys = 0, 1
+	s.clients, s.keys = 0, 1
 	for _, a := range s.Actions {
-		s.Clients, s.Keys = max(s.Clients, a.Client), max(s.Keys, a.Key+1)
+		s.clients, s.keys = max(s.clients, a.client), max(s.keys, a.key+1)
 	}
-	if s.Clients != k.best.Clients || s.Keys != k.best.Keys {
+	if s.clients != k.best.clients || s.keys != k.best.keys {
 		k.try(s)
 	}
 }
@@ -272,12 +272,12 @@ func (k *shrinker) plainCore() {
 // roundTimes rounds times to whole ticks: all of them or, if there are few actions, as
 // many as possible.
 func (k *shrinker) roundTimes() {
-	round := func(t Time) Time { return t / Tick * Tick }
-	roundAt := func(a *Action) { a.At = round(a.At) }
+	round := func(t Time) Time { return t / oneTick * oneTick }
+	roundAt := func(a *Action) { a.at = round(a.at) }
 	roundOther := func(a *Action) {
-		a.Length = round(a.Length)
-		if a.Verb == Next && choicePoints[a.Point].unit == isTime && Time(a.Value) > Tick {
-			a.Value = int64(round(Time(a.Value)))
+		a.length = round(a.length)
+		if a.Verb == Next && choicePoints[a.point].unit == isTime && Time(a.value) > oneTick {
+			a.value = int64(round(Time(a.value)))
 		}
 	}
 	for _, simplify := range []func(*Action){roundAt, roundOther} {
@@ -291,7 +291,7 @@ func (k *shrinker) roundTimes() {
 		for i := range all {
 			one := slices.Clone(k.best.Actions)
 			simplify(&one[i])
-			if i > 0 && one[i].At < one[i-1].At || sameTimes(one[i], k.best.Actions[i]) {
+			if i > 0 && one[i].at < one[i-1].at || sameTimes(one[i], k.best.Actions[i]) {
 				continue
 			}
 			k.try(k.with(one))
@@ -302,4 +302,4 @@ func (k *shrinker) roundTimes() {
 // fewActions is the largest number of actions to round one by one.
 const fewActions = 60
 
-func sameTimes(a, b Action) bool { return a.At == b.At && a.Length == b.Length && a.Value == b.Value }
+func sameTimes(a, b Action) bool { return a.at == b.at && a.length == b.length && a.value == b.value }

@@ -145,8 +145,8 @@ func TestRunsAreDeterministic(t *testing.T) {
 func quiet(nodes, ticks int) Options {
 	return Options{
 		Seed: uint64(nodes), Nodes: nodes, Ticks: ticks,
-		Faults: &Faults{MaxDelay: Tick / 2}, Core: &raft.Config{},
-		Workload: &Workload{Clients: 2, Keys: 3, Reads: 0.5, ThinkTicks: 50, MaxPadding: 20},
+		Faults: &Faults{maxDelay: oneTick / 2}, core: &raft.Config{},
+		Workload: &Workload{Clients: 2, Keys: 3, Reads: 0.5, ThinkTicks: 50, maxPadding: 20},
 	}
 }
 
@@ -220,7 +220,7 @@ func TestHistoryIsOrdered(t *testing.T) {
 			if i > 0 && op.Call < result.History[i-1].Call {
 				t.Errorf("seed %d: %+v comes after %+v", seed, op, result.History[i-1])
 			}
-			if op.Return < op.Call || (op.Return == Never) != (op.Outcome == Unknown) {
+			if op.Return < op.Call || (op.Return == never) != (op.Outcome == Unknown) {
 				t.Errorf("seed %d: %+v returns at tick %s", seed, op, op.Return)
 			}
 			if op.Kind == Get && op.Outcome == Done && op.Value != "" {
@@ -236,13 +236,13 @@ func TestHistoryIsOrdered(t *testing.T) {
 func TestInvalidOptionsAreRejected(t *testing.T) {
 	for _, o := range []Options{
 		{Nodes: -1},
-		{Nodes: MaxNodes + 1},
+		{Nodes: maxNodes + 1},
 		{Ticks: -1},
-		{TraceLength: -1},
+		{traceLength: -1},
 		{Workload: &Workload{Clients: 1}},
-		{Workload: &Workload{Clients: 1, Keys: MaxKeys + 1}},
+		{Workload: &Workload{Clients: 1, Keys: maxKeys + 1}},
 		{Workload: &Workload{Clients: 1, Keys: 1, ThinkTicks: -1}},
-		{Workload: &Workload{Clients: 1, Keys: 1, MaxPadding: -1}},
+		{Workload: &Workload{Clients: 1, Keys: 1, maxPadding: -1}},
 	} {
 		if _, err := Run(o); err == nil || errors.As(err, new(*Violation)) {
 			t.Errorf("%+v: %v", o, err)

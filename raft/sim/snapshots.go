@@ -67,7 +67,7 @@ func (n *node) sendExtraSnapshot(to *node) {
 
 func (n *node) transmit(t *transmission) {
 	term := n.core.Term()
-	n.later(n.hostDelay(choiceSnapshot, n.w.faults.LoadTicks), func() {
+	n.later(n.hostDelay(choiceSnapshot, n.w.faults.loadTicks), func() {
 		if n.crashPoint(crashBeforeSnapshot) {
 			return
 		}
@@ -164,7 +164,7 @@ func (t *transmission) end(n *node) {
 	if !t.wanted {
 		return
 	}
-	n.later(n.hostDelay(choiceReport, n.w.faults.ReportTicks), func() {
+	n.later(n.hostDelay(choiceReport, n.w.faults.reportTicks), func() {
 		n.receive(func() { n.full.SnapshotSent(t.to.id) })
 	})
 }

@@ -92,9 +92,9 @@ func TestSlownessDoesNotStopWrites(t *testing.T) {
 	for _, c := range speedCases {
 		t.Run(c.name, func(t *testing.T) {
 			load, elections := c.run(t)
-			writes := float64(load.succeeded) / float64(load.w.now-load.began) * float64(ticksPerSecond*Tick)
-			table += fmt.Sprintf("| %s | %.1f | %d | %d | %d |\n", c.name, writes, load.failed, load.pause*1000/ticksPerSecond/Tick, elections)
-			if writes < c.writes || load.pause > c.pause*Tick || elections > c.elections {
+			writes := float64(load.succeeded) / float64(load.w.now-load.began) * float64(ticksPerSecond*oneTick)
+			table += fmt.Sprintf("| %s | %.1f | %d | %d | %d |\n", c.name, writes, load.failed, load.pause*1000/ticksPerSecond/oneTick, elections)
+			if writes < c.writes || load.pause > c.pause*oneTick || elections > c.elections {
 				t.Errorf("%.1f writes/s, a pause of %s ticks and %d elections; want at least %.1f, at most %d and at most %d",
 					writes, load.pause, elections, c.writes, c.pause, c.elections)
 			}
@@ -109,13 +109,13 @@ func TestSlownessDoesNotStopWrites(t *testing.T) {
 // run simulates the case for 40 s, or with large commands for 10 s. It returns what the
 // clients have experienced, and the number of elections.
 func (c speedCase) run(t *testing.T) (*speedLoad, raft.Term) {
-	o, err := Options{Seed: *seedFlag, Nodes: max(3, c.nodes), Faults: &Faults{}, Core: &raft.Config{}, Workload: &Workload{}}.withDefaults()
+	o, err := Options{Seed: *seedFlag, Nodes: max(3, c.nodes), Faults: &Faults{}, core: &raft.Config{}, Workload: &Workload{}}.withDefaults()
 	if err != nil {
 		t.Fatal(err)
 	}
 	w := newWorld(o)
 	w.begin()
-	w.perform(Action{Verb: Timeout, Node: 1})
+	w.perform(Action{Verb: Timeout, node: 1})
 	w.until(ticks(100), nil)
 	term := w.newestTerm()
 	for _, line := range c.slow {
@@ -136,12 +136,12 @@ func (c speedCase) run(t *testing.T) (*speedLoad, raft.Term) {
 	for second := range seconds {
 		if second == 30 {
 			for _, n := range w.nodes {
-				w.perform(Action{Verb: FastDisk, Node: n.id})
+				w.perform(Action{Verb: FastDisk, node: n.id})
 			}
 		}
 		for range ticksPerSecond {
 			load.tick()
-			w.until(w.now+Tick, nil)
+			w.until(w.now+oneTick, nil)
 		}
 	}
 	if w.failure != nil {
@@ -179,7 +179,7 @@ func (l *speedLoad) tick() {
 		case op.Outcome == Done:
 			l.succeeded++
 			l.last = l.w.now
-		case r.open && l.w.now < op.Call+5*ticksPerSecond*Tick:
+		case r.open && l.w.now < op.Call+5*ticksPerSecond*oneTick:
 			waiting = append(waiting, r)
 		default:
 			l.failed++
@@ -187,7 +187,7 @@ func (l *speedLoad) tick() {
 		}
 	}
 	l.waiting = waiting
-	if len(l.waiting) < l.clients && (l.w.now-l.began)%(5*Tick) == 0 {
+	if len(l.waiting) < l.clients && (l.w.now-l.began)%(5*oneTick) == 0 {
 		l.write()
 	}
 }

@@ -26,7 +26,7 @@ func (s Scenario) validateStage() error {
 	switch {
 	case s.stage == 0:
 		return nil
-	case s.stage < 0 || s.stage > lastStage || !s.ByHand || s.Nodes < 3 || s.Servers != s.Nodes:
+	case s.stage < 0 || s.stage > lastStage || !s.ByHand || s.nodes < 3 || s.Servers != s.nodes:
 		return fmt.Errorf("sim: stage=%d: must be 1 to %d, with by-hand, at least 3 nodes and no others", s.stage, lastStage)
 	case CourseServer == nil:
 		return errors.New(`sim: this run needs your own server: open it with "balsa lab --exercise your-raft", or your-store from stage 6 on`)

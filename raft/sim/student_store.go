@@ -66,7 +66,7 @@ func (h *storeHost) perform(a Action) bool {
 	}
 	switch a.Verb {
 	case Write:
-		c, _ := parseStoreCommand(a.Text) // validateAction has checked it
+		c, _ := parseStoreCommand(a.text) // validateAction has checked it
 		c.Session = cmp.Or(c.Session, firstLabSession+uint32(len(h.n.w.history)))
 		r := h.begin(c)
 		if h.state.Role != raft.Leader {
@@ -107,8 +107,8 @@ func validateStoreAction(a Action) (err error) {
 	case !slices.Contains(courseVerbs, a.Verb) && !slices.Contains(storeVerbs, a.Verb):
 		err = fmt.Errorf("a store has no action %q", a.Verb)
 	case a.Verb == Write:
-		_, err = parseStoreCommand(a.Text)
-	case a.Key >= len(storeKeys):
+		_, err = parseStoreCommand(a.text)
+	case a.key >= len(storeKeys):
 		err = fmt.Errorf("the course has only %d keys", len(storeKeys))
 	}
 	return err

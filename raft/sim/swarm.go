@@ -26,7 +26,7 @@ func randomWorkload(r random) Workload {
 		Keys:       1 + r.IntN(5),
 		Reads:      pick(r, 0.2, 0.5, 0.8),
 		ThinkTicks: pick(r, 1, 1, 3, 10),
-		MaxPadding: pick(r, 0, 20, 200),
+		maxPadding: pick(r, 0, 20, 200),
 	}
 }
 
@@ -37,7 +37,7 @@ func isCalm(seed uint64) bool { return seed%8 == 7 }
 // randomFaults draws which kinds of faults a run has, and how severe they are. kinds
 // forces some of them on or off. On average, a run has half of the kinds (swarm testing).
 func randomFaults(r random, seed uint64, core raft.Config, kinds map[string]bool) Faults {
-	f := Faults{MaxDelay: Tick / 4, DownTicks: pick(r, core.ElectionTicks/3, core.ElectionTicks, 4*core.ElectionTicks)}
+	f := Faults{maxDelay: oneTick / 4, downTicks: pick(r, core.ElectionTicks/3, core.ElectionTicks, 4*core.ElectionTicks)}
 	calm := newRandom(seed, "calm")
 	for _, kind := range faultKinds {
 		if kind.name == lazyMarkerKind {
@@ -66,17 +66,17 @@ func randomFaults(r random, seed uint64, core raft.Config, kinds map[string]bool
 // or a paused process continue.
 func (o Options) settleTime() Time {
 	f := o.Faults
-	longest := max(f.LateTicks+f.DuplicateTicks+f.TimeoutNowTicks, 2*f.ClogTicks, 2*f.PauseTicks,
-		2*f.ThrottleTicks, 2*f.SyncTicks, f.DiskTicks, f.ApplyTicks, f.LoadTicks, f.ReportTicks, 2*f.DiskFullTicks)
-	if f.LeaderFailure > 0 {
+	longest := max(f.lateTicks+f.duplicateTicks+f.timeoutNowTicks, 2*f.clogTicks, 2*f.pauseTicks,
+		2*f.throttleTicks, 2*f.syncTicks, f.diskTicks, f.applyTicks, f.loadTicks, f.reportTicks, 2*f.diskFullTicks)
+	if f.leaderFailure > 0 {
 		longest = max(longest, 2*o.leaderDownTicks())
 	}
-	if f.ThrottleEvery > 0 {
-		longest = max(longest, maxQueueing*o.Core.ElectionTicks)
+	if f.throttleEvery > 0 {
+		longest = max(longest, maxQueueing*o.core.ElectionTicks)
 	}
-	return ticks(longest) + f.MaxDelay + f.LinkDelay + f.MaxWake
+	return ticks(longest) + f.maxDelay + f.linkDelay + f.maxWake
 }
 
 // leaderDownTicks is the mean time for which a failed new leader is paused or
 // disconnected: long enough for another one to be elected.
-func (o Options) leaderDownTicks() int { return max(2*o.Core.ElectionTicks, o.Faults.DownTicks) }
+func (o Options) leaderDownTicks() int { return max(2*o.core.ElectionTicks, o.Faults.downTicks) }

@@ -36,7 +36,7 @@ type traceLine struct {
 
 func newRecorder(o Options) recorder {
 	r := recorder{
-		lines:   make([]traceLine, 0, o.TraceLength),
+		lines:   make([]traceLine, 0, o.traceLength),
 		writer:  o.Trace,
 		columns: newColumns(o.Servers),
 	}
@@ -133,9 +133,9 @@ func (n *node) trace(e raft.Event) {
 	switch {
 	case n.w.moves == nil: // describing a message is slow
 	case e.Kind == raft.EventReceived && e.Message.From != n.id:
-		n.w.moved(Action{Verb: Deliver, Node: e.Message.From, Peer: n.id, Kind: messageKindOf(e.Message), Text: describeMessage(e.Message)})
+		n.w.moved(Action{Verb: Deliver, node: e.Message.From, peer: n.id, kind: messageKindOf(e.Message), text: describeMessage(e.Message)})
 	case e.Kind == raft.EventSnapshotNeeded:
-		n.w.moved(Action{Verb: SendSnapshot, Node: n.id, Peer: e.Peer})
+		n.w.moved(Action{Verb: SendSnapshot, node: n.id, peer: e.Peer})
 	}
 	n.w.oracle.onEvent(n, e)
 }

@@ -21,7 +21,7 @@ type view struct {
 	// leads is the term in which the core leads, or zero. match is what it knows about
 	// the other servers' logs in that term.
 	leads raft.Term
-	match [MaxNodes]matchIndex
+	match [maxNodes]matchIndex
 	// confirmations records the replies that confirm its leadership in that term.
 	confirmations confirmations
 	// sender is the disk of the server whose message the core is processing.

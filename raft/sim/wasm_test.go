@@ -23,12 +23,12 @@ func hashes() (string, error) {
 		if err != nil {
 			return "", err
 		}
-		replayed, err := Check(parsed, nil)
+		replayed, err := checkScenario(parsed, nil)
 		if err != nil {
 			return "", err
 		}
 		fmt.Fprintf(&b, "hash: seed %d, run %016x, state %016x, %d steps, %d actions, replayed %016x\n",
-			seed, result.Hash, result.State, result.Steps, len(s.Actions), replayed.Hash)
+			seed, result.Hash, result.state, result.Steps, len(s.Actions), replayed.Hash)
 	}
 	return b.String(), nil
 }

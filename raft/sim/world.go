@@ -80,8 +80,8 @@ func (w *world) result() (Result, error) {
 	w.run()
 	w.stats.Duration = w.now
 	result := Result{
-		Seed: w.options.Seed, Nodes: w.options.Nodes,
-		Hash: w.recorder.hash, State: w.state(), Statistics: w.stats, History: w.history,
+		seed: w.options.Seed, Nodes: w.options.Nodes,
+		Hash: w.recorder.hash, state: w.state(), Statistics: w.stats, History: w.history,
 	}
 	if w.failure != nil {
 		return result, w.failure
@@ -263,7 +263,7 @@ func (w *world) end(v Violation) {
 		return
 	}
 	w.note(nil, "%s is violated: %s", v.Rule, v.Detail)
-	v.Seed, v.At, v.Action, v.Repeat, v.Trace = w.options.Seed, w.now, w.action, w.repeat, w.recorder.tail()
+	v.seed, v.At, v.Action, v.repeat, v.Trace = w.options.Seed, w.now, w.action, w.repeat, w.recorder.tail()
 	w.failure = &v
 }
 
