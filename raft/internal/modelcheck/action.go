@@ -7,86 +7,86 @@ import (
 	"balsa/raft"
 )
 
-// ActionKind is a kind of action.
-type ActionKind uint8
+// actionKind is a kind of action.
+type actionKind uint8
 
 const (
-	// Deliver delivers a message.
-	Deliver ActionKind = iota
-	// DeliverCopy delivers a message and keeps it in flight, so that it arrives again.
-	DeliverCopy
-	// Timeout lets the election timeout of a server elapse. The server must not be
+	// actionDeliver delivers a message.
+	actionDeliver actionKind = iota
+	// actionDeliverCopy delivers a message and keeps it in flight, so that it arrives again.
+	actionDeliverCopy
+	// actionTimeout lets the election timeout of a server elapse. The server must not be
 	// leader.
-	Timeout
-	// StepDown lets so much time pass that a leader steps down because no quorum replies.
-	StepDown
-	// Heartbeat makes a leader send heartbeats.
-	Heartbeat
-	// Propose proposes a command to a leader.
-	Propose
-	// ReadIndex requests a read from a server.
-	ReadIndex
-	// ChangeMembers requests a membership change from a leader. Change is the type of the
-	// change, Peer the server that it concerns.
-	ChangeMembers
-	// Transfer requests a transfer of leadership to Peer.
-	Transfer
-	// Compact flushes a state machine and compacts the log.
-	Compact
-	// FinishWrite makes the oldest unfinished write of a server durable.
-	FinishWrite
-	// Crash crashes and restarts a process.
-	Crash
-	// Lose is Crash, and the disk loses the last entries of the log. Argument is their
+	actionTimeout
+	// actionStepDown lets so much time pass that a leader steps down because no quorum replies.
+	actionStepDown
+	// actionHeartbeat makes a leader send heartbeats.
+	actionHeartbeat
+	// actionPropose proposes a command to a leader.
+	actionPropose
+	// actionReadIndex requests a read from a server.
+	actionReadIndex
+	// actionChangeMembers requests a membership change from a leader. The field change is its
+	// type, and peer the server that it concerns.
+	actionChangeMembers
+	// actionTransfer requests a transfer of leadership to peer.
+	actionTransfer
+	// actionCompact flushes a state machine and compacts the log.
+	actionCompact
+	// actionFinishWrite makes the oldest unfinished write of a server durable.
+	actionFinishWrite
+	// actionCrash crashes and restarts a process.
+	actionCrash
+	// actionLose is actionCrash, and the disk loses the last entries of the log. argument is their
 	// number.
-	Lose
+	actionLose
 )
 
-// Action is a transition from one state of the cluster to the next.
-type Action struct {
-	Kind     ActionKind
-	Server   raft.NodeID  // where it happens
-	Message  raft.Message // Deliver, DeliverCopy
-	Peer     raft.NodeID  // ChangeMembers, Transfer
-	Change   Change       // ChangeMembers
-	Argument int          // the number of the command or read, or how many entries are lost
-	Crash    CrashPoint   // where the server crashes during the action, if it does
+// action is a transition from one state of the cluster to the next.
+type action struct {
+	kind     actionKind
+	server   raft.NodeID  // where it happens
+	message  raft.Message // actionDeliver, actionDeliverCopy
+	peer     raft.NodeID  // actionChangeMembers, actionTransfer
+	change   changeKind   // actionChangeMembers
+	argument int          // the number of the command or read, or how many entries are lost
+	crash    crashPoint   // where the server crashes during the action, if it does
 
 	snapshot *state // the state that belongs to an InstallSnapshot message
 }
 
-func (a Action) String() string {
+func (a action) String() string {
 	s := ""
-	switch a.Kind {
-	case Deliver:
-		s = "deliver " + a.Message.String()
-	case DeliverCopy:
-		s = "deliver a copy of " + a.Message.String()
-	case Timeout:
-		s = fmt.Sprintf("the election timeout of %s elapses", a.Server)
-	case StepDown:
-		s = fmt.Sprintf("%s gets no replies from a quorum and steps down", a.Server)
-	case Heartbeat:
-		s = fmt.Sprintf("%s sends heartbeats", a.Server)
-	case Propose:
-		s = fmt.Sprintf("a client proposes command %d to %s", a.Argument, a.Server)
-	case ReadIndex:
-		s = fmt.Sprintf("a client requests read %d from %s", a.Argument, a.Server)
-	case ChangeMembers:
-		s = fmt.Sprintf("%s is asked to %s %s", a.Server, a.Change, a.Peer)
-	case Transfer:
-		s = fmt.Sprintf("%s is asked to transfer leadership to %s", a.Server, a.Peer)
-	case Compact:
-		s = fmt.Sprintf("%s compacts its log", a.Server)
-	case FinishWrite:
-		s = fmt.Sprintf("the disk of %s finishes a write", a.Server)
-	case Crash:
-		s = fmt.Sprintf("%s crashes and restarts", a.Server)
-	case Lose:
-		s = fmt.Sprintf("%s crashes and restarts; its disk has lost the last %d entries", a.Server, a.Argument)
+	switch a.kind {
+	case actionDeliver:
+		s = "deliver " + a.message.String()
+	case actionDeliverCopy:
+		s = "deliver a copy of " + a.message.String()
+	case actionTimeout:
+		s = fmt.Sprintf("the election timeout of %s elapses", a.server)
+	case actionStepDown:
+		s = fmt.Sprintf("%s gets no replies from a quorum and steps down", a.server)
+	case actionHeartbeat:
+		s = fmt.Sprintf("%s sends heartbeats", a.server)
+	case actionPropose:
+		s = fmt.Sprintf("a client proposes command %d to %s", a.argument, a.server)
+	case actionReadIndex:
+		s = fmt.Sprintf("a client requests read %d from %s", a.argument, a.server)
+	case actionChangeMembers:
+		s = fmt.Sprintf("%s is asked to %s %s", a.server, a.change, a.peer)
+	case actionTransfer:
+		s = fmt.Sprintf("%s is asked to transfer leadership to %s", a.server, a.peer)
+	case actionCompact:
+		s = fmt.Sprintf("%s compacts its log", a.server)
+	case actionFinishWrite:
+		s = fmt.Sprintf("the disk of %s finishes a write", a.server)
+	case actionCrash:
+		s = fmt.Sprintf("%s crashes and restarts", a.server)
+	case actionLose:
+		s = fmt.Sprintf("%s crashes and restarts; its disk has lost the last %d entries", a.server, a.argument)
 	}
-	if a.Crash != NoCrash {
-		s += fmt.Sprintf("; %s %s, and restarts", a.Server, a.Crash)
+	if a.crash != noCrash {
+		s += fmt.Sprintf("; %s %s, and restarts", a.server, a.crash)
 	}
 	return s
 }
@@ -96,49 +96,49 @@ func command(number int) []byte { return []byte{byte(number)} }
 
 // do performs an action on the core, and lets time pass if necessary. It returns false if
 // the action is impossible.
-func (h *host) do(a Action) bool {
+func (h *host) do(a action) bool {
 	core := h.s.core
-	switch a.Kind {
-	case Deliver, DeliverCopy:
-		h.expireLeader(a.Message)
+	switch a.kind {
+	case actionDeliver, actionDeliverCopy:
+		h.expireLeader(a.message)
 		if a.snapshot != nil && !installing(core) {
 			h.s.receiving = a.snapshot
 		}
-		if err := raft.NewGuard(core).Check(a.Message); errors.Is(err, raft.ErrImpossibleMessage) {
-			h.violated("Core", "%s would refuse %s: %v", h.s.id, a.Message, err)
+		if err := raft.NewGuard(core).Check(a.message); errors.Is(err, raft.ErrImpossibleMessage) {
+			h.violated("Core", "%s would refuse %s: %v", h.s.id, a.message, err)
 		}
-		core.Step(a.Message)
-	case Timeout:
+		core.Step(a.message)
+	case actionTimeout:
 		return h.timeout()
-	case StepDown:
+	case actionStepDown:
 		return h.stepDown()
-	case Heartbeat:
+	case actionHeartbeat:
 		h.tick()
-	case Propose:
-		if _, err := core.Propose(command(a.Argument)); err != nil {
+	case actionPropose:
+		if _, err := core.Propose(command(a.argument)); err != nil {
 			return false
 		}
-	case ReadIndex:
-		core.ReadIndex(uint64(a.Argument))
-	case ChangeMembers:
-		change, sensible := a.Change.change(core.Configuration().Configuration, a.Peer)
+	case actionReadIndex:
+		core.ReadIndex(uint64(a.argument))
+	case actionChangeMembers:
+		change, sensible := a.change.change(core.Configuration().Configuration, a.peer)
 		if !sensible {
 			return false
 		}
 		if _, err := core.ChangeMembers(change); err != nil {
 			return false
 		}
-	case Transfer:
-		return core.TransferLeadership(a.Peer) == nil
-	case Compact:
+	case actionTransfer:
+		return core.TransferLeadership(a.peer) == nil
+	case actionCompact:
 		h.compact()
-	case FinishWrite:
+	case actionFinishWrite:
 		h.finishWrite()
-	case Crash:
+	case actionCrash:
 		h.moves = append(h.moves, move{kind: moveCrash})
 		h.restart()
-	case Lose:
-		h.lose(a.Argument)
+	case actionLose:
+		h.lose(a.argument)
 	}
 	return true
 }

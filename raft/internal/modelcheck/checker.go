@@ -6,13 +6,13 @@ import (
 	"balsa/raft"
 )
 
-// Checker explores the states of a scope.
+// checker explores the states of a scope.
 //
-// The result of a step depends only on the server and the action. So the Checker runs the
+// The result of a step depends only on the server and the action. So the checker runs the
 // real core once for each such pair, caches the result, and reuses it in every state that
 // contains the same server. There are about a thousand times as many states as servers.
-type Checker struct {
-	scope     Scope
+type checker struct {
+	scope     scope
 	limits    [budgets]int
 	renamings []renaming
 
@@ -52,7 +52,7 @@ func (m message) encode(buf []byte, rename raft.Renaming) []byte {
 	return buf
 }
 
-// Indexes of servers, messages and histories in the Checker's tables.
+// Indexes of servers, messages and histories in the checker's tables.
 type (
 	serverRef  uint32
 	messageRef uint32
@@ -113,8 +113,8 @@ type view struct {
 type stepKey struct {
 	server   serverRef
 	argument uint32 // a message, the number of a command or read, or a change and a peer
-	kind     ActionKind
-	crash    CrashPoint
+	kind     actionKind
+	crash    crashPoint
 }
 
 // outcome is the result of an action.
@@ -123,7 +123,7 @@ type outcome struct {
 	after     serverRef
 	sent      []messageRef
 	facts     []fact
-	violation *Violation
+	violation *violation
 	moves     []move
 }
 
@@ -138,30 +138,30 @@ type deadKey struct {
 	to, from serverRef
 }
 
-// New returns a Checker for a scope.
-func New(scope Scope) (*Checker, error) {
+// newChecker returns a checker for a scope.
+func newChecker(scope scope) (*checker, error) {
 	if err := scope.validate(); err != nil {
 		return nil, err
 	}
-	c := &Checker{
+	c := &checker{
 		scope:    scope,
 		limits:   scope.limits(),
 		steps:    map[stepKey]*outcome{},
 		dead:     map[deadKey]bool{},
 		overlaps: map[[2]string]bool{},
 	}
-	c.renamings = renamings(scope.Voters, scope.Learners, scope.NonMembers)
-	if scope.Unreduced.Symmetry {
+	c.renamings = renamings(scope.voters, scope.learners, scope.nonMembers)
+	if scope.unreduced.symmetry {
 		c.renamings = c.renamings[:1]
 	}
 	return c, nil
 }
 
 // run performs an action on a server. Each distinct pair of them runs only once.
-func (c *Checker) run(ref serverRef, chosen choice) *outcome {
+func (c *checker) run(ref serverRef, chosen choice) *outcome {
 	what := chosen
-	if what.kind == DeliverCopy {
-		what.kind = Deliver // the server sees no difference
+	if what.kind == actionDeliverCopy {
+		what.kind = actionDeliver // the server sees no difference
 	}
 	key := stepKey{ref, what.argument, what.kind, what.crash}
 	if o, known := c.steps[key]; known && c.onStep == nil {
@@ -176,11 +176,11 @@ func (c *Checker) run(ref serverRef, chosen choice) *outcome {
 }
 
 // runCore performs an action on a copy of a server.
-func (c *Checker) runCore(before *server, what choice) *outcome {
+func (c *checker) runCore(before *server, what choice) *outcome {
 	a := c.action(what)
 	after := *before
 	after.core, after.log, after.disk.log = before.core.Clone(), before.log.Clone(), before.disk.log.Clone()
-	h := &host{checker: c, scope: &c.scope, s: &after, crash: a.Crash, commit: before.core.CommitIndex()}
+	h := &host{checker: c, scope: &c.scope, s: &after, crash: a.crash, commit: before.core.CommitIndex()}
 	if before.core.Role() == raft.Leader {
 		h.ledTerm = before.core.Term()
 	}
@@ -197,7 +197,7 @@ func (c *Checker) runCore(before *server, what choice) *outcome {
 }
 
 // act performs an action. A panic of the core is a violation.
-func (c *Checker) act(h *host, a Action) (possible bool) {
+func (c *checker) act(h *host, a action) (possible bool) {
 	c.host = h
 	defer func() {
 		c.host = nil
@@ -210,10 +210,10 @@ func (c *Checker) act(h *host, a Action) (possible bool) {
 		return false
 	}
 	h.settle()
-	return a.Crash == NoCrash || h.crashed
+	return a.crash == noCrash || h.crashed
 }
 
-func (c *Checker) addServer(s *server) serverRef {
+func (c *checker) addServer(s *server) serverRef {
 	c.key = s.encode(c.key[:0], c.renamings[0].of)
 	if ref, known := c.servers.find(c.key); known {
 		if c.onDuplicate != nil {
@@ -245,7 +245,7 @@ func viewOf(s *server) view {
 	return v
 }
 
-func (c *Checker) addMessage(m message) messageRef {
+func (c *checker) addMessage(m message) messageRef {
 	c.key = m.encode(c.key[:0], c.renamings[0].of)
 	if ref, known := c.messages.find(c.key); known {
 		return messageRef(ref)
@@ -253,7 +253,7 @@ func (c *Checker) addMessage(m message) messageRef {
 	return messageRef(c.messages.add(c.key, m, c.renamings, m.encode))
 }
 
-func (c *Checker) addHistory(y *history) historyRef {
+func (c *checker) addHistory(y *history) historyRef {
 	c.key = y.key(c.key[:0])
 	if ref, known := c.histories.find(c.key); known {
 		return historyRef(ref)
@@ -262,15 +262,15 @@ func (c *Checker) addHistory(y *history) historyRef {
 }
 
 // bootstrapServers returns the servers in the initial state.
-func (c *Checker) bootstrapServers() ([]serverRef, error) {
+func (c *checker) bootstrapServers() ([]serverRef, error) {
 	entry, err := raft.BootstrapEntry(c.scope.bootstrap())
 	if err != nil {
-		return nil, fmt.Errorf("modelcheck: scope %s: %w", c.scope.Name, err)
+		return nil, fmt.Errorf("modelcheck: scope %s: %w", c.scope.name, err)
 	}
 	var refs []serverRef
 	for i := range c.scope.servers() {
 		s := &server{id: raft.NodeID(i + 1)}
-		if i < c.scope.Voters+c.scope.Learners {
+		if i < c.scope.voters+c.scope.learners {
 			s.disk.hardState = raft.BootstrapHardState()
 			if err := s.disk.log.Write(&raft.Write{Entries: []raft.Entry{entry}}, nil); err != nil {
 				return nil, err
@@ -281,7 +281,7 @@ func (c *Checker) bootstrapServers() ([]serverRef, error) {
 		h.restart()
 		h.settle()
 		if h.violation != nil {
-			return nil, fmt.Errorf("modelcheck: scope %s: %s", c.scope.Name, h.violation)
+			return nil, fmt.Errorf("modelcheck: scope %s: %s", c.scope.name, h.violation)
 		}
 		refs = append(refs, c.addServer(s))
 	}

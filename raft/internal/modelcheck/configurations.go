@@ -18,7 +18,7 @@ import (
 func (x *step) checkInForce(i int) {
 	log := &x.server(i).log
 	d := log.InForce()
-	if x.c.scope.MaxChanges == 0 || d.Index == 0 {
+	if x.c.scope.maxChanges == 0 || d.Index == 0 {
 		return
 	}
 	if v := x.view(i); v.role == raft.Leader && d.Index <= v.commit && !votes(d.Configuration, v.id) {

@@ -28,7 +28,7 @@ func (x *step) isDead(m messageRef) bool {
 	return x.c.isDead(m, x.next.servers[to], x.next.servers[from])
 }
 
-func (c *Checker) isDead(m messageRef, to, from serverRef) bool {
+func (c *checker) isDead(m messageRef, to, from serverRef) bool {
 	if !c.isUseless(m, to) {
 		return false // the usual case, and cheap
 	}
@@ -43,7 +43,7 @@ func (c *Checker) isDead(m messageRef, to, from serverRef) bool {
 
 // isUseless applies the rules. They rely only on the receiver's durable state, because a
 // crash can undo the rest.
-func (c *Checker) isUseless(m messageRef, to serverRef) bool {
+func (c *checker) isUseless(m messageRef, to serverRef) bool {
 	message, v := &c.messages.things[m], &c.views[to]
 	if message.Term < v.durable {
 		// Terms never decrease. But a snapshot remains useful in any term.
@@ -89,8 +89,8 @@ func isUselessPreVote(m *raft.Message, v *view) bool {
 // hadNoEffect reports whether a server that receives the message neither changes nor
 // sends anything except dead messages. A rejection of entries counts as an effect,
 // because it can make the leader send others.
-func (c *Checker) hadNoEffect(m messageRef, to, from serverRef) bool {
-	o := c.run(to, choice{kind: Deliver, server: uint8(c.views[to].id) - 1, argument: uint32(m)})
+func (c *checker) hadNoEffect(m messageRef, to, from serverRef) bool {
+	o := c.run(to, choice{kind: actionDeliver, server: uint8(c.views[to].id) - 1, argument: uint32(m)})
 	if !o.possible || o.after != to || len(o.facts) > 0 || o.violation != nil {
 		return false
 	}

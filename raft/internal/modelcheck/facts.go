@@ -5,12 +5,12 @@ import (
 	"balsa/raft/internal/check"
 )
 
-// Violation is a violated guarantee.
-type Violation struct {
-	Rule, What string
+// violation is a violated guarantee.
+type violation struct {
+	rule, what string
 }
 
-func (v *Violation) String() string { return v.Rule + ": " + v.What }
+func (v *violation) String() string { return v.rule + ": " + v.what }
 
 // fact is an event at one server that has to be checked against the whole state
 // (invariants.go), because it depends on the other servers. What can be checked by

@@ -10,16 +10,16 @@ import (
 // host performs the duties of a core's host: see raft.Output. The explorer controls its
 // state machine and its timers; nothing is random.
 type host struct {
-	checker *Checker
-	scope   *Scope
+	checker *checker
+	scope   *scope
 	s       *server // the server that is being changed
-	crash   CrashPoint
+	crash   crashPoint
 
 	sent  []message
 	facts []fact
 	// crashed is true once the crash point was reached.
 	crashed   bool
-	violation *Violation
+	violation *violation
 
 	// ledTerm is the term in which the server led at the beginning, or zero. commit is
 	// its commitIndex. campaigns counts its elections during the action.
@@ -31,25 +31,25 @@ type host struct {
 	moves []move
 }
 
-// CrashPoint is a point during an action at which the server crashes.
-type CrashPoint uint8
+// crashPoint is a point during an action at which the server crashes.
+type crashPoint uint8
 
 // A crash happens before or after the first write of the action.
 const (
-	NoCrash CrashPoint = iota
-	// CrashBeforeWrite: messages that need not wait for the disk have been sent.
-	CrashBeforeWrite
-	// CrashAfterWrite: the write is durable as well, but not reported to the core.
-	CrashAfterWrite
+	noCrash crashPoint = iota
+	// crashBeforeWrite: messages that need not wait for the disk have been sent.
+	crashBeforeWrite
+	// crashAfterWrite: the write is durable as well, but not reported to the core.
+	crashAfterWrite
 )
 
-func (c CrashPoint) String() string {
+func (c crashPoint) String() string {
 	return [...]string{"", "crashes before its write is durable", "crashes right after its write is durable"}[c]
 }
 
 // Times, in ticks. An election timeout is longer than all heartbeats of a scope together.
 // So heartbeats alone never make a leader time out: it steps down only because of a
-// StepDown action.
+// actionStepDown action.
 const (
 	heartbeatTicks = 1
 	electionTicks  = 2 * maxBudget
@@ -59,7 +59,7 @@ const (
 // is always one tick. So there is a time at which a server no longer ignores other
 // candidates because of its leader, but has not yet started an election itself, and it is
 // the same for all servers.
-func (c *Checker) coreConfig(id raft.NodeID) raft.Config {
+func (c *checker) coreConfig(id raft.NodeID) raft.Config {
 	return raft.Config{
 		ID: id, ElectionTicks: electionTicks, HeartbeatTicks: heartbeatTicks,
 		Random: func(n int) int {
@@ -67,24 +67,24 @@ func (c *Checker) coreConfig(id raft.NodeID) raft.Config {
 			return min(1, n-1)
 		},
 		MaxMessageBytes:   1, // one entry per message
-		MaxWindowMessages: c.scope.Window,
-		SendAtOnce:        !c.scope.Batches,
+		MaxWindowMessages: c.scope.window,
+		SendAtOnce:        !c.scope.batches,
 		Trace:             func(e raft.Event) { c.host.onEvent(e) },
 	}
 }
 
 func (h *host) violated(rule, format string, args ...any) {
 	if h.violation == nil {
-		h.violation = &Violation{Rule: rule, What: fmt.Sprintf(format, args...)}
+		h.violation = &violation{rule: rule, what: fmt.Sprintf(format, args...)}
 	}
 }
 
 // settle processes the core's output until the core requests nothing more.
 func (h *host) settle() {
 	for h.violation == nil {
-		if h.crashed && h.crash != NoCrash {
+		if h.crashed && h.crash != noCrash {
 			h.moves = append(h.moves, move{kind: moveCrash})
-			h.crash = NoCrash // crash only once
+			h.crash = noCrash // crash only once
 			h.restart()
 			continue
 		}
@@ -149,12 +149,12 @@ func (h *host) write(w *raft.Write, release []raft.Message) {
 		h.release(release)
 		return
 	}
-	if h.crash == CrashBeforeWrite {
+	if h.crash == crashBeforeWrite {
 		h.crashed = true
 		return
 	}
 	d.unfinished = append(d.unfinished[:len(d.unfinished):len(d.unfinished)], pendingWrite{w, release})
-	for len(d.unfinished) > h.scope.Writes && !h.stopped() {
+	for len(d.unfinished) > h.scope.writes && !h.stopped() {
 		h.finishWrite()
 	}
 }
@@ -169,7 +169,7 @@ func (h *host) finishWrite() {
 	check.Written(h.violated, h.s.id, d.hardState, done.write.HardState)
 	d.hardState, d.marker = done.write.HardState, done.write.Marker
 	h.writeTo(&d.log, done.write)
-	if h.crash == CrashAfterWrite {
+	if h.crash == crashAfterWrite {
 		h.crashed = true
 		return
 	}
@@ -187,7 +187,7 @@ func (h *host) release(messages []raft.Message) {
 }
 
 // stopped reports whether the process that began this action has crashed.
-func (h *host) stopped() bool { return h.crashed && h.crash != NoCrash }
+func (h *host) stopped() bool { return h.crashed && h.crash != noCrash }
 
 // send puts a message on the network, unless the scope excludes it. A message to the
 // server itself arrives at once.
@@ -200,9 +200,9 @@ func (h *host) send(m raft.Message) {
 	lost := false
 	switch body := m.Body.(type) {
 	case *raft.RequestVoteReply:
-		lost = !body.Granted && !h.scope.Refusals
+		lost = !body.Granted && !h.scope.refusals
 	case *raft.AppendEntriesReply:
-		lost = *body == (raft.AppendEntriesReply{}) && !h.scope.StaleAnswers
+		lost = *body == (raft.AppendEntriesReply{}) && !h.scope.staleAnswers
 	case *raft.AppendEntries:
 		if !h.scope.needsRounds() {
 			// Rounds do not matter in this scope, so use the same number in all messages.

@@ -13,7 +13,7 @@ import (
 
 func (x *step) violated(rule, format string, args ...any) {
 	if x.violation == nil {
-		x.violation = &Violation{Rule: rule, What: fmt.Sprintf(format, args...)}
+		x.violation = &violation{rule: rule, what: fmt.Sprintf(format, args...)}
 	}
 }
 

@@ -16,9 +16,9 @@ import (
 // violations, so these tests compare explorations with and without them.
 
 // explored explores a scope exhaustively and calls seen for each state.
-func explored(t *testing.T, scope Scope, seen func(*Checker, *world)) Result {
+func explored(t *testing.T, scope scope, seen func(*checker, *world)) result {
 	t.Helper()
-	c, err := New(scope)
+	c, err := newChecker(scope)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,8 +28,8 @@ func explored(t *testing.T, scope Scope, seen func(*Checker, *world)) Result {
 	}
 	s.seen = func(w *world) { seen(c, w) }
 	r := s.run(nil)
-	if !r.Exhausted {
-		t.Fatalf("scope %s: %s", scope.Name, r.Counterexample)
+	if !r.exhausted {
+		t.Fatalf("scope %s: %s", scope.name, r.counterexample)
 	}
 	return r
 }
@@ -38,20 +38,20 @@ func explored(t *testing.T, scope Scope, seen func(*Checker, *world)) Result {
 // states: every combination that occurs without them also occurs with them, up to
 // renaming.
 func TestReductionsPreserveStates(t *testing.T) {
-	for _, scope := range []Scope{
-		{Name: "elections", Voters: 3, Terms: 2, Window: 1},
-		{Name: "answers", Voters: 3, Terms: 1, Window: 1, StaleAnswers: true, Refusals: true, StepsDown: true},
-		{Name: "log", Voters: 3, Terms: 1, Commands: 1, Window: 1},
-		{Name: "heartbeats", Voters: 3, Terms: 1, Heartbeats: 1, Window: 1},
-		{Name: "copies", Voters: 3, Terms: 1, Duplicates: 1, Window: 2},
-		{Name: "snapshots", Voters: 3, Terms: 1, Compactions: 1, Window: 1},
-		{Name: "reads", Voters: 3, Terms: 1, Reads: 1, Window: 1},
-		{Name: "disks", Voters: 3, Terms: 1, Writes: 1, Window: 1},
-		{Name: "pre-votes", Voters: 3, Terms: 1, PreVotes: true, Window: 1},
-		{Name: "members", Voters: 2, Learners: 1, Terms: 1, Changes: []Change{Promote}, MaxChanges: 1, Window: 1},
+	for _, s := range []scope{
+		{name: "elections", voters: 3, terms: 2, window: 1},
+		{name: "answers", voters: 3, terms: 1, window: 1, staleAnswers: true, refusals: true, stepsDown: true},
+		{name: "log", voters: 3, terms: 1, commands: 1, window: 1},
+		{name: "heartbeats", voters: 3, terms: 1, heartbeats: 1, window: 1},
+		{name: "copies", voters: 3, terms: 1, duplicates: 1, window: 2},
+		{name: "snapshots", voters: 3, terms: 1, compactions: 1, window: 1},
+		{name: "reads", voters: 3, terms: 1, reads: 1, window: 1},
+		{name: "disks", voters: 3, terms: 1, writes: 1, window: 1},
+		{name: "pre-votes", voters: 3, terms: 1, preVotes: true, window: 1},
+		{name: "members", voters: 2, learners: 1, terms: 1, changes: []changeKind{changePromote}, maxChanges: 1, window: 1},
 	} {
-		t.Run(scope.Name, func(t *testing.T) {
-			switch scope.Name {
+		t.Run(s.name, func(t *testing.T) {
+			switch s.name {
 			case "disks":
 			case "answers", "copies", "snapshots":
 				level.CI(t)
@@ -59,24 +59,24 @@ func TestReductionsPreserveStates(t *testing.T) {
 				level.Night(t)
 			}
 			t.Parallel()
-			tuples := func(scope Scope) (map[uint64]bool, Result) {
+			tuples := func(scope scope) (map[uint64]bool, result) {
 				set := map[uint64]bool{}
 				// An old acknowledgement lets a leader that has decreased nextIndex send
 				// ahead sooner. That is the only possible effect of a dead message, and
 				// only while the log grows by itself.
-				flow := scope.MaxChanges == 0
-				r := explored(t, scope, func(c *Checker, w *world) { set[c.tuple(w, flow)] = true })
+				flow := scope.maxChanges == 0
+				r := explored(t, scope, func(c *checker, w *world) { set[c.tuple(w, flow)] = true })
 				return set, r
 			}
-			reduced, few := tuples(scope)
-			scope.Unreduced = Reductions{Symmetry: true, DeadMessages: true}
-			full, many := tuples(scope)
-			t.Logf("%d states represent %d; %d combinations of servers", few.States, many.States, len(full))
+			reduced, few := tuples(s)
+			s.unreduced = reductions{symmetry: true, deadMessages: true}
+			full, many := tuples(s)
+			t.Logf("%d states represent %d; %d combinations of servers", few.states, many.states, len(full))
 			if !maps.Equal(reduced, full) {
 				t.Errorf("with reductions: %d combinations of servers; without: %d", len(reduced), len(full))
 			}
-			if many.States <= few.States {
-				t.Errorf("the reductions change %d states to %d", many.States, few.States)
+			if many.states <= few.states {
+				t.Errorf("the reductions change %d states to %d", many.states, few.states)
 			}
 		})
 	}
@@ -84,9 +84,9 @@ func TestReductionsPreserveStates(t *testing.T) {
 
 // tuple returns a hash of the servers in a state, up to renaming. It ignores the rest of
 // the state. If flow is false, it also ignores what the leader will send next.
-func (c *Checker) tuple(w *world, flow bool) uint64 {
+func (c *checker) tuple(w *world, flow bool) uint64 {
 	least := ^uint64(0)
-	for _, r := range renamings(c.scope.Voters, c.scope.Learners, c.scope.NonMembers) {
+	for _, r := range renamings(c.scope.voters, c.scope.learners, c.scope.nonMembers) {
 		sum := uint64(0)
 		for _, ref := range w.servers[:c.scope.servers()] {
 			s, v := c.servers.things[ref], &c.views[ref]
@@ -111,20 +111,20 @@ func (c *Checker) tuple(w *world, flow bool) uint64 {
 // determines a server's behavior. Servers that differ internally but have the same
 // encoding must react in the same way to every action that occurs.
 func TestEqualEncodingsMeanEqualServers(t *testing.T) {
-	for _, scope := range []Scope{
-		{Name: "log", Voters: 3, Terms: 1, Commands: 1, Heartbeats: 1, Crashes: 1, Window: 2},
-		{Name: "elections", Voters: 3, Terms: 2, Crashes: 1, Window: 1, StepsDown: true},
-		{Name: "reads", Voters: 3, Terms: 2, Reads: 1, Window: 1},
-		{Name: "snapshots", Voters: 3, Terms: 1, Commands: 1, Compactions: 2, Crashes: 1, Window: 1},
-		{Name: "disks", Voters: 3, Terms: 1, Commands: 1, Writes: 2, Crashes: 1, Window: 1},
-		{Name: "members", Voters: 3, Terms: 1, Changes: []Change{Demote, Remove}, MaxChanges: 1, Transfers: 1, Window: 1},
+	for _, scope := range []scope{
+		{name: "log", voters: 3, terms: 1, commands: 1, heartbeats: 1, crashes: 1, window: 2},
+		{name: "elections", voters: 3, terms: 2, crashes: 1, window: 1, stepsDown: true},
+		{name: "reads", voters: 3, terms: 2, reads: 1, window: 1},
+		{name: "snapshots", voters: 3, terms: 1, commands: 1, compactions: 2, crashes: 1, window: 1},
+		{name: "disks", voters: 3, terms: 1, commands: 1, writes: 2, crashes: 1, window: 1},
+		{name: "members", voters: 3, terms: 1, changes: []changeKind{changeDemote, changeRemove}, maxChanges: 1, transfers: 1, window: 1},
 	} {
-		t.Run(scope.Name, func(t *testing.T) {
-			if scope.Name != "snapshots" {
+		t.Run(scope.name, func(t *testing.T) {
+			if scope.name != "snapshots" {
 				level.CI(t)
 			}
 			t.Parallel()
-			c, err := New(scope)
+			c, err := newChecker(scope)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -134,8 +134,8 @@ func TestEqualEncodingsMeanEqualServers(t *testing.T) {
 					twins[ref] = append(twins[ref], s)
 				}
 			}
-			if r, err := c.Explore(nil); err != nil || !r.Exhausted {
-				t.Fatal(err, r.Counterexample)
+			if r, err := c.explore(nil); err != nil || !r.exhausted {
+				t.Fatal(err, r.counterexample)
 			}
 			c.onDuplicate = nil
 			compared := 0
@@ -177,7 +177,7 @@ func sameOutcome(a, b *outcome) bool {
 	return a.possible == b.possible && a.after == b.after && slices.Equal(a.sent, b.sent) && reflect.DeepEqual(a.violation, b.violation)
 }
 
-func (c *Checker) describe(o *outcome) string {
+func (c *checker) describe(o *outcome) string {
 	s := fmt.Sprintf("possible %v, server %d, facts %+v, violation %v", o.possible, o.after, o.facts, o.violation)
 	for _, m := range o.sent {
 		s += "\n  " + c.messages.things[m].String()

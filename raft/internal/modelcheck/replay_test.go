@@ -13,7 +13,7 @@ func TestReplayFollowsCounterexample(t *testing.T) {
 	level.CI(t)
 	for _, name := range []string{"elections", "copies", "snapshots", "growing"} {
 		scope := scopeNamed(t, name)
-		c, err := New(scope)
+		c, err := newChecker(scope)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -23,8 +23,8 @@ func TestReplayFollowsCounterexample(t *testing.T) {
 		}
 		number, last := -1, uint64(0)
 		s.seen = func(w *world) { number, last = number+1, c.fingerprint(w) }
-		if r := s.run(nil); !r.Exhausted {
-			t.Fatalf("%s: %s", name, r.Counterexample)
+		if r := s.run(nil); !r.exhausted {
+			t.Fatalf("%s: %s", name, r.counterexample)
 		}
 		parent := int(s.parents[number])
 		actions := s.pathTo(parent, int(s.taken[number]))
@@ -38,10 +38,10 @@ func TestReplayFollowsCounterexample(t *testing.T) {
 				t.Fatalf("%s: not possible: %s", name, a)
 			}
 		}
-		if got := c.fingerprint(&again.w); got != last || len(actions) != s.result.Depth {
-			t.Errorf("%s: %d actions lead to %x, not to %x at depth %d", name, len(actions), got, last, s.result.Depth)
+		if got := c.fingerprint(&again.w); got != last || len(actions) != s.result.depth {
+			t.Errorf("%s: %d actions lead to %x, not to %x at depth %d", name, len(actions), got, last, s.result.depth)
 		}
-		if v, err := Replay(scope, actions); v != nil || err != nil {
+		if v, err := replay(scope, actions); v != nil || err != nil {
 			t.Errorf("%s: %v, %v", name, v, err)
 		}
 	}
@@ -49,25 +49,25 @@ func TestReplayFollowsCounterexample(t *testing.T) {
 
 func TestReplayRejectsImpossibleActions(t *testing.T) {
 	scope := scopeNamed(t, "elections")
-	_, err := Replay(scope, []Action{{Kind: Timeout, Server: 1}, {Kind: Heartbeat, Server: 1}})
+	_, err := replay(scope, []action{{kind: actionTimeout, server: 1}, {kind: actionHeartbeat, server: 1}})
 	if err == nil || !strings.Contains(err.Error(), "action 2 is not possible: n1 sends heartbeats") {
 		t.Errorf("a candidate sends heartbeats: %v", err)
 	}
-	scope.Voters = 6
-	if _, err := Replay(scope, nil); err == nil {
+	scope.voters = 6
+	if _, err := replay(scope, nil); err == nil {
 		t.Error("six servers are accepted")
 	}
 }
 
-func scopeNamed(t *testing.T, name string) Scope {
+func scopeNamed(t *testing.T, name string) scope {
 	t.Helper()
-	for _, s := range Scopes() {
-		if s.Name == name {
+	for _, s := range allScopes() {
+		if s.name == name {
 			return s
 		}
 	}
 	t.Fatalf("unknown scope %s", name)
-	return Scope{}
+	return scope{}
 }
 
 // BenchmarkExplore reports the number of states visited per second.
@@ -76,19 +76,19 @@ func BenchmarkExplore(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			states, transitions := 0, 0
 			for range b.N {
-				for _, s := range Scopes() {
-					if s.Name != name {
+				for _, s := range allScopes() {
+					if s.name != name {
 						continue
 					}
-					c, err := New(s)
+					c, err := newChecker(s)
 					if err != nil {
 						b.Fatal(err)
 					}
-					r, err := c.Explore(nil)
-					if err != nil || !r.Exhausted {
-						b.Fatal(err, r.Counterexample)
+					r, err := c.explore(nil)
+					if err != nil || !r.exhausted {
+						b.Fatal(err, r.counterexample)
 					}
-					states, transitions = states+r.States, transitions+r.Transitions
+					states, transitions = states+r.states, transitions+r.transitions
 				}
 			}
 			b.ReportMetric(float64(states)/b.Elapsed().Seconds(), "states/s")

@@ -6,99 +6,99 @@ import (
 	"balsa/raft"
 )
 
-// Scope limits an exploration so that it can be exhaustive: which servers there are,
+// scope limits an exploration so that it can be exhaustive: which servers there are,
 // which actions are possible, and how often each may happen.
-type Scope struct {
-	Name string
-	// Effort is how long the exploration takes. Why is what it is for.
-	Effort Effort
-	Why    string
+type scope struct {
+	name string
+	// effort is how long the exploration takes. why is what it is for.
+	effort effortLevel
+	why    string
 
-	// Voters, Learners and NonMembers are the numbers of servers by their role in the
+	// voters, learners and nonMembers are the numbers of servers by their role in the
 	// bootstrap configuration. Servers are numbered in this order.
-	Voters, Learners, NonMembers int
+	voters, learners, nonMembers int
 
-	// Terms is the number of terms after the first one. Commands is the number of
+	// terms is the number of terms after the first one. commands is the number of
 	// proposed commands, for all servers together, and so on.
-	Terms, Commands, Reads, Heartbeats, Duplicates, Crashes, Compactions, Transfers, Losses int
+	terms, commands, reads, heartbeats, duplicates, crashes, compactions, transfers, losses int
 
-	// Changes are the possible membership changes. MaxChanges is how many may be
+	// changes are the possible membership changes. maxChanges is how many may be
 	// requested.
-	Changes    []Change
-	MaxChanges int
+	changes    []changeKind
+	maxChanges int
 
-	// Writes is how many unfinished writes a server may have while it continues. With 0,
+	// writes is how many unfinished writes a server may have while it continues. With 0,
 	// each write finishes before anything else happens, except for a crash, which can
 	// still come before or after it.
-	Writes int
-	// Window is how many messages with entries may be in flight to a follower.
-	Window int
-	// Batches makes leaders combine small messages, as those of servers do: see
+	writes int
+	// window is how many messages with entries may be in flight to a follower.
+	window int
+	// batches makes leaders combine small messages, as those of servers do: see
 	// raft.Config.SendAtOnce.
-	Batches bool
+	batches bool
 
-	// PreVotes sends PreVote messages over the network like all others. Without it,
-	// PreVotes are exchanged immediately when an election timeout elapses, and the
+	// preVotes sends PreVote messages over the network like all others. Without it,
+	// preVotes are exchanged immediately when an election timeout elapses, and the
 	// timeout has no effect if they do not lead to an election.
-	PreVotes bool
-	// StepsDown lets leaders step down because no quorum replies.
-	StepsDown bool
-	// StaleAnswers delivers replies to messages of an older term, and Refusals delivers
+	preVotes bool
+	// stepsDown lets leaders step down because no quorum replies.
+	stepsDown bool
+	// staleAnswers delivers replies to messages of an older term, and refusals delivers
 	// rejected votes. Otherwise these are lost. They only tell the receiver about a newer
 	// term, or that a candidate will not win.
-	StaleAnswers, Refusals bool
+	staleAnswers, refusals bool
 
-	// Unreduced switches reductions off, for tests of the reductions.
-	Unreduced Reductions
+	// unreduced switches reductions off, for tests of the reductions.
+	unreduced reductions
 }
 
-// Effort is how long a scope takes, on one core of a small machine.
-type Effort uint8
+// effortLevel is how long a scope takes, on one core of a small machine.
+type effortLevel uint8
 
 const (
-	// Quick scopes take up to about a second.
-	Quick Effort = iota
-	// Thorough scopes take up to half a minute.
-	Thorough
-	// Nightly scopes take longer, and need much memory.
-	Nightly
+	// quick scopes take up to about a second.
+	quick effortLevel = iota
+	// thorough scopes take up to half a minute.
+	thorough
+	// nightly scopes take longer, and need much memory.
+	nightly
 )
 
-// Reductions selects the reductions to switch off.
-type Reductions struct{ Symmetry, DeadMessages bool }
+// reductions selects the reductions to switch off.
+type reductions struct{ symmetry, deadMessages bool }
 
-// Change is a membership change that an operator may request.
-type Change uint8
+// changeKind is a membership change that an operator may request.
+type changeKind uint8
 
 const (
-	// Promote makes a learner a voter.
-	Promote Change = iota
-	// Demote makes a voter a learner.
-	Demote
-	// Remove removes a member.
-	Remove
-	// Add adds a new server as a learner.
-	Add
-	// RemoveOthers removes all other members.
-	RemoveOthers
+	// changePromote makes a learner a voter.
+	changePromote changeKind = iota
+	// changeDemote makes a voter a learner.
+	changeDemote
+	// changeRemove removes a member.
+	changeRemove
+	// changeAdd adds a new server as a learner.
+	changeAdd
+	// changeRemoveOthers removes all other members.
+	changeRemoveOthers
 )
 
-func (c Change) String() string {
+func (c changeKind) String() string {
 	return [...]string{"promote", "demote", "remove", "add", "remove all but"}[c]
 }
 
 // change returns the request to a leader with the given configuration, or false if the
 // change makes no sense.
-func (c Change) change(configuration raft.Configuration, id raft.NodeID) (raft.Change, bool) {
+func (c changeKind) change(configuration raft.Configuration, id raft.NodeID) (raft.Change, bool) {
 	m, member := configuration.Member(id)
 	switch c {
-	case Promote:
+	case changePromote:
 		return raft.Change{Set: []raft.Member{{ID: id, Voter: true}}}, member && !m.Voter
-	case Demote:
+	case changeDemote:
 		return raft.Change{Set: []raft.Member{{ID: id}}}, m.Voter
-	case Remove:
+	case changeRemove:
 		return raft.Change{Remove: []raft.NodeID{id}}, member
-	case RemoveOthers:
+	case changeRemoveOthers:
 		var others []raft.NodeID
 		for _, other := range configuration.Members {
 			if other.ID != id {
@@ -111,45 +111,45 @@ func (c Change) change(configuration raft.Configuration, id raft.NodeID) (raft.C
 	}
 }
 
-func (s *Scope) servers() int { return s.Voters + s.Learners + s.NonMembers }
+func (s *scope) servers() int { return s.voters + s.learners + s.nonMembers }
 
 // bootstrap returns the bootstrap configuration.
-func (s *Scope) bootstrap() raft.Configuration {
+func (s *scope) bootstrap() raft.Configuration {
 	var c raft.Configuration
-	for i := range s.Voters + s.Learners {
-		c.Members = append(c.Members, raft.Member{ID: raft.NodeID(i + 1), Voter: i < s.Voters})
+	for i := range s.voters + s.learners {
+		c.Members = append(c.Members, raft.Member{ID: raft.NodeID(i + 1), Voter: i < s.voters})
 	}
 	return c
 }
 
 // validate returns an error if a scope is invalid.
-func (s *Scope) validate() error {
+func (s *scope) validate() error {
 	switch {
-	case s.Voters < 1 || s.servers() > maxServers:
+	case s.voters < 1 || s.servers() > maxServers:
 		return fmt.Errorf("modelcheck: scope %s: %d voters and %d servers: want at least 1 voter and at most %d servers",
-			s.Name, s.Voters, s.servers(), maxServers)
-	case s.Window < 1:
-		return fmt.Errorf("modelcheck: scope %s: Window is %d: want at least 1", s.Name, s.Window)
+			s.name, s.voters, s.servers(), maxServers)
+	case s.window < 1:
+		return fmt.Errorf("modelcheck: scope %s: Window is %d: want at least 1", s.name, s.window)
 	}
 	for _, n := range s.limits() {
 		if n < 0 || n > maxBudget {
-			return fmt.Errorf("modelcheck: scope %s: a limit is %d: want 0 to %d", s.Name, n, maxBudget)
+			return fmt.Errorf("modelcheck: scope %s: a limit is %d: want 0 to %d", s.name, n, maxBudget)
 		}
 	}
 	return nil
 }
 
 // limits returns how often each action may happen, in the order of the budgets.
-func (s *Scope) limits() [budgets]int {
+func (s *scope) limits() [budgets]int {
 	return [budgets]int{
-		commands: s.Commands, reads: s.Reads, heartbeats: s.Heartbeats, duplicates: s.Duplicates,
-		crashes: s.Crashes, compactions: s.Compactions, changes: s.MaxChanges, transfers: s.Transfers, losses: s.Losses,
+		commands: s.commands, reads: s.reads, heartbeats: s.heartbeats, duplicates: s.duplicates,
+		crashes: s.crashes, compactions: s.compactions, changes: s.maxChanges, transfers: s.transfers, losses: s.losses,
 	}
 }
 
 // needsRounds reports whether round numbers matter in this scope. Reads are confirmed by
 // rounds, and rounds distinguish new members from removed ones.
-func (s *Scope) needsRounds() bool { return s.Reads > 0 || s.MaxChanges > 0 }
+func (s *scope) needsRounds() bool { return s.reads > 0 || s.maxChanges > 0 }
 
 // maxTerm returns the last term in which a server may campaign.
-func (s *Scope) maxTerm() raft.Term { return raft.Term(s.Terms + 1) }
+func (s *scope) maxTerm() raft.Term { return raft.Term(s.terms + 1) }

@@ -32,64 +32,64 @@ var maxDepth = map[string]int{"four-servers": 23}
 //
 // Fault 38.
 func TestScope(t *testing.T) {
-	efforts := map[string]Effort{"quick": Quick, "thorough": Thorough, "nightly": Nightly}
+	efforts := map[string]effortLevel{"quick": quick, "thorough": thorough, "nightly": nightly}
 	most, known := efforts[cmp.Or(*effort, "thorough")]
 	if !known {
 		t.Fatalf("unknown effort %q", *effort)
 	}
-	scopes := Scopes()
+	scopes := allScopes()
 	if *turn >= 0 {
 		scopes = scopesOfTurn(*turn)
 	}
 	for _, scope := range scopes {
-		t.Run(scope.Name, func(t *testing.T) {
-			if scope.Effort > most {
+		t.Run(scope.name, func(t *testing.T) {
+			if scope.effort > most {
 				t.Skip("needs -effort=nightly -timeout 0; the step scopes of .ci/run explores half of the largest scopes each night")
 			}
 			switch {
 			case *effort != "":
-			case scope.Effort == Thorough:
+			case scope.effort == thorough:
 				level.Night(t)
-			case !slices.Contains([]string{"elections", "snapshots", "reads"}, scope.Name):
+			case !slices.Contains([]string{"elections", "snapshots", "reads"}, scope.name):
 				level.CI(t)
 			}
-			if scope.Effort == Nightly {
+			if scope.effort == nightly {
 				debug.FreeOSMemory() // two such scopes might not fit into memory together
 			} else {
 				t.Parallel()
 			}
-			c, err := New(scope)
+			c, err := newChecker(scope)
 			if err != nil {
 				t.Fatal(err)
 			}
-			depth := cmp.Or(maxDepth[scope.Name], math.MaxInt)
+			depth := cmp.Or(maxDepth[scope.name], math.MaxInt)
 			began := time.Now()
 			reported := began
-			r, err := c.Explore(func(r Result) bool {
+			r, err := c.explore(func(r result) bool {
 				if time.Since(reported) > 10*time.Second {
 					reported = time.Now()
-					t.Logf("%s: %s ...", scope.Name, r)
+					t.Logf("%s: %s ...", scope.name, r)
 				}
-				return r.Depth < depth && (*minutes == 0 || time.Since(began).Minutes() < *minutes)
+				return r.depth < depth && (*minutes == 0 || time.Since(began).Minutes() < *minutes)
 			})
 			if err != nil {
 				t.Fatal(err)
 			}
-			t.Logf("%s: %s, %.1f s", scope.Name, r, time.Since(began).Seconds())
-			if r.Counterexample != nil {
+			t.Logf("%s: %s, %.1f s", scope.name, r, time.Since(began).Seconds())
+			if r.counterexample != nil {
 				t.Fatalf("violates %s, %s\n%s",
-					r.Counterexample.Violation.Rule, replayInSimulator(t, scope, r.Counterexample), r.Counterexample)
+					r.counterexample.violation.rule, replayInSimulator(t, scope, r.counterexample), r.counterexample)
 			}
-			if *minutes == 0 && !r.Exhausted && r.Depth < depth {
+			if *minutes == 0 && !r.exhausted && r.depth < depth {
 				t.Error("the exploration is incomplete")
 			}
 		})
 	}
 }
 
-// scopesOfTurn returns every second Nightly scope.
-func scopesOfTurn(turn int) (scopes []Scope) {
-	for i, scope := range slices.DeleteFunc(Scopes(), func(s Scope) bool { return s.Effort != Nightly }) {
+// scopesOfTurn returns every second nightly scope.
+func scopesOfTurn(turn int) (scopes []scope) {
+	for i, scope := range slices.DeleteFunc(allScopes(), func(s scope) bool { return s.effort != nightly }) {
 		if i%2 == turn%2 {
 			scopes = append(scopes, scope)
 		}
@@ -99,18 +99,19 @@ func scopesOfTurn(turn int) (scopes []Scope) {
 
 func TestTwoTurnsCoverNightlyScopes(t *testing.T) {
 	both := slices.Concat(scopesOfTurn(7), scopesOfTurn(8))
-	for _, scope := range Scopes() {
-		if covered := slices.ContainsFunc(both, func(s Scope) bool { return s.Name == scope.Name }); covered != (scope.Effort == Nightly) {
-			t.Errorf("%s has a turn: %v", scope.Name, covered)
+	for _, want := range allScopes() {
+		covered := slices.ContainsFunc(both, func(s scope) bool { return s.name == want.name })
+		if covered != (want.effort == nightly) {
+			t.Errorf("%s has a turn: %v", want.name, covered)
 		}
 	}
 }
 
 // replayInSimulator replays a counterexample in the simulator, and returns a description of
 // the violation there.
-func replayInSimulator(t *testing.T, scope Scope, x *Counterexample) string {
-	text, err := x.Scenario(scope)
-	if errors.Is(err, ErrNoScenario) {
+func replayInSimulator(t *testing.T, scope scope, x *counterexample) string {
+	text, err := x.scenario(scope)
+	if errors.Is(err, errNoScenario) {
 		return "which cannot be replayed in the simulator"
 	}
 	if err != nil {
@@ -123,7 +124,7 @@ func replayInSimulator(t *testing.T, scope Scope, x *Counterexample) string {
 	_, err = sim.Replay(scenario, nil)
 	violation, violated := errors.AsType[*sim.Violation](err)
 	if !violated {
-		t.Fatalf("violates %s, but the simulator finds no violation: %v\n%s\n%s", x.Violation.Rule, err, text, x)
+		t.Fatalf("violates %s, but the simulator finds no violation: %v\n%s\n%s", x.violation.rule, err, text, x)
 	}
 	return "and in the simulator " + violation.Rule
 }

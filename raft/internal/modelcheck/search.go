@@ -5,41 +5,41 @@ import (
 	"slices"
 )
 
-// Result is the result of an exploration.
-type Result struct {
-	// States is the number of distinct states reached. Transitions is the number of
-	// actions tried that had an effect. Depth is the largest distance of a state from the
+// result is the result of an exploration.
+type result struct {
+	// states is the number of distinct states reached. transitions is the number of
+	// actions tried that had an effect. depth is the largest distance of a state from the
 	// initial one, in actions.
-	States, Transitions, Depth int
-	// Exhausted reports whether every reachable state was explored.
-	Exhausted bool
-	// Servers, Messages and Histories are the numbers of distinct ones. Steps is how
+	states, transitions, depth int
+	// exhausted reports whether every reachable state was explored.
+	exhausted bool
+	// servers, messages and histories are the numbers of distinct ones. steps is how
 	// often a core was run.
-	Servers, Messages, Histories, Steps int
-	// Counterexample is a shortest path to a violation, or nil.
-	Counterexample *Counterexample
+	servers, messages, histories, steps int
+	// counterexample is a shortest path to a violation, or nil.
+	counterexample *counterexample
 }
 
-// Counterexample is a sequence of actions from the initial state to a violation.
-type Counterexample struct {
-	Actions   []Action
-	Violation Violation
+// counterexample is a sequence of actions from the initial state to a violation.
+type counterexample struct {
+	actions   []action
+	violation violation
 }
 
-// Explore visits every reachable state in breadth-first order. It ends when all states
+// explore visits every reachable state in breadth-first order. It ends when all states
 // are visited, at the first violation, or when keepGoing returns false. It calls keepGoing every
 // few thousand states.
-func (c *Checker) Explore(keepGoing func(Result) bool) (Result, error) {
+func (c *checker) explore(keepGoing func(result) bool) (result, error) {
 	s, err := newSearch(c)
 	if err != nil {
-		return Result{}, err
+		return result{}, err
 	}
 	return s.run(keepGoing), nil
 }
 
 // search is an exploration in progress.
 type search struct {
-	c       *Checker
+	c       *checker
 	visited *fingerprints
 	// parents and taken describe how each state was first reached: the number of its
 	// parent state, and the index of the choice there.
@@ -47,7 +47,7 @@ type search struct {
 	// level contains the remaining states at the current distance, packed, and next those
 	// that are one action further.
 	level, next []uint32
-	result      Result
+	result      result
 	step        step
 	w           world
 	list        []choice
@@ -55,7 +55,7 @@ type search struct {
 	seen func(*world)
 }
 
-func newSearch(c *Checker) (*search, error) {
+func newSearch(c *checker) (*search, error) {
 	s := &search{c: c, visited: newFingerprints(), step: step{c: c}}
 	refs, err := c.bootstrapServers()
 	if err != nil {
@@ -72,8 +72,8 @@ func newSearch(c *Checker) (*search, error) {
 // reportEvery is the number of states between two calls of keepGoing.
 const reportEvery = 1 << 14
 
-func (s *search) run(keepGoing func(Result) bool) Result {
-	for number := 0; len(s.next) > 0; s.result.Depth++ {
+func (s *search) run(keepGoing func(result) bool) result {
+	for number := 0; len(s.next) > 0; s.result.depth++ {
 		s.level, s.next = s.next, s.level[:0]
 		for rest := s.level; len(rest) > 0; number++ {
 			rest = s.w.unpack(rest, s.c.scope.servers())
@@ -85,8 +85,8 @@ func (s *search) run(keepGoing func(Result) bool) Result {
 			}
 		}
 	}
-	s.result.Depth--
-	s.result.Exhausted = true
+	s.result.depth--
+	s.result.exhausted = true
 	return s.summary()
 }
 
@@ -100,9 +100,9 @@ func (s *search) visit(number int) bool {
 		if !s.step.take(&s.w, o) {
 			continue
 		}
-		s.result.Transitions++
+		s.result.transitions++
 		if s.step.violation != nil {
-			s.result.Counterexample = &Counterexample{Actions: s.pathTo(number, k), Violation: *s.step.violation}
+			s.result.counterexample = &counterexample{actions: s.pathTo(number, k), violation: *s.step.violation}
 			return false
 		}
 		if s.visited.add(s.c.fingerprint(&s.step.next)) {
@@ -113,15 +113,15 @@ func (s *search) visit(number int) bool {
 	return true
 }
 
-func (s *search) summary() Result {
-	s.result.States = len(s.parents)
-	s.result.Servers, s.result.Messages = len(s.c.servers.things), len(s.c.messages.things)
-	s.result.Histories, s.result.Steps = len(s.c.histories.things), len(s.c.steps)
+func (s *search) summary() result {
+	s.result.states = len(s.parents)
+	s.result.servers, s.result.messages = len(s.c.servers.things), len(s.c.messages.things)
+	s.result.histories, s.result.steps = len(s.c.histories.things), len(s.c.steps)
 	return s.result
 }
 
 // pathTo returns the actions that lead to a state, followed by one more choice there.
-func (s *search) pathTo(number, last int) []Action {
+func (s *search) pathTo(number, last int) []action {
 	choices := []uint32{uint32(last)}
 	for ; number > 0; number = int(s.parents[number]) {
 		choices = append(choices, s.taken[number])
@@ -131,7 +131,7 @@ func (s *search) pathTo(number, last int) []Action {
 	if err != nil {
 		panic("modelcheck: cannot restart an explored scope: " + err.Error())
 	}
-	var actions []Action
+	var actions []action
 	for _, k := range choices {
 		o := s.c.choices(&again.w, nil)[k]
 		actions = append(actions, s.c.action(o))
@@ -176,21 +176,21 @@ func (f *fingerprints) add(hash uint64) bool {
 	}
 }
 
-func (x *Counterexample) String() string {
+func (x *counterexample) String() string {
 	if x == nil {
 		return "no counterexample"
 	}
 	s := ""
-	for i, a := range x.Actions {
+	for i, a := range x.actions {
 		s += fmt.Sprintf("%3d  %s\n", i+1, a)
 	}
-	return s + "     " + x.Violation.String()
+	return s + "     " + x.violation.String()
 }
 
-func (r Result) String() string {
+func (r result) String() string {
 	s := fmt.Sprintf("%d states, %d transitions, depth %d (%d servers, %d messages, %d steps of a core)",
-		r.States, r.Transitions, r.Depth, r.Servers, r.Messages, r.Steps)
-	if !r.Exhausted && r.Counterexample == nil {
+		r.states, r.transitions, r.depth, r.servers, r.messages, r.steps)
+	if !r.exhausted && r.counterexample == nil {
 		s += ", incomplete"
 	}
 	return s

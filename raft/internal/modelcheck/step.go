@@ -8,7 +8,7 @@ import (
 
 // step computes a transition from one state to the next.
 type step struct {
-	c    *Checker
+	c    *checker
 	next world
 	// history is the history of the next state. shared is true while other states use it,
 	// too.
@@ -18,7 +18,7 @@ type step struct {
 	// a bit mask of their indexes.
 	sent      []messageRef
 	touched   uint
-	violation *Violation
+	violation *violation
 }
 
 // take performs a choice in a state. It returns false if that is impossible or has no
@@ -32,12 +32,12 @@ func (x *step) take(w *world, o choice) bool {
 	x.sent, x.touched, x.violation = x.sent[:0], 0, nil
 
 	i := int(o.server)
-	if o.kind == ReadIndex {
+	if o.kind == actionReadIndex {
 		x.recordRead(uint64(o.argument), i)
 	}
 	changed := false
 	switch {
-	case o.kind == Timeout && !c.scope.PreVotes:
+	case o.kind == actionTimeout && !c.scope.preVotes:
 		changed = x.campaign(i, o)
 	default:
 		done := x.run(i, o)
@@ -49,16 +49,16 @@ func (x *step) take(w *world, o choice) bool {
 	if !changed {
 		return false
 	}
-	if o.kind == Deliver {
+	if o.kind == actionDeliver {
 		x.next.remove(messageRef(o.argument))
 	}
 	if b := o.kind.budget(); b >= 0 {
 		x.next.used[b]++
 	}
-	if o.crash != NoCrash {
+	if o.crash != noCrash {
 		x.next.used[crashes]++
 	}
-	if o.kind == Crash || o.kind == Lose || o.crash != NoCrash {
+	if o.kind == actionCrash || o.kind == actionLose || o.crash != noCrash {
 		x.forgetReads(i)
 	}
 	if x.violation == nil {
@@ -91,10 +91,10 @@ func (x *step) run(i int, o choice) *outcome {
 // This loses almost nothing: a PreVote changes only the server that asks for it, so it
 // does not matter what else happens between the request and the reply. The exception is a
 // server that would have granted the PreVote earlier, but does not any more.
-// Scope.PreVotes covers that.
+// scope.preVotes covers that.
 func (x *step) campaign(i int, o choice) bool {
 	c := x.c
-	if !x.run(i, choice{kind: Timeout, server: o.server}).possible || x.violation != nil {
+	if !x.run(i, choice{kind: actionTimeout, server: o.server}).possible || x.violation != nil {
 		return false
 	}
 	asked := slices.Clone(x.sent)
@@ -108,28 +108,28 @@ func (x *step) campaign(i int, o choice) bool {
 		if !granted || c.views[x.next.servers[i]].role != raft.PreCandidate {
 			continue
 		}
-		deliver := choice{kind: Deliver, server: o.server, argument: uint32(answer), crash: o.crash}
+		deliver := choice{kind: actionDeliver, server: o.server, argument: uint32(answer), crash: o.crash}
 		if x.run(i, deliver).possible || x.violation != nil {
-			if o.crash != NoCrash {
+			if o.crash != noCrash {
 				return true
 			}
 			continue
 		}
-		deliver.crash = NoCrash // there was nothing to write yet
+		deliver.crash = noCrash // there was nothing to write yet
 		x.run(i, deliver)
 	}
-	return o.crash == NoCrash && c.views[x.next.servers[i]].role != raft.PreCandidate
+	return o.crash == noCrash && c.views[x.next.servers[i]].role != raft.PreCandidate
 }
 
-func (c *Checker) isPreVote(m messageRef) bool {
+func (c *checker) isPreVote(m messageRef) bool {
 	body, ok := c.messages.things[m].Body.(*raft.RequestVote)
 	return ok && body.PreVote
 }
 
 // preVote asks a server for a PreVote. A rejection is treated like a lost request.
-func (c *Checker) preVote(question messageRef, w *world) (answer messageRef, granted bool) {
+func (c *checker) preVote(question messageRef, w *world) (answer messageRef, granted bool) {
 	to := uint8(c.messages.things[question].To) - 1
-	o := c.run(w.servers[to], choice{kind: Deliver, server: to, argument: uint32(question)})
+	o := c.run(w.servers[to], choice{kind: actionDeliver, server: to, argument: uint32(question)})
 	if !o.possible || o.after != w.servers[to] || len(o.sent) != 1 {
 		return 0, false
 	}
@@ -144,7 +144,7 @@ func (x *step) finish() {
 			x.touched |= 1 << (x.c.messages.things[m].To - 1)
 		}
 	}
-	if !x.c.scope.Unreduced.DeadMessages {
+	if !x.c.scope.unreduced.deadMessages {
 		x.next.net = slices.DeleteFunc(x.next.net, func(m messageRef) bool { return x.isDead(m) })
 	}
 	x.trimHistory()

@@ -83,7 +83,7 @@ func (w *world) usedUp() uint64 {
 // fingerprint returns a hash of the state that is the same for all equivalent renamings:
 // the smallest of the hashes under all renamings. The hash of each part includes the ID
 // of its server, so the sum does not depend on the order of the parts.
-func (c *Checker) fingerprint(w *world) uint64 {
+func (c *checker) fingerprint(w *world) uint64 {
 	used := w.usedUp()
 	least := ^uint64(0)
 	for r := range c.renamings {
@@ -101,125 +101,125 @@ func (c *Checker) fingerprint(w *world) uint64 {
 
 // choice is a compact form of an action that is possible in a state.
 type choice struct {
-	kind     ActionKind
+	kind     actionKind
 	server   uint8 // the server's index
-	crash    CrashPoint
+	crash    crashPoint
 	argument uint32
 }
 
 // choices lists the possible actions, always in the same order.
-func (c *Checker) choices(w *world, list []choice) []choice {
+func (c *checker) choices(w *world, list []choice) []choice {
 	list = list[:0]
 	left := func(budget int) bool { return int(w.used[budget]) < c.limits[budget] }
-	add := func(kind ActionKind, server int, argument uint32) {
+	add := func(kind actionKind, server int, argument uint32) {
 		list = append(list, choice{kind: kind, server: uint8(server), argument: argument})
-		if !left(crashes) || kind == Crash || kind == Lose {
+		if !left(crashes) || kind == actionCrash || kind == actionLose {
 			return
 		}
-		// With slow disks, a crash before the write is done equals a Crash after the
+		// With slow disks, a crash before the write is done equals actionCrash after the
 		// action.
-		if c.scope.Writes == 0 {
-			list = append(list, choice{kind, uint8(server), CrashBeforeWrite, argument})
+		if c.scope.writes == 0 {
+			list = append(list, choice{kind, uint8(server), crashBeforeWrite, argument})
 		}
-		if c.scope.Writes == 0 || kind == FinishWrite {
-			list = append(list, choice{kind, uint8(server), CrashAfterWrite, argument})
+		if c.scope.writes == 0 || kind == actionFinishWrite {
+			list = append(list, choice{kind, uint8(server), crashAfterWrite, argument})
 		}
 	}
 	for i, ref := range w.servers[:c.scope.servers()] {
 		v := &c.views[ref]
 		leads := v.role == raft.Leader
 		if !leads && v.term < c.scope.maxTerm() {
-			add(Timeout, i, 0)
+			add(actionTimeout, i, 0)
 		}
-		if leads && c.scope.StepsDown {
-			add(StepDown, i, 0)
+		if leads && c.scope.stepsDown {
+			add(actionStepDown, i, 0)
 		}
 		if leads && left(heartbeats) {
-			add(Heartbeat, i, 0)
+			add(actionHeartbeat, i, 0)
 		}
 		if leads && left(commands) {
-			add(Propose, i, uint32(w.used[commands])+1)
+			add(actionPropose, i, uint32(w.used[commands])+1)
 		}
 		if v.leader != raft.None && left(reads) {
-			add(ReadIndex, i, uint32(w.used[reads])+1)
+			add(actionReadIndex, i, uint32(w.used[reads])+1)
 		}
 		if leads && left(changes) {
-			for k := range c.scope.Changes {
+			for k := range c.scope.changes {
 				for peer := range c.scope.servers() {
-					add(ChangeMembers, i, uint32(k)<<8|uint32(peer+1))
+					add(actionChangeMembers, i, uint32(k)<<8|uint32(peer+1))
 				}
 			}
 		}
 		if leads && left(transfers) {
 			for peer := range c.scope.servers() {
 				if peer != i {
-					add(Transfer, i, uint32(peer+1))
+					add(actionTransfer, i, uint32(peer+1))
 				}
 			}
 		}
 		if v.canCompact && left(compactions) {
-			add(Compact, i, 0)
+			add(actionCompact, i, 0)
 		}
 		if v.unfinished {
-			add(FinishWrite, i, 0)
+			add(actionFinishWrite, i, 0)
 		}
 		if left(crashes) {
-			add(Crash, i, 0)
+			add(actionCrash, i, 0)
 		}
 		if left(losses) {
 			for n := range v.entries {
-				add(Lose, i, uint32(n)+1)
+				add(actionLose, i, uint32(n)+1)
 			}
 		}
 	}
 	for _, m := range w.net {
 		to := int(c.messages.things[m].To) - 1
-		add(Deliver, to, uint32(m))
+		add(actionDeliver, to, uint32(m))
 		if left(duplicates) {
-			list = append(list, choice{kind: DeliverCopy, server: uint8(to), argument: uint32(m)})
+			list = append(list, choice{kind: actionDeliverCopy, server: uint8(to), argument: uint32(m)})
 		}
 	}
 	return list
 }
 
 // budget returns the budget that an action uses, or -1.
-func (k ActionKind) budget() int {
+func (k actionKind) budget() int {
 	switch k {
-	case DeliverCopy:
+	case actionDeliverCopy:
 		return duplicates
-	case Heartbeat:
+	case actionHeartbeat:
 		return heartbeats
-	case Propose:
+	case actionPropose:
 		return commands
-	case ReadIndex:
+	case actionReadIndex:
 		return reads
-	case ChangeMembers:
+	case actionChangeMembers:
 		return changes
-	case Transfer:
+	case actionTransfer:
 		return transfers
-	case Compact:
+	case actionCompact:
 		return compactions
-	case Crash:
+	case actionCrash:
 		return crashes
-	case Lose:
+	case actionLose:
 		return losses
 	}
 	return -1
 }
 
 // action returns the action for a choice.
-func (c *Checker) action(o choice) Action {
-	a := Action{Kind: o.kind, Server: raft.NodeID(o.server) + 1, Crash: o.crash}
+func (c *checker) action(o choice) action {
+	a := action{kind: o.kind, server: raft.NodeID(o.server) + 1, crash: o.crash}
 	switch o.kind {
-	case Deliver, DeliverCopy:
+	case actionDeliver, actionDeliverCopy:
 		m := c.messages.things[o.argument]
-		a.Message, a.snapshot = m.Message, m.snapshot
-	case Propose, ReadIndex, Lose:
-		a.Argument = int(o.argument)
-	case ChangeMembers:
-		a.Change, a.Peer = c.scope.Changes[o.argument>>8], raft.NodeID(o.argument&0xff)
-	case Transfer:
-		a.Peer = raft.NodeID(o.argument)
+		a.message, a.snapshot = m.Message, m.snapshot
+	case actionPropose, actionReadIndex, actionLose:
+		a.argument = int(o.argument)
+	case actionChangeMembers:
+		a.change, a.peer = c.scope.changes[o.argument>>8], raft.NodeID(o.argument&0xff)
+	case actionTransfer:
+		a.peer = raft.NodeID(o.argument)
 	}
 	return a
 }
