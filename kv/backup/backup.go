@@ -35,13 +35,13 @@ const (
 // length is damaged. The longest chunk contains a single value of the maximum size.
 const (
 	maxHeader = 64 << 10
-	MaxChunk  = 32 << 20
+	maxChunk  = 32 << 20
 )
 
 // Errors of a [Reader]. It returns the errors of the underlying reader unchanged.
 var (
-	ErrNotBackup  = errors.New("this is not a backup: choose a file that balsa backup has written")
-	ErrVersion    = errors.New("the backup has a newer format: use the version of balsa that wrote it, or a later one")
+	errNotBackup  = errors.New("this is not a backup: choose a file that balsa backup has written")
+	errVersion    = errors.New("the backup has a newer format: use the version of balsa that wrote it, or a later one")
 	ErrIncomplete = errors.New("the backup is incomplete, because it was cut off: use another copy or another backup")
 	ErrDamaged    = errors.New("the backup is damaged: use another copy or another backup")
 )
@@ -82,10 +82,10 @@ func NewWriter(w io.Writer, header Header) (*Writer, error) {
 	return b, b.write(text)
 }
 
-// WriteChunk adds a chunk of 1 to [MaxChunk] bytes.
+// WriteChunk adds a chunk of 1 to [maxChunk] bytes.
 func (b *Writer) WriteChunk(chunk []byte) error {
-	if len(chunk) == 0 || len(chunk) > MaxChunk {
-		return fmt.Errorf("a chunk of a backup has %d bytes, want 1 to %d", len(chunk), MaxChunk)
+	if len(chunk) == 0 || len(chunk) > maxChunk {
+		return fmt.Errorf("a chunk of a backup has %d bytes, want 1 to %d", len(chunk), maxChunk)
 	}
 	return b.write(chunk)
 }
@@ -144,19 +144,19 @@ func (b *Reader) readMagic() error {
 	case string(start) == magic:
 		return nil
 	case bytes.HasPrefix(start, []byte(magicName)) && n == len(magic):
-		return ErrVersion
+		return errVersion
 	case err != nil && !isEOF(err):
 		return err
 	case n > 0 && bytes.HasPrefix([]byte(magic), start):
 		return ErrIncomplete
 	}
-	return ErrNotBackup
+	return errNotBackup
 }
 
 // Next returns the next chunk, which is valid until the next call. After the last one,
 // it verifies the checksum and returns io.EOF.
 func (b *Reader) Next() ([]byte, error) {
-	chunk, err := b.read(MaxChunk)
+	chunk, err := b.read(maxChunk)
 	if err != nil || len(chunk) > 0 {
 		return chunk, err
 	}

@@ -75,7 +75,7 @@ func TestReaderRejectsEveryTruncation(t *testing.T) {
 	for n := range file {
 		want := ErrIncomplete
 		if n == 0 {
-			want = ErrNotBackup
+			want = errNotBackup
 		}
 		if _, _, err := readAll(bytes.NewReader(file[:n])); !errors.Is(err, want) {
 			t.Errorf("the first %d of %d bytes: %v, want %v", n, len(file), err, want)
@@ -103,10 +103,10 @@ func TestReaderExplainsRejection(t *testing.T) {
 		file io.Reader
 		want error
 	}{
-		"another kind of file": {strings.NewReader("{\"key\":\"value\"}\n{\"key\":\"value\"}\n"), ErrNotBackup},
-		"a short file":         {strings.NewReader("hello"), ErrNotBackup},
-		"a newer format":       {strings.NewReader(magicName + "2\n..."), ErrVersion},
-		"a much newer format":  {strings.NewReader(magicName + "10\n..."), ErrVersion},
+		"another kind of file": {strings.NewReader("{\"key\":\"value\"}\n{\"key\":\"value\"}\n"), errNotBackup},
+		"a short file":         {strings.NewReader("hello"), errNotBackup},
+		"a newer format":       {strings.NewReader(magicName + "2\n..."), errVersion},
+		"a much newer format":  {strings.NewReader(magicName + "10\n..."), errVersion},
 		"two backups":          {bytes.NewReader(slices.Concat(file, file)), ErrDamaged},
 		"a long header":        {strings.NewReader(magic + "\xff\xff\xff\xff"), ErrDamaged},
 		"a read error":         {io.MultiReader(bytes.NewReader(file[:len(file)-9]), iotest.ErrReader(broken)), broken},
@@ -124,7 +124,7 @@ func TestWriterRejectsInvalidChunks(t *testing.T) {
 		t.Fatal(err)
 	}
 	// An empty chunk would be read as the end.
-	if w.WriteChunk(nil) == nil || w.WriteChunk(make([]byte, MaxChunk+1)) == nil {
+	if w.WriteChunk(nil) == nil || w.WriteChunk(make([]byte, maxChunk+1)) == nil {
 		t.Error("a chunk was accepted that no reader accepts")
 	}
 }

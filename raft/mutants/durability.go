@@ -25,7 +25,7 @@ var durabilityMutants = []Mutant{
 		Old:      `		votedFor:    state.HardState.VotedFor,`,
 		New:      ``,
 		Why:      "A restarted server ignores the vote that it has on disk.",
-		Lab:      "disk-loses-log-and-marker/12",
+		lab:      "disk-loses-log-and-marker/12",
 		KilledBy: explored("elections", "One Vote"),
 	},
 	{
@@ -34,7 +34,7 @@ var durabilityMutants = []Mutant{
 		Old:      `		c.sendAfterWrite(id, c.currentTerm, request) // rule:term.persist`,
 		New:      `		c.out.Send = append(c.out.Send, Message{From: c.id, To: id, Term: c.currentTerm, Body: request}) // rule:term.persist`,
 		Why:      "A candidate requests votes before its new term is on disk, so after a crash it can start the same term again with a different log.",
-		Lab:      "vote-request-waits-for-log-sync/1",
+		lab:      "vote-request-waits-for-log-sync/1",
 		KilledBy: simulated("Term Durability", 10, "any"),
 	},
 	{
@@ -47,7 +47,7 @@ var durabilityMutants = []Mutant{
 `,
 		New:      ``,
 		Why:      "A server sends messages in a term that is not on disk yet and that it can forget in a crash.",
-		Lab:      "term.persist/4",
+		lab:      "term.persist/4",
 		KilledBy: and(replayed("term.persist", "Term Durability"), simulated("Term Durability", 10, "any")),
 	},
 	{
@@ -57,7 +57,7 @@ var durabilityMutants = []Mutant{
 		c.verifiedIndex`,
 		New:      `		c.verifiedIndex`,
 		Why:      "A new term is written to disk only if something else has to be written, too.",
-		Lab:      "vote-request-waits-for-log-sync/1",
+		lab:      "vote-request-waits-for-log-sync/1",
 		KilledBy: simulated("Term Durability|Vote Durability", 20, "any"),
 	},
 	{
@@ -66,7 +66,7 @@ var durabilityMutants = []Mutant{
 		Old:      `	c.answer(leader, reply, appended) // rule:log.persist`,
 		New:      `	c.answer(leader, reply, false) // rule:log.persist`,
 		Why:      "A follower acknowledges entries before they are on disk, so the leader counts copies that a crash can erase.",
-		Lab:      "log.persist/1",
+		lab:      "log.persist/1",
 		KilledBy: and(replayed("log.persist", "Durability"), simulated("Durability", 10, "any")),
 	},
 	{
@@ -75,7 +75,7 @@ var durabilityMutants = []Mutant{
 		Old:      `		reply.MatchIndex = min(lastNew, c.log.durable)`,
 		New:      `		reply.MatchIndex = lastNew`,
 		Why:      "The reply to a heartbeat does not wait for the disk, but acknowledges entries that are still being written.",
-		Lab:      "slow-follower-disk/4",
+		lab:      "slow-follower-disk/4",
 		KilledBy: simulated("Durability", 10, "any"),
 	},
 	{
@@ -84,7 +84,7 @@ var durabilityMutants = []Mutant{
 		Old:      `		return uint64(c.log.durable)`,
 		New:      `		return uint64(c.log.last)`,
 		Why:      "The leader counts its own copy of an entry before the entry is on its disk.",
-		Lab:      "power-failure/8",
+		lab:      "power-failure/8",
 		KilledBy: consequence(safety, 50, "crash,partition,disk"),
 	},
 	{
@@ -95,7 +95,7 @@ var durabilityMutants = []Mutant{
 	}`,
 		New:      ``,
 		Why:      "When a write of entries completes that have been replaced in the meantime, the new entries count as durable.",
-		Lab:      "late-completion/17",
+		lab:      "late-completion/17",
 		KilledBy: simulated("Durability|Core", 80, "any"),
 	},
 	{
@@ -106,7 +106,7 @@ var durabilityMutants = []Mutant{
 		}`,
 		New:      ``,
 		Why:      "Conflicting entries are removed from the log in memory, but not from the log on disk.",
-		Lab:      "figure-7/9",
+		lab:      "figure-7/9",
 		KilledBy: simulated("Durability", 10, "any"),
 	},
 	{
@@ -115,7 +115,7 @@ var durabilityMutants = []Mutant{
 		Old:      `	end := min(c.commitIndex, c.log.durable)`,
 		New:      `	end := c.commitIndex`,
 		Why:      "A server applies entries that are not on its own disk yet, so after a crash its state machine can be ahead of its log.",
-		Lab:      "joint-completed-by-next-leader/4",
+		lab:      "joint-completed-by-next-leader/4",
 		KilledBy: explored("slow-disks", "Durability"),
 	},
 }
@@ -131,7 +131,7 @@ var logLossMutants = []Mutant{
 	return marker`,
 		New:      `	return EntryID{}`,
 		Why:      "A server ignores the tail marker, so it does not notice lost log entries and votes for candidates that lack them.",
-		Lab:      "disk-loses-log-and-marker/12",
+		lab:      "disk-loses-log-and-marker/12",
 		KilledBy: and(explored("losses", "Durability"), tested("raft", "TestRecoveringServerVotesOnlyForCompleteLogs", "granted = true, want false")),
 	},
 	{
@@ -140,7 +140,7 @@ var logLossMutants = []Mutant{
 		Old:      `		mine = moreUpToDate(mine, c.recoverTo) // rule:recover.vote`,
 		New:      `		mine = c.log.lastID() // rule:recover.vote`,
 		Why:      "A server that has lost entries compares only its remaining log with a candidate's, so it votes for candidates that lack them, too.",
-		Lab:      "disk-loses-the-end-of-the-log/12",
+		lab:      "disk-loses-the-end-of-the-log/12",
 		KilledBy: and(explored("losses", "Leader Completeness"), tested("raft", "TestRecoveringServerVotesOnlyForCompleteLogs", "granted = true, want false")),
 	},
 	{
@@ -157,7 +157,7 @@ var logLossMutants = []Mutant{
 		Old:      `	return !c.recovering() && // rule:recover.campaign`,
 		New:      `	return true && // rule:recover.campaign`,
 		Why:      "A server that has lost entries starts elections and can become leader without them.",
-		Lab:      "disk-loses-the-end-of-the-log/13",
+		lab:      "disk-loses-the-end-of-the-log/13",
 		KilledBy: and(explored("losses", "Leader Completeness"), tested("raft", "TestRecoveringServerDoesNotCampaign", "has lost entries starts an election")),
 	},
 	{
@@ -166,7 +166,7 @@ var logLossMutants = []Mutant{
 		Old:      `	if moreUpToDate(c.recoverTo, acknowledged) != c.recoverTo {`,
 		New:      `	if false {`,
 		Why:      "A server ignores the leader's report of a loss, so it does not notice a loss that its marker does not show, for example after a restore from a backup.",
-		Lab:      "disk-loses-log-and-marker/12",
+		lab:      "disk-loses-log-and-marker/12",
 		KilledBy: tested("raft", "TestLeaderReportsLossWithoutMarker", "starts an election although the leader has reported"),
 	},
 	{
@@ -175,7 +175,7 @@ var logLossMutants = []Mutant{
 		Old:      `	return EntryID{Term: term, Index: p.match}`,
 		New:      `	return EntryID{Term: 0 * term}`,
 		Why:      "The leader does not tell a server what it has acknowledged, so a loss that its marker does not show stays unnoticed.",
-		Lab:      "disk-loses-log-and-marker/17",
+		lab:      "disk-loses-log-and-marker/17",
 		KilledBy: scripted("disk-loses-log-and-marker", "FAIL"),
 	},
 	{
@@ -192,7 +192,7 @@ var logLossMutants = []Mutant{
 		Old:      `	if c.recovering() && lostTail(c.log.lastID(), c.recoverTo) == (EntryID{}) { // rule:recover.complete`,
 		New:      `	if c.recovering() { // rule:recover.complete`,
 		Why:      "A server considers itself recovered as soon as it has received some of the lost entries.",
-		Lab:      "disk-loses-the-end-of-the-log/12",
+		lab:      "disk-loses-the-end-of-the-log/12",
 		KilledBy: and(explored("losses", "Durability"), tested("raft", "TestRecoveringServerDoesNotCampaign", "starts an election")),
 	},
 	{
@@ -218,7 +218,7 @@ var logLossMutants = []Mutant{
 		Old:      `		c.out.Write.Marker = moreUpToDate(c.log.lastID(), c.recoverTo)`,
 		New:      `		c.out.Write.Marker = c.log.lastID()`,
 		Why:      "The first write after a loss moves the marker back to the shortened log, so after another crash the server does not know about the loss.",
-		Lab:      "disk-loses-what-was-applied/13",
+		lab:      "disk-loses-what-was-applied/13",
 		KilledBy: tested("raft", "TestMarkerStaysUntilRecovered", "the marker is"),
 	},
 }

@@ -34,7 +34,7 @@ var electionMutants = []Mutant{
 		New: `	case *AppendEntries: // rule:term.reject
 		c.handleAppendEntries(m, body)`,
 		Why: "A server accepts AppendEntries from an older term, so a deposed leader can overwrite committed entries.",
-		Lab: "stuck-in-a-later-term/9",
+		lab: "stuck-in-a-later-term/9",
 		KilledBy: and(replayed("term.reject", "Assertion"),
 			consequence(safety+"|Assertion", 20, "duplicate,leader-failure,partition")),
 	},
@@ -63,7 +63,7 @@ var electionMutants = []Mutant{
 		c.currentTerm, c.votedFor, c.hardStateDirty = m.Term, None, true
 		c.handleAppendEntries(m, body)`,
 		Why:      "A server that receives AppendEntries from an older term returns to that term, in which it may already have voted.",
-		Lab:      "term.monotonic/8",
+		lab:      "term.monotonic/8",
 		KilledBy: and(replayed("term.monotonic", "Term Durability"), simulated("Term Durability|Assertion", 10, "any")),
 	},
 	{
@@ -128,7 +128,7 @@ var electionMutants = []Mutant{
 		Old:      `	c.votedFor = c.id // rule:elect.start`,
 		New:      `	// rule:elect.start`,
 		Why:      "A candidate counts its own vote but does not record it, so it can also vote for another candidate.",
-		Lab:      "elect.start/4",
+		lab:      "elect.start/4",
 		KilledBy: and(replayed("elect.start", "Core"), consequence(safety, 60, "any")),
 	},
 	{
@@ -145,7 +145,7 @@ var electionMutants = []Mutant{
 		Old:      `	need := len(m)/2 + 1`,
 		New:      `	need := (len(m) + 1) / 2`,
 		Why:      "Half of an even number of voters counts as a majority, so each half can elect a leader.",
-		Lab:      "elect.majority/1",
+		lab:      "elect.majority/1",
 		KilledBy: and(replayed("elect.majority", "Election Quorum"), consequence(safety+"|Liveness", 20, "any")),
 	},
 	{
@@ -154,7 +154,7 @@ var electionMutants = []Mutant{
 		Old:      `	need := len(m)/2 + 1`,
 		New:      `	need := max(1, len(m)/2)`,
 		Why:      "Elections need one vote fewer than a majority, so two of three servers can elect themselves in the same term.",
-		Lab:      "two-votes-of-five/10",
+		lab:      "two-votes-of-five/10",
 		KilledBy: consequence(safety, 20, "any"),
 	},
 	{
@@ -171,7 +171,7 @@ var electionMutants = []Mutant{
 	}
 	c.votesReceived[voter] = reply.Granted`,
 		Why:      "A candidate counts a duplicated vote as the vote of another server.",
-		Lab:      "duplicates/9",
+		lab:      "duplicates/9",
 		KilledBy: and(consequence(safety, 60, "duplicate,leader-failure,partition"), explored("five-voters", "Election Safety")),
 	},
 	{
@@ -184,7 +184,7 @@ var electionMutants = []Mutant{
 	}
 	c.resetElectionTimer() // rule`,
 		Why:      "A candidate keeps the votes it has received when it starts the next election, so PreVotes count as real votes.",
-		Lab:      "duplicates/3",
+		lab:      "duplicates/3",
 		KilledBy: consequence(safety, 25, "any"),
 	},
 	{
@@ -212,7 +212,7 @@ var electionMutants = []Mutant{
 		Old:      `	case term > c.currentTerm:`,
 		New:      `	case term >= c.currentTerm:`,
 		Why:      "A candidate or leader that steps down clears votedFor although the term is the same, so it can vote again.",
-		Lab:      "elect.yield/7",
+		lab:      "elect.yield/7",
 		KilledBy: and(replayed("elect.yield", "One Vote"), simulated("One Vote", 20, "any")),
 	},
 	{
@@ -229,7 +229,7 @@ var electionMutants = []Mutant{
 		Old:      `		c.votedFor == None // rule:vote.once`,
 		New:      `		c.leader == None // rule:vote.once`,
 		Why:      "A server votes for several candidates in one term, so two leaders can be elected.",
-		Lab:      "vote.once/5",
+		lab:      "vote.once/5",
 		KilledBy: and(replayed("vote.once", "One Vote"), consequence(safety, 20, "any"), explored("elections", "One Vote")),
 	},
 	{
@@ -238,7 +238,7 @@ var electionMutants = []Mutant{
 		Old:      `		c.votedFor == None // rule:vote.once`,
 		New:      `		c.votedFor == None || c.role >= Candidate // rule:vote.once`,
 		Why:      "A candidate or leader votes for another candidate, although it has already voted for itself.",
-		Lab:      "elect.start/5",
+		lab:      "elect.start/5",
 		KilledBy: consequence(safety, 40, "any"),
 	},
 	{
@@ -250,7 +250,7 @@ var electionMutants = []Mutant{
 		c.votedFor = None
 		c.leader = leader`,
 		Why:      "A follower clears votedFor when it first hears from the leader, so it can vote again in the same term.",
-		Lab:      "heartbeat-keeps-the-vote/16",
+		lab:      "heartbeat-keeps-the-vote/16",
 		KilledBy: simulated("One Vote", 20, "any"),
 	},
 	{
@@ -259,7 +259,7 @@ var electionMutants = []Mutant{
 		Old:      `	return lastLog.Term > mine.Term || // rule:vote.uptodate`,
 		New:      `	return true || // rule:vote.uptodate`,
 		Why:      "A server votes without comparing logs, so a candidate that lacks committed entries can win and overwrite them.",
-		Lab:      "disk-loses-the-end-of-the-log/12",
+		lab:      "disk-loses-the-end-of-the-log/12",
 		KilledBy: and(consequence(safety, 20, "any"), explored("elections", "Leader Completeness")),
 	},
 	{
@@ -270,7 +270,7 @@ var electionMutants = []Mutant{
 		New: `	return lastLog.Index >= mine.Index
 		// rule:vote.uptodate`,
 		Why:      "Votes depend only on the last index, so a long log of uncommitted entries beats a shorter one with committed entries of a later term.",
-		Lab:      "vote.uptodate/10",
+		lab:      "vote.uptodate/10",
 		KilledBy: and(replayed("vote.uptodate", "Leader Completeness"), explored("three-terms", "Leader Completeness")),
 	},
 	{
@@ -281,7 +281,7 @@ var electionMutants = []Mutant{
 		New: `	return lastLog.Term >= mine.Term
 		// rule:vote.uptodate`,
 		Why:      "Votes depend only on the last term, so a candidate can win that lacks the last committed entries of that term.",
-		Lab:      "disk-loses-the-end-of-the-log/12",
+		lab:      "disk-loses-the-end-of-the-log/12",
 		KilledBy: consequence(safety, 20, "any"),
 	},
 	{
@@ -301,7 +301,7 @@ var electionMutants = []Mutant{
 		New: `	c.votedFor, c.hardStateDirty = m.From, true
 	c.sendInTerm(m.From, m.Term, &RequestVoteReply{PreVote: true, Granted: true})`,
 		Why:      "A server records a PreVote as its vote in the current term.",
-		Lab:      "stale-timeout-now/5",
+		lab:      "stale-timeout-now/5",
 		KilledBy: and(replayed("prevote.term", "One Vote|Core"), simulated("One Vote|Core", 20, "any")),
 	},
 	{

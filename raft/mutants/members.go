@@ -8,7 +8,7 @@ var snapshotMutants = []Mutant{
 		Old:      `	i = min(i, c.lastApplied, c.log.durable) // rule:snap.applied`,
 		New:      `	i = min(i, c.commitIndex, c.log.durable) // rule:snap.applied`,
 		Why:      "Compaction deletes committed entries that have not been applied yet.",
-		Lab:      "snap.applied/4",
+		lab:      "snap.applied/4",
 		KilledBy: and(replayed("snap.applied", "Compaction"), simulated("Compaction", 10, "any")),
 	},
 	{
@@ -33,7 +33,7 @@ var snapshotMutants = []Mutant{
 		Old:      `	l.start = EntryID{Term: term, Index: i}`,
 		New:      `	l.start = EntryID{Term: min(term, 1), Index: i}`,
 		Why:      "Compaction forgets the term of the last deleted entry, which the log check of the next entry needs.",
-		Lab:      "compaction-keeps-the-boundary-term/5",
+		lab:      "compaction-keeps-the-boundary-term/5",
 		KilledBy: simulated("Compaction|Core", 10, "any"),
 	},
 	{
@@ -52,7 +52,7 @@ var snapshotMutants = []Mutant{
 	case c.log.matches(s.Last): // rule:snap.suffix`,
 		New:      `	case s.Last.Index > c.commitIndex && c.log.matches(s.Last): // rule:snap.suffix`,
 		Why:      "A delayed snapshot replaces a newer state.",
-		Lab:      "snap.stale/11",
+		lab:      "snap.stale/11",
 		KilledBy: and(replayed("snap.stale", "Snapshots"), simulated("Snapshots", 10, "any")),
 	},
 	{
@@ -65,7 +65,7 @@ var snapshotMutants = []Mutant{
 			New: `	if c.log.lastID() != s.Last {`,
 		},
 		Why:      "Installing a snapshot removes the acknowledged entries after it, even if the log contains the snapshot's last entry.",
-		Lab:      "snapshot-already-in-log/10",
+		lab:      "snapshot-already-in-log/10",
 		KilledBy: and(replayed("snap.suffix", "Core"), explored("snapshots", "Core")),
 	},
 	{
@@ -78,7 +78,7 @@ var snapshotMutants = []Mutant{
 		c.configurationChanged()
 		return`,
 		Why:      "A server drops its log before the snapshot that replaces it is installed, so a crash can cost it both.",
-		Lab:      "snap.order/12",
+		lab:      "snap.order/12",
 		KilledBy: and(replayed("snap.order", "Core"), consequence("Restart", 30, "any")),
 	},
 	{
@@ -90,7 +90,7 @@ var snapshotMutants = []Mutant{
 `,
 		New:      ``,
 		Why:      "A server applies entries to a state that is being replaced by a snapshot.",
-		Lab:      "snap.suffix/10",
+		lab:      "snap.suffix/10",
 		KilledBy: simulated("Apply", 20, "any"),
 	},
 	{
@@ -100,7 +100,7 @@ var snapshotMutants = []Mutant{
 		c.durableTerm < c.installing.Last.Term {`,
 		New:      `	if c.installing == nil || c.installSubmitted || c.applying > c.lastApplied {`,
 		Why:      "A server installs a snapshot before the snapshot's term is on disk, so after a crash its state can be of a later term than its hard state.",
-		Lab:      "no-election-while-installing/16",
+		lab:      "no-election-while-installing/16",
 		KilledBy: simulated("Term Durability", 70, "any"),
 	},
 	{
@@ -122,7 +122,7 @@ var memberMutants = []Mutant{
 		Old:      `		return ok && m.Instance != InstanceID{} && m.Instance != member.Instance // rule:member.disk`,
 		New:      `		return ok && m.Instance != InstanceID{} && m.Instance == InstanceID{} && m.Instance != member.Instance // rule:member.disk`,
 		Why:      "Votes and acknowledgements count by server ID alone, so a server whose disk was wiped can vote a second time.",
-		Lab:      "id-reused/13",
+		lab:      "id-reused/13",
 		KilledBy: consequence(safety, 100, "members,wipe,reorder"),
 	},
 	{
@@ -139,7 +139,7 @@ var memberMutants = []Mutant{
 		Old:      `	if latest.Index > c.commitIndex || latest.Configuration.Joint() { // rule:member.one`,
 		New:      `	if latest.Configuration.Joint() { // rule:member.one`,
 		Why:      "The leader starts a membership change before the previous one is committed, so the resulting configurations can have disjoint majorities.",
-		Lab:      "change-refused/13",
+		lab:      "change-refused/13",
 		KilledBy: and(simulated("Configuration", 40, "any"), explored("shrinking", "Configuration")),
 	},
 	{
@@ -148,7 +148,7 @@ var memberMutants = []Mutant{
 		Old:      `	if term, _ := c.log.term(c.commitIndex); term != c.currentTerm { // rule:member.ownterm`,
 		New:      `	if false { // rule:member.ownterm`,
 		Why:      "A leader changes the members before it has committed an entry of its own term, so the changes of two leaders can lead to disjoint majorities (the bug in the published single-server change).",
-		Lab:      "change-needs-commit-in-current-term/10",
+		lab:      "change-needs-commit-in-current-term/10",
 		KilledBy: simulated("Configuration", 30, "any"),
 	},
 	{
@@ -160,7 +160,7 @@ var memberMutants = []Mutant{
 	return next.enterJoint(c), nil // rule:member.joint`,
 		New:      `	return next, nil // rule:member.joint`,
 		Why:      "Voters are replaced in one step, so a majority of the old ones and a majority of the new ones can decide differently.",
-		Lab:      "member.joint/6",
+		lab:      "member.joint/6",
 		KilledBy: and(replayed("member.joint", "Configuration"), simulated("Configuration", 20, "any"), explored("one-remains", "Disjoint Quorums")),
 	},
 	{
@@ -196,7 +196,7 @@ var memberMutants = []Mutant{
 	case latest.Configuration.Joint():`,
 		New:      `	case latest.Configuration.Joint():`,
 		Why:      "The leader appends the new configuration before the joint one is committed, so old and new voters can decide independently.",
-		Lab:      "member.leave/7",
+		lab:      "member.leave/7",
 		KilledBy: and(replayed("member.leave", "One Change"), simulated("One Change|Configuration|Transfer", 90, "any")),
 	},
 	{
@@ -207,7 +207,7 @@ var memberMutants = []Mutant{
 `,
 		New:      ``,
 		Why:      "A leader keeps leading after its own removal is committed.",
-		Lab:      "member.self/3",
+		lab:      "member.self/3",
 		KilledBy: and(replayed("member.self", "Retirement"), simulated("Retirement", 20, "any"), explored("shrinking", "Retirement")),
 	},
 	{
@@ -238,7 +238,7 @@ var memberMutants = []Mutant{
 		Old:      `		return c.isVoterIn(ic.Configuration) // rule:member.campaign`,
 		New:      `		return true || c.isVoterIn(ic.Configuration) // rule:member.campaign`,
 		Why:      "Learners and removed servers start elections and disturb the cluster.",
-		Lab:      "learner-forgets-a-dead-leader/8",
+		lab:      "learner-forgets-a-dead-leader/8",
 		KilledBy: simulated("Campaign", 10, "any"),
 	},
 	{
@@ -247,7 +247,7 @@ var memberMutants = []Mutant{
 		Old:      `		c.configurationChanged() // rule:member.on-append`,
 		New:      `		// rule:member.on-append`,
 		Why:      "A server does not switch to a configuration when it appends the entry, so it still counts the old voters.",
-		Lab:      "leader-removed/4",
+		lab:      "leader-removed/4",
 		KilledBy: simulated("Assertion|Durability|Election Quorum|Confirmation", 10, "any"),
 	},
 	{
@@ -277,7 +277,7 @@ var memberMutants = []Mutant{
 		c.quorum = configuration.quorum()
 	}`,
 		Why:      "After a server is removed, its votes and acknowledgements still count.",
-		Lab:      "leader-removed/4",
+		lab:      "leader-removed/4",
 		KilledBy: simulated("Durability|Election Quorum|Confirmation", 10, "any"),
 	},
 	{
@@ -286,7 +286,7 @@ var memberMutants = []Mutant{
 		Old:      `	if c.WasRemoved(m.ID, m.Instance) { // rule:member.removed`,
 		New:      `	if false { // rule:member.removed`,
 		Why:      "A data directory that was removed from the cluster can be added again.",
-		Lab:      "change-refused/19",
+		lab:      "change-refused/19",
 		KilledBy: simulated("Configuration", 20, "members,wrong-status,partition"),
 	},
 	{
@@ -295,7 +295,7 @@ var memberMutants = []Mutant{
 		Old:      `	if id != c.transfer.to || p == nil || p.match < c.log.last {`,
 		New:      `	if id != c.transfer.to || p == nil {`,
 		Why:      "The leader tells the target of a transfer to campaign before it has the whole log, so the target loses the election.",
-		Lab:      "transfer/4",
+		lab:      "transfer/4",
 		KilledBy: simulated("Transfer", 40, "any"),
 	},
 	{

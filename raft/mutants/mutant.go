@@ -25,9 +25,9 @@ type Mutant struct {
 	Also *Edit
 	// Why is a sentence that describes the bug and its consequence.
 	Why string
-	// Lab is where the lab shows the consequence, as RUN/STEP, if it can. The run is a
+	// lab is where the lab shows the consequence, as RUN/STEP, if it can. The run is a
 	// script of package raft or, if the name contains a dot, a scenario in the folder runs.
-	Lab string
+	lab string
 	// KilledBy lists the checks that detect the bug. Each one must fail.
 	KilledBy []Check
 }
@@ -105,8 +105,8 @@ func (c Check) Kind() Kind {
 	return Test
 }
 
-// Command returns the command line that runs the check on the real code.
-func (c Check) Command() string {
+// command returns the command line that runs the check on the real code.
+func (c Check) command() string {
 	if c.Package == HuntPackage {
 		return "go run ./" + c.Package + " " + strings.Join(c.arguments(), " ")
 	}

@@ -72,7 +72,7 @@ func TestMutantsPageIsCurrent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page := strings.ReplaceAll(Page(), "http://"+sim.LabAddress, strings.TrimRight(strings.TrimSpace(string(site)), "/"))
+	page := strings.ReplaceAll(page(), "http://"+sim.LabAddress, strings.TrimRight(strings.TrimSpace(string(site)), "/"))
 	if *rewriteFlag {
 		if err := os.WriteFile(path, []byte(page), 0o644); err != nil {
 			t.Fatal(err)
@@ -113,15 +113,15 @@ func TestMutantsAreKilled(t *testing.T) {
 			r := &Runner{Root: absolute(t, root), Dir: t.TempDir(), Timeout: CheckTimeout}
 			for _, c := range m.KilledBy {
 				t.Run(string(c.Kind()), func(t *testing.T) {
-					switch o, err := r.Kill(m, c); {
+					switch o, err := r.kill(m, c); {
 					case err != nil:
 						t.Error(err)
 					case o.Passed:
-						t.Errorf("it SURVIVED %s. The bug: %s", c.Command(), m.Why)
+						t.Errorf("it SURVIVED %s. The bug: %s", c.command(), m.Why)
 					case !o.Killed():
-						t.Errorf("it fails %s, but not with %q:\n%s", c.Command(), c.Expect, o.Output)
+						t.Errorf("it fails %s, but not with %q:\n%s", c.command(), c.Expect, o.Output)
 					default:
-						t.Logf("built in %.1f s, killed in %.1f s: %s", o.Built.Seconds(), o.Ran.Seconds(), o.Finding)
+						t.Logf("built in %.1f s, killed in %.1f s: %s", o.built.Seconds(), o.ran.Seconds(), o.finding)
 					}
 				})
 			}
@@ -150,7 +150,7 @@ func TestRealCodePassesChecks(t *testing.T) {
 					t.Fatal(err)
 				}
 				if !o.Passed {
-					t.Errorf("%s fails on the real code:\n%s", c.Command(), o.Output)
+					t.Errorf("%s fails on the real code:\n%s", c.command(), o.Output)
 				}
 			})
 		}

@@ -10,7 +10,7 @@ var readMutants = []Mutant{
 	}`,
 		New:      ``,
 		Why:      "A new leader answers reads before it has committed an entry of its own term, when its commitIndex may still be too low.",
-		Lab:      "read-after-election/15",
+		lab:      "read-after-election/15",
 		KilledBy: and(simulated("Linearizable Reads", 10, "any"), explored("reads", "Linearizable Reads")),
 	},
 	{
@@ -19,7 +19,7 @@ var readMutants = []Mutant{
 		Old:      `		index:      c.commitIndex, // rule:read.index`,
 		New:      `		index:      c.lastApplied, // rule:read.index`,
 		Why:      "The leader uses lastApplied as the read index, so a read can miss entries that an earlier leader has committed and acknowledged.",
-		Lab:      "read-after-election/15",
+		lab:      "read-after-election/15",
 		KilledBy: simulated("Linearizable Reads", 10, "any"),
 	},
 	{
@@ -28,7 +28,7 @@ var readMutants = []Mutant{
 		Old:      `	c.out.Reads = append(c.out.Reads, ReadResult{ID: reply.ID, Index: reply.Index})`,
 		New:      `	c.out.Reads = append(c.out.Reads, ReadResult{ID: reply.ID, Index: c.commitIndex})`,
 		Why:      "A follower asks the leader for a read index but then uses its own commitIndex, which may be older.",
-		Lab:      "read/15",
+		lab:      "read/15",
 		KilledBy: simulated("Linearizable Reads", 10, "any"),
 	},
 	{
@@ -43,7 +43,7 @@ var readMutants = []Mutant{
 	c.reads = leaderReads{
 		confirming:`,
 		Why:      "A leader answers reads without confirming that it still leads, so a deposed leader misses writes that its successor has committed.",
-		Lab:      "read-on-deposed-leader/16",
+		lab:      "read-on-deposed-leader/16",
 		KilledBy: and(simulated("Confirmation", 10, "any"), explored("reads", "Linearizable Reads")),
 	},
 	{
@@ -52,7 +52,7 @@ var readMutants = []Mutant{
 		Old:      `		round:      c.round + 1,   // rule:read.quorum`,
 		New:      `		round:      c.round, // rule:read.quorum`,
 		Why:      "A reply to a message that the leader sent before the read arrived confirms the read.",
-		Lab:      "read-on-deposed-leader/17",
+		lab:      "read-on-deposed-leader/17",
 		KilledBy: and(simulated("Confirmation", 10, "any"), explored("reads-and-heartbeats", "Linearizable Reads")),
 	},
 	{
@@ -64,7 +64,7 @@ var readMutants = []Mutant{
 	}
 	c.reads.round = min(c.reads.round, c.round)`,
 		Why:      "Two rounds have the same number, so a late reply to the first confirms a read that belongs to the second.",
-		Lab:      "read-on-deposed-leader/17",
+		lab:      "read-on-deposed-leader/17",
 		KilledBy: explored("reads-and-heartbeats", "Linearizable Reads"),
 	},
 	{

@@ -8,7 +8,7 @@ var logMutants = []Mutant{
 		Old:      `		c.beginRound() // rule:append.heartbeat`,
 		New:      `		// rule:append.heartbeat`,
 		Why:      "An idle leader sends no heartbeats, so its followers start elections.",
-		Lab:      "disk-loses-log-and-marker/17",
+		lab:      "disk-loses-log-and-marker/17",
 		KilledBy: and(replayed("append.heartbeat", "Liveness"), simulated("Liveness", 10, "any")),
 	},
 	{
@@ -20,7 +20,7 @@ var logMutants = []Mutant{
 	}
 	if !c.log.matches(request.Prev) { // rule:append.consistency`,
 		Why:      "A follower commits up to the heartbeat's commitIndex without checking its log, so it can commit conflicting entries.",
-		Lab:      "snapshot-replaces-a-log-that-contradicts-it/10",
+		lab:      "snapshot-replaces-a-log-that-contradicts-it/10",
 		KilledBy: explored("heartbeats", "State Machine Safety"),
 	},
 	{
@@ -29,7 +29,7 @@ var logMutants = []Mutant{
 		Old:      `	if !c.log.matches(request.Prev) { // rule:append.consistency`,
 		New:      `	if request.Prev.Index > c.log.last { // rule:append.consistency`,
 		Why:      "A follower checks only the index of the preceding entry, not its term, so it appends entries after a conflicting one.",
-		Lab:      "append.consistency/11",
+		lab:      "append.consistency/11",
 		KilledBy: and(replayed("append.consistency", "Log Matching"), explored("three-terms", "Log Matching")),
 	},
 	{
@@ -41,7 +41,7 @@ var logMutants = []Mutant{
 	}
 	appended := c.appendMissing(request.Entries)`,
 		Why:      "AppendEntries always truncates the log after the preceding entry, so a delayed message removes acknowledged entries.",
-		Lab:      "append.truncate/6",
+		lab:      "append.truncate/6",
 		KilledBy: and(replayed("append.truncate", "Core"), consequence(safety+"|Assertion", 10, "any")),
 	},
 	{
@@ -64,7 +64,7 @@ var logMutants = []Mutant{
 		Old:      `		c.appendToLog(entries[i:]...) // rule:append.new`,
 		New:      `		c.appendToLog(entries[i]) // rule:append.new`,
 		Why:      "A follower appends only the first entry of a message but acknowledges all of them.",
-		Lab:      "replication/3",
+		lab:      "replication/3",
 		KilledBy: consequence(safety+"|Assertion", 10, "any"),
 	},
 	{
@@ -76,7 +76,7 @@ var logMutants = []Mutant{
 		if e.Index <= c.log.last { // rule:append.truncate`,
 		New:      `		if e.Index <= c.log.last { // rule:append.truncate`,
 		Why:      "A follower replaces entries that it already has, so a duplicated message removes the entries after them.",
-		Lab:      "append.new/6",
+		lab:      "append.new/6",
 		KilledBy: and(replayed("append.new", "Core"), simulated("Assertion|Durability", 10, "any")),
 	},
 	{
@@ -95,7 +95,7 @@ var logMutants = []Mutant{
 		New: `	c.noteVerified(lastNew) // verified.go
 	c.commitTo(min(request.LeaderCommit, c.log.last)) // rule:append.commit`,
 		Why:      "A follower commits entries after those that the message has verified; they may come from a deposed leader.",
-		Lab:      "append.commit/8",
+		lab:      "append.commit/8",
 		KilledBy: and(replayed("append.commit", "State Machine Safety"), simulated(safety+"|Assertion", 20, "any")),
 	},
 	{
@@ -104,7 +104,7 @@ var logMutants = []Mutant{
 		Old:      `		c.verifiedIndex, c.leaderRound = 0, 0`,
 		New:      `		c.leaderRound = 0`,
 		Why:      "A follower that matches the log of one leader assumes that it also matches the log of the next.",
-		Lab:      "late-completion/16",
+		lab:      "late-completion/16",
 		KilledBy: simulated(safety+"|Core", 30, "any"),
 	},
 	{
@@ -122,7 +122,7 @@ var logMutants = []Mutant{
 		New: `	lastNew = c.log.last
 	reply.Success, reply.MatchIndex = true, lastNew // rule:append.reply`,
 		Why:      "A follower acknowledges its whole log, including entries of a deposed leader that the message has not verified.",
-		Lab:      "commit-only-verified/17",
+		lab:      "commit-only-verified/17",
 		KilledBy: simulated("Match Index|Durability", 25, "any"),
 	},
 	{
@@ -131,7 +131,7 @@ var logMutants = []Mutant{
 		Old:      `	p.acknowledged(reply.MatchIndex, c.log.start.Index)`,
 		New:      `	p.acknowledged(p.next-1, c.log.start.Index)`,
 		Why:      "The leader sets matchIndex to the last entry it has sent, not to the one that the follower has acknowledged.",
-		Lab:      "reply-acknowledges-one-message/7",
+		lab:      "reply-acknowledges-one-message/7",
 		KilledBy: simulated("Match Index|Durability", 10, "any"),
 	},
 	{
@@ -179,7 +179,7 @@ var logMutants = []Mutant{
 	}
 	c.role, c.leader = Leader, c.id`,
 		Why:      "A new leader removes the entries after its own commitIndex, although some of them may be committed.",
-		Lab:      "single-server/10",
+		lab:      "single-server/10",
 		KilledBy: consequence(safety, 20, "any"),
 	},
 	{
@@ -188,7 +188,7 @@ var logMutants = []Mutant{
 		Old:      `	p.match = max(p.match, i) // rule:match.monotonic`,
 		New:      `	p.match = i // rule:match.monotonic`,
 		Why:      "A delayed acknowledgement decreases matchIndex.",
-		Lab:      "match.monotonic/6",
+		lab:      "match.monotonic/6",
 		KilledBy: and(replayed("match.monotonic", "Match Index"), simulated("Match Index", 10, "any")),
 	},
 	{
@@ -222,7 +222,7 @@ var commitMutants = []Mutant{
 		Old:      `	return values[(len(values)-1)/2]`,
 		New:      `	return values[min(len(values)-1, (len(values)+1)/2)]`,
 		Why:      "An entry counts as committed when it is on one server fewer than a majority.",
-		Lab:      "power-failure/1",
+		lab:      "power-failure/1",
 		KilledBy: consequence(safety, 30, "any"),
 	},
 	{
@@ -233,7 +233,7 @@ var commitMutants = []Mutant{
 	return values[(len(values)-1)/2]`,
 		New:      `	return values[len(values)/2]`,
 		Why:      "An entry counts as committed when half of an even number of voters has it.",
-		Lab:      "commit.majority/4",
+		lab:      "commit.majority/4",
 		KilledBy: and(replayed("commit.majority", "Durability"), simulated("Durability|Confirmation", 10, "any")),
 	},
 	{
@@ -253,7 +253,7 @@ var commitMutants = []Mutant{
 `,
 		New:      ``,
 		Why:      "A leader commits an entry of an earlier term because a majority stores it, although a server with a later last term can still win an election and replace it.",
-		Lab:      "commit.ownterm/40",
+		lab:      "commit.ownterm/40",
 		KilledBy: and(replayed("commit.ownterm", "Leader Completeness"), explored("figure-8", "Leader Completeness")),
 	},
 	{
@@ -262,7 +262,7 @@ var commitMutants = []Mutant{
 		Old:      `	if i <= c.commitIndex { // rule:commit.monotonic`,
 		New:      `	if i == c.commitIndex { // rule:commit.monotonic`,
 		Why:      "A delayed message decreases commitIndex.",
-		Lab:      "leader-removed-and-restarted/15",
+		lab:      "leader-removed-and-restarted/15",
 		KilledBy: and(replayed("commit.monotonic", "Commit Monotonic"), simulated("Commit Monotonic", 10, "any")),
 	},
 	{
@@ -271,7 +271,7 @@ var commitMutants = []Mutant{
 		Old:      `	c.appendToLog(NewEntry(EntryID{c.currentTerm, c.log.last + 1}, EntryNoop, nil)) // rule:commit.noop`,
 		New:      `	// rule:commit.noop`,
 		Why:      "A new leader appends no no-op, so until a client writes it commits no inherited entries and answers no reads.",
-		Lab:      "commit.noop/1",
+		lab:      "commit.noop/1",
 		KilledBy: and(replayed("commit.noop", "Core"), consequence("Liveness", 10, "any")),
 	},
 	{
@@ -280,7 +280,7 @@ var commitMutants = []Mutant{
 		Old:      `	apply := Apply{First: c.applying + 1, Last: end} // rule:apply.order`,
 		New:      `	apply := Apply{First: min(c.applying+2, end), Last: end} // rule:apply.order`,
 		Why:      "A server skips an entry when it applies the log, so its state machine differs from the others.",
-		Lab:      "change-needs-commit-in-current-term/1",
+		lab:      "change-needs-commit-in-current-term/1",
 		KilledBy: consequence(safety, 10, "any"),
 	},
 	{
@@ -289,7 +289,7 @@ var commitMutants = []Mutant{
 		Old:      `	end := min(c.commitIndex, c.log.durable)`,
 		New:      `	end := c.log.durable`,
 		Why:      "A server applies entries before they are committed, although another leader may replace them.",
-		Lab:      "apply.order/1",
+		lab:      "apply.order/1",
 		KilledBy: and(replayed("apply.order", "Apply"), consequence(safety, 10, "any")),
 	},
 }

@@ -32,25 +32,25 @@ const CheckTimeout = 5 * time.Minute
 
 // Outcome is the result of a check.
 type Outcome struct {
-	// Passed reports whether the check succeeded. If it failed as expected, Finding is the
+	// Passed reports whether the check succeeded. If it failed as expected, finding is the
 	// line of its output that matches Check.Expect.
 	Passed  bool
-	Finding string
+	finding string
 	// Output is the complete output of the check.
 	Output string
-	// Built and Ran are the durations of the build and of the run.
-	Built, Ran time.Duration
+	// built and ran are the durations of the build and of the run.
+	built, ran time.Duration
 }
 
 // Killed reports whether the check failed as expected.
-func (o Outcome) Killed() bool { return !o.Passed && o.Finding != "" }
+func (o Outcome) Killed() bool { return !o.Passed && o.finding != "" }
 
 // Program is a test binary or a command that a [Runner] has built.
 type Program struct {
 	runner *Runner
 	path   string
 	pkg    string
-	Built  time.Duration
+	built  time.Duration
 }
 
 // Build builds the package if it is a command, otherwise its tests. The program contains
@@ -85,7 +85,7 @@ func (r *Runner) BuildWith(overlay, name, pkg string) (*Program, error) {
 	if out, err := command.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("building %s with %s: %w\n%s", pkg, name, err, out)
 	}
-	p.Built = time.Since(began)
+	p.built = time.Since(began)
 	return p, nil
 }
 
@@ -130,18 +130,18 @@ func (p *Program) Run(c Check) (Outcome, error) {
 	}
 	began := time.Now()
 	out, err := command.CombinedOutput()
-	o := Outcome{Passed: err == nil, Output: string(out), Built: p.Built, Ran: time.Since(began)}
+	o := Outcome{Passed: err == nil, Output: string(out), built: p.built, ran: time.Since(began)}
 	if ctx.Err() != nil {
-		return o, fmt.Errorf("%s: %w after %s", c.Command(), ErrTimeout, p.runner.timeout())
+		return o, fmt.Errorf("%s: %w after %s", c.command(), ErrTimeout, p.runner.timeout())
 	}
 	if failed := new(exec.ExitError); err != nil && !errors.As(err, &failed) {
-		return o, fmt.Errorf("%s: %w", c.Command(), err)
+		return o, fmt.Errorf("%s: %w", c.command(), err)
 	}
 	if c.Run != "" && strings.Contains(o.Output, "no tests to run") {
-		return o, fmt.Errorf("%s: no such test", c.Command())
+		return o, fmt.Errorf("%s: no such test", c.command())
 	}
 	if !o.Passed {
-		o.Finding = findingLine(o.Output, c.Expect)
+		o.finding = findingLine(o.Output, c.Expect)
 	}
 	return o, nil
 }
@@ -158,8 +158,8 @@ func findingLine(output, expect string) string {
 	return ""
 }
 
-// Kill builds the program of a check with a mutant in it, and runs the check.
-func (r *Runner) Kill(m Mutant, c Check) (Outcome, error) {
+// kill builds the program of a check with a mutant in it, and runs the check.
+func (r *Runner) kill(m Mutant, c Check) (Outcome, error) {
 	p, err := r.Build(&m, c.Package)
 	if err != nil {
 		return Outcome{}, err

@@ -9,8 +9,8 @@ import (
 	"balsa/raft/sim"
 )
 
-// Page returns docs/design/mutants.md.
-func Page() string {
+// page returns docs/design/mutants.md.
+func page() string {
 	var b strings.Builder
 	all := All()
 	kinds := map[Kind]int{}
@@ -59,12 +59,12 @@ code with one bug each, and checks your solutions.
 	}
 	b.WriteString(simulatorChecksPage())
 	b.WriteString("\n## Known mistakes without a mutant\n\n| Mistake | Reason |\n|---|---|\n")
-	for _, e := range NotExpressed {
-		fmt.Fprintf(&b, "| %s | %s |\n", e.Entry, e.Why)
+	for _, e := range notExpressed {
+		fmt.Fprintf(&b, "| %s | %s |\n", e.entry, e.why)
 	}
 	b.WriteString("\n## Changes that are not bugs\n\nThese changes may alter a trace, but they violate no property.\n\n| Change | Reason |\n|---|---|\n")
-	for _, e := range Equivalent {
-		fmt.Fprintf(&b, "| %s | %s |\n", e.Entry, e.Why)
+	for _, e := range equivalent {
+		fmt.Fprintf(&b, "| %s | %s |\n", e.entry, e.why)
 	}
 	return b.String()
 }
@@ -85,7 +85,7 @@ var runs embed.FS
 
 // labLink returns a link that shows the bug in the lab, or "".
 func (m Mutant) labLink() string {
-	run, step, found := strings.Cut(m.Lab, "/")
+	run, step, found := strings.Cut(m.lab, "/")
 	if !found {
 		return ""
 	}

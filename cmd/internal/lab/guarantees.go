@@ -34,7 +34,7 @@ type Violation struct {
 
 // violations returns the violations so far, oldest first. A risk is the violation of a rule
 // that only prevents violations of a guarantee: the guarantee itself still holds.
-func (l *Lab) violations() (violations, risks []Violation) {
+func (l *lab) violations() (violations, risks []Violation) {
 	for _, v := range l.hand.Violations() {
 		g, violated := sim.GuaranteeOf(v.Rule)
 		if g == nil {

@@ -24,8 +24,8 @@ import (
 	"balsa/raft/view"
 )
 
-// Lab is a cluster that a reader moves step by step.
-type Lab struct {
+// lab is a cluster that a reader moves step by step.
+type lab struct {
 	hand *sim.Hand
 	// servers are the servers that have been started, by ID.
 	servers map[raft.NodeID]*server
@@ -42,20 +42,20 @@ type Lab struct {
 // pastSteps is the number of steps that a view shows.
 const pastSteps = 9
 
-// Open creates the cluster of a scenario and performs its actions. It returns one view
+// openLab creates the cluster of a scenario and performs its actions. It returns one view
 // for the beginning and one for each action.
-func Open(s sim.Scenario) (*Lab, []view.View, error) {
+func openLab(s sim.Scenario) (*lab, []view.View, error) {
 	actions := s.Actions
 	s.Actions, s.Ending = nil, nil
 	hand, err := sim.Explore(s)
 	if err != nil {
 		return nil, nil, err
 	}
-	l := &Lab{hand: hand, servers: map[raft.NodeID]*server{}, texts: map[int]string{}}
+	l := &lab{hand: hand, servers: map[raft.NodeID]*server{}, texts: map[int]string{}}
 	l.look(nil)
 	views := []view.View{l.now}
 	for _, a := range actions {
-		v, err := l.Do(a.Line())
+		v, err := l.do(a.Line())
 		if err != nil {
 			return nil, nil, err
 		}
@@ -66,8 +66,8 @@ func Open(s sim.Scenario) (*Lab, []view.View, error) {
 	return l, views, nil
 }
 
-// Do performs an action, given as a line of a scenario without its time.
-func (l *Lab) Do(line string) (view.View, error) {
+// do performs an action, given as a line of a scenario without its time.
+func (l *lab) do(line string) (view.View, error) {
 	happened, err := l.hand.Do(line)
 	if err != nil {
 		return view.View{}, err
@@ -85,12 +85,8 @@ func (l *Lab) Do(line string) (view.View, error) {
 	return l.now, nil
 }
 
-// Recover ends all faults, lets the cluster run by itself, and checks that it recovers.
-// The Lab cannot be used after that.
-func (l *Lab) Recover() error { return l.hand.Recover() }
-
 // look updates the view after an action with the given results.
-func (l *Lab) look(happened []sim.Happening) {
+func (l *lab) look(happened []sim.Happening) {
 	now := int64(l.hand.Actions())
 	before := l.now
 	l.now = view.View{Time: now, Start: max(0, now-pastSteps), Committed: uint64(l.hand.Committed())}
@@ -162,7 +158,7 @@ func markChanges(entries []view.Entry, before view.View, now view.Server) {
 
 // addMessages adds the messages in flight and the recent ones, with the disks' unfinished
 // writes.
-func (l *Lab) addMessages(happened []sim.Happening) {
+func (l *lab) addMessages(happened []sim.Happening) {
 	for _, f := range l.hand.Flights() {
 		if l.texts[f.ID] == "" {
 			l.texts[f.ID] = messageText(f.Message, happened)
@@ -190,7 +186,7 @@ func (l *Lab) addMessages(happened []sim.Happening) {
 	}
 }
 
-func (l *Lab) addRequests() {
+func (l *lab) addRequests() {
 	for _, r := range l.hand.Requests() {
 		if r.Ended != 0 && int64(r.Ended) <= l.now.Start {
 			continue

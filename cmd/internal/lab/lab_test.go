@@ -256,22 +256,22 @@ func TestReadShowsTextOfWrite(t *testing.T) {
 }
 
 // open returns a cluster of three, led by n1 in term 2.
-func open(t *testing.T) (*Lab, view.View) {
+func open(t *testing.T) (*lab, view.View) {
 	t.Helper()
 	scenario, err := sim.ParseWorld("world nodes=3", "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, _, err := Open(scenario)
+	l, _, err := openLab(scenario)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return l, do(t, l, "elect n1")
 }
 
-func do(t *testing.T, l *Lab, line string) view.View {
+func do(t *testing.T, l *lab, line string) view.View {
 	t.Helper()
-	v, err := l.Do(line)
+	v, err := l.do(line)
 	if err != nil {
 		t.Fatal(err)
 	}

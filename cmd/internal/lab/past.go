@@ -8,7 +8,7 @@ import (
 	"balsa/raft/view"
 )
 
-// server is what a Lab remembers about one server.
+// server is what a lab remembers about one server.
 type server struct {
 	now   view.Server
 	past  []view.Period

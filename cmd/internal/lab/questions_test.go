@@ -135,7 +135,7 @@ func (w wrongAnswer) search(t *testing.T, run Run, from int, goal func(cluster) 
 		t.Fatal(err)
 	}
 	for seed := range uint64(walks) {
-		l, _, err := Open(scenario)
+		l, _, err := openLab(scenario)
 		if err != nil {
 			t.Fatal(err)
 		}

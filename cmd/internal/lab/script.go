@@ -63,7 +63,7 @@ type Step struct {
 	// Server is the server on which that line ran, such as n2.
 	Server string `json:"server,omitempty"`
 	// Violations are the violations of guarantees so far, and Risks the risks: see
-	// [Lab.violations].
+	// [lab.violations].
 	Violations []Violation `json:"violations,omitempty"`
 	Risks      []Violation `json:"risks,omitempty"`
 
@@ -81,7 +81,7 @@ type Answer struct {
 // ReadScript performs the actions of a script in raft/testdata/scripts.
 func ReadScript(name string, text []byte) (Run, error) {
 	run := Run{Name: name, Title: titleOf(name)}
-	var l *Lab
+	var l *lab
 	for _, p := range paragraphs(string(platform.PlainText(text))) {
 		switch {
 		case l == nil && p.command == "":
@@ -91,7 +91,7 @@ func ReadScript(name string, text []byte) (Run, error) {
 			if err != nil {
 				return run, err
 			}
-			opened, views, err := Open(scenario)
+			opened, views, err := openLab(scenario)
 			if err != nil {
 				return run, err
 			}
@@ -179,7 +179,7 @@ func (r *Run) readIntro(comment string) {
 // inspections are the commands of scripts that print the state and change nothing.
 var inspections = map[string]bool{"messages": true, "logs": true, "status": true, "configuration": true}
 
-func (r *Run) perform(l *Lab, p paragraph) error {
+func (r *Run) perform(l *lab, p paragraph) error {
 	explained := explanation(p.comment)
 	if inspections[p.command] { // the comment describes the state after the last step
 		last := &r.Steps[len(r.Steps)-1]
@@ -196,7 +196,7 @@ func (r *Run) perform(l *Lab, p paragraph) error {
 		}
 		before := l.now.Time
 		probe.Reset()
-		v, err := l.Do(line)
+		v, err := l.do(line)
 		if err != nil {
 			return err
 		}
@@ -270,7 +270,7 @@ func Replay(scenario, actions, mutant string) (Run, error) {
 		return Run{}, fmt.Errorf("the rule cannot be switched off: this program does not contain the mutant %q", mutant)
 	}
 	defer probe.Enable("")
-	l, views, err := Open(s)
+	l, views, err := openLab(s)
 	if err != nil {
 		return Run{}, err
 	}

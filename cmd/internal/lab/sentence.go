@@ -26,7 +26,7 @@ const (
 )
 
 // describe returns the description of the step that has led to l.now.
-func (l *Lab) describe(line string, happened []sim.Happening, before view.View) *view.Step {
+func (l *lab) describe(line string, happened []sim.Happening, before view.View) *view.Step {
 	s := &view.Step{Heading: unremarkable(line), Cause: l.cause()}
 	best := nothing
 	consider := func(w weight, text string) {
@@ -70,7 +70,7 @@ func ending(id uint64, stopped string) string {
 
 // cause returns the step that sent the message that has arrived now, or that began the
 // disk write that has finished now.
-func (l *Lab) cause() int64 {
+func (l *lab) cause() int64 {
 	var cause int64
 	for _, f := range l.hand.Flights() {
 		if int64(f.Ended) == l.now.Time && !f.Lost && f.Sent < f.Ended {

@@ -312,7 +312,7 @@ func TestScriptRepeatsFailedRun(t *testing.T) {
 		t.Errorf("%v, with the faulty steps %q, want %q:\n%s", err, faulty, want, r.Script)
 	}
 	for _, damaged := range []string{"", "hello", r.Script + "explode n1\n"} {
-		if err := Replay(damaged, func(string, bool) {}); !errors.Is(err, ErrScript) {
+		if err := Replay(damaged, func(string, bool) {}); !errors.Is(err, errScript) {
 			t.Errorf("%q: %v", damaged, err)
 		}
 	}

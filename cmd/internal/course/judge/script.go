@@ -28,8 +28,8 @@ func (c *cluster) script(f *Failure) string {
 	return text
 }
 
-// ErrScript means that a text is not the Script of a [Report].
-var ErrScript = errors.New("the failed run is damaged: run the check again")
+// errScript means that a text is not the Script of a [Report].
+var errScript = errors.New("the failed run is damaged: run the check again")
 
 // Replay repeats the Script of a [Report] on [sim.CourseServer]. It announces each step before the
 // server is called. faulty is set for the step with the mistake.
@@ -37,7 +37,7 @@ func Replay(script string, announce func(step string, faulty bool)) error {
 	header, _, _ := strings.Cut(script, "\n#")
 	s, err := sim.ParseScenario([]byte(header))
 	if err != nil {
-		return fmt.Errorf("%w (%w)", ErrScript, err)
+		return fmt.Errorf("%w (%w)", errScript, err)
 	}
 	hand, err := sim.Explore(s)
 	for line := range strings.Lines(script[len(header):]) {
@@ -51,7 +51,7 @@ func Replay(script string, announce func(step string, faulty bool)) error {
 		}
 	}
 	if _, violated := errors.AsType[*sim.Violation](err); err != nil && !violated {
-		return fmt.Errorf("%w (%w)", ErrScript, err)
+		return fmt.Errorf("%w (%w)", errScript, err)
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func TestExportsOfOtherStoresAreRead(t *testing.T) {
 			t.Errorf("%s: %q, %v; want %q", file, got, err, want)
 		}
 		for end := 1; end < len(text); end++ {
-			if _, _, err := readAll(text[:end], Options{}); !errors.Is(err, ErrIncomplete) {
+			if _, _, err := readAll(text[:end], Options{}); !errors.Is(err, errIncomplete) {
 				t.Errorf("the first %d bytes of %s: %v", end, file, err)
 			}
 		}
@@ -149,7 +149,7 @@ func TestIncompleteFilesNeedAFlag(t *testing.T) {
 		ownA + keyOnly:                   "--keys-only",
 		ownA + `{"header":{},"count":2}`: "--count-only",
 	} {
-		if _, _, err := readAll(text, Options{}); !errors.Is(err, ErrIncomplete) || !strings.Contains(err.Error(), want) {
+		if _, _, err := readAll(text, Options{}); !errors.Is(err, errIncomplete) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: error %v, want %q", text, err, want)
 		}
 		got, summary, err := readAll(text, Options{AllowIncomplete: true})
@@ -204,7 +204,7 @@ func TestUnfinishedExportIsIncomplete(t *testing.T) {
 				}
 			}
 			w.Abort()
-			if got, _, err := readAll(out.String(), Options{}); !errors.Is(err, ErrIncomplete) || len(got) != keys {
+			if got, _, err := readAll(out.String(), Options{}); !errors.Is(err, errIncomplete) || len(got) != keys {
 				t.Errorf("%d keys of %d bytes: read %d, %v", keys, length, len(got), err)
 			}
 		}
@@ -217,7 +217,7 @@ func TestBegunExportIsIncompleteUntilItHasAKey(t *testing.T) {
 	if err := w.Begin(); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := readAll(out.String(), Options{}); !errors.Is(err, ErrIncomplete) || w.Finish() == nil {
+	if _, _, err := readAll(out.String(), Options{}); !errors.Is(err, errIncomplete) || w.Finish() == nil {
 		t.Errorf("%q counts as complete: %v", out.String(), err)
 	}
 	item := client.Item{Key: []byte("a"), Value: []byte("b"), Session: 7, TTL: time.Minute}

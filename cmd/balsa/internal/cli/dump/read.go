@@ -47,8 +47,8 @@ type Summary struct {
 	Warnings []string
 }
 
-// ErrIncomplete means that the file lacks keys or values.
-var ErrIncomplete = errors.New("the file is incomplete")
+// errIncomplete means that the file lacks keys or values.
+var errIncomplete = errors.New("the file is incomplete")
 
 // maxWarnings limits the warnings about a file in which every key has another fault.
 const maxWarnings = 10
@@ -230,7 +230,7 @@ func (r *reader) checkValues() error {
 }
 
 func (r *reader) incomplete(cause string) error {
-	err := fmt.Errorf("%w: %s", ErrIncomplete, cause)
+	err := fmt.Errorf("%w: %s", errIncomplete, cause)
 	if r.options.AllowIncomplete {
 		r.warn(err.Error())
 		return nil
