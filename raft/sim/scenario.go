@@ -315,7 +315,8 @@ func (s Scenario) validateAction(a Action) error {
 		}
 	}
 	if c := a.change; c != nil {
-		if slices.ContainsFunc(c.set, func(s changedServer) bool { return !isNode(s.id) || s.disk < 0 || s.disk > 1<<16-1 }) ||
+		invalid := func(s changedServer) bool { return !isNode(s.id) || s.disk < 0 || s.disk > 1<<16-1 }
+		if slices.ContainsFunc(c.set, invalid) ||
 			slices.ContainsFunc(c.remove, func(id raft.NodeID) bool { return !isNode(id) }) || len(c.set) > maxNodes || len(c.remove) > maxNodes {
 			return fmt.Errorf("unknown server: choose n1 to n%d, and disks up to 65535", s.Servers)
 		}

@@ -37,7 +37,10 @@ func isCalm(seed uint64) bool { return seed%8 == 7 }
 // randomFaults draws which kinds of faults a run has, and how severe they are. kinds
 // forces some of them on or off. On average, a run has half of the kinds (swarm testing).
 func randomFaults(r random, seed uint64, core raft.Config, kinds map[string]bool) Faults {
-	f := Faults{maxDelay: oneTick / 4, downTicks: pick(r, core.ElectionTicks/3, core.ElectionTicks, 4*core.ElectionTicks)}
+	f := Faults{
+		maxDelay:  oneTick / 4,
+		downTicks: pick(r, core.ElectionTicks/3, core.ElectionTicks, 4*core.ElectionTicks),
+	}
 	calm := newRandom(seed, "calm")
 	for _, kind := range faultKinds {
 		if kind.name == lazyMarkerKind {

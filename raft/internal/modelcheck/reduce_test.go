@@ -48,7 +48,8 @@ func TestReductionsPreserveStates(t *testing.T) {
 		{name: "reads", voters: 3, terms: 1, reads: 1, window: 1},
 		{name: "disks", voters: 3, terms: 1, writes: 1, window: 1},
 		{name: "pre-votes", voters: 3, terms: 1, preVotes: true, window: 1},
-		{name: "members", voters: 2, learners: 1, terms: 1, changes: []changeKind{changePromote}, maxChanges: 1, window: 1},
+		{name: "members", voters: 2, learners: 1, terms: 1, window: 1,
+			changes: []changeKind{changePromote}, maxChanges: 1},
 	} {
 		t.Run(s.name, func(t *testing.T) {
 			switch s.name {
