@@ -42,7 +42,7 @@ func TestGuaranteesHoldInVirtualTime(t *testing.T) {
 
 // The scenarios find what they were written for. These runs search for other situations: their seeds choose the
 // size of the cluster, the faults, and the events at which the faults strike. The order of goroutines differs
-// from run to run, so only package simulated demands that certain things happen.
+// from run to run, so only the longer runs in internal/simulation demand that certain things happen.
 //
 // Faults 12 and 36.
 func TestRandomFaultsInVirtualTime(t *testing.T) {

@@ -14,7 +14,8 @@ func TestMutantsThatDoNotFitAreOmitted(t *testing.T) {
 	edit := strings.NewReplacer("term != c.currentTerm {", "term == 0 {", "truncateFrom(", "cutFrom(")
 	for directory, pattern := range map[string]string{
 		".": "go.[ms]*", "cmd/internal/swiss": "go.mod",
-		"raft": sources, "raft/internal/check": sources, "raft/course": sources, "raft/platform": sources, "raft/sim": sources,
+		"raft": sources, "raft/internal/check": sources, "raft/course": sources,
+		"raft/platform": sources, "raft/sim": sources,
 	} {
 		files, _ := filepath.Glob(filepath.Join(root, directory, pattern))
 		if err := os.MkdirAll(filepath.Join(edited, directory), 0o755); err != nil {
