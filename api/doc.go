@@ -1,6 +1,6 @@
-// Package api implements the HTTP API of a node: JSON endpoints, raw-byte
-// endpoints, and an OpenAPI document generated from the request and response types.
-// A server needs two calls:
+// Package api implements the HTTP API of a node: JSON endpoints, raw-byte endpoints, and an OpenAPI
+// document generated from the request and response types. It is public because cmd imports it. A server
+// needs two calls:
 //
 //   - [New] returns the handler for all routes. Its [Config] has the [Store] that reads and
 //     writes keys, and the [Cluster] that manages the members.

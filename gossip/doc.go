@@ -1,6 +1,6 @@
-// Package gossip discovers the other nodes, tracks which of them are alive, and
-// distributes their addresses. It is built on HashiCorp's memberlist, which implements
-// the SWIM protocol with the Lifeguard extensions.
+// Package gossip discovers the other nodes, tracks which of them are alive, and distributes their
+// addresses. It is built on HashiCorp's memberlist, which implements the SWIM protocol with the Lifeguard
+// extensions. It is public for use in your own programs.
 //
 // On top of memberlist, this package provides:
 //

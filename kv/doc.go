@@ -1,6 +1,6 @@
-// Package kv implements the replicated key-value store. [State] is the state machine,
-// which applies committed log entries; [Store] serves the requests of clients.
-// These calls matter most:
+// Package kv implements the replicated key-value store. [State] is the state machine, which applies
+// committed log entries; [Store] serves the requests of clients. It is public because api and cmd import
+// it. These calls matter most:
 //
 //   - [OpenState] opens the state, and [NewStore] connects it to a Raft node.
 //   - [Store.Write] sets or deletes a key through the log.

@@ -1,5 +1,5 @@
-// Package raft implements the Raft consensus algorithm as a deterministic state
-// machine, [Core]. The program that drives a core, its host, needs only a few calls:
+// Package raft implements the Raft consensus algorithm as a deterministic state machine, [Core]. It is
+// public for use in your own programs. The program that drives a core, its host, needs only a few calls:
 //
 //   - [New] creates the core from the state on disk.
 //   - [Core.Tick] reports that time has passed, and [Core.Step] that a message has arrived.

@@ -1,5 +1,6 @@
-// Package rpc is the transport between nodes. It carries Raft messages, snapshots,
-// client commands forwarded to the leader, the bootstrap protocol, and status reports.
+// Package rpc is the transport between nodes. It carries Raft messages, snapshots, client commands
+// forwarded to the leader, the bootstrap protocol, and status reports. It is public because users reach its
+// settings through cluster.Config.
 //
 // It is built on the standard library's net/rpc, with a codec, a handshake and
 // connection classes of its own.

@@ -1,4 +1,5 @@
-// Package access decides which clients may use the HTTP API of a node, and for what.
+// Package access decides which clients may use the HTTP API of a node, and for what. It is public because
+// cmd imports it.
 //
 // Each node has a file with one line for each client:
 //

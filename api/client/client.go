@@ -1,5 +1,5 @@
-// Package client is the Go client of a balsa cluster. It uses the HTTP API, and fails
-// over between the nodes that it was given. A program needs only a few calls:
+// Package client is the Go client of a balsa cluster. It uses the HTTP API, and fails over between the
+// nodes that it was given. It is public for use in your own programs. A program needs only a few calls:
 //
 //   - [New] creates a client, which all goroutines can share, and [Client.Close] closes it.
 //   - [Client.Put], [Client.Get] and [Client.Delete] work on one key.

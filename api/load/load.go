@@ -1,6 +1,6 @@
-// Package load generates load on a cluster: it runs many concurrent clients and counts
-// their results and latencies. The command balsa bench, package torture and the tests
-// in linearizability_test use it with operations of their own.
+// Package load generates load on a cluster: it runs many concurrent clients and counts their results and
+// latencies. The command balsa bench, package torture and the tests in linearizability_test use it with
+// operations of their own. It is public because users reach its types through package torture.
 //
 //	var g load.Generator
 //	g.Start(ctx, 16, func(int) {

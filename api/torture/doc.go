@@ -1,5 +1,5 @@
-// Package torture runs a workload on a cluster and checks that the results are
-// linearizable. A test needs only a few calls:
+// Package torture runs a workload on a cluster and checks that the results are linearizable. It is public
+// for use in your own tests. A test needs only a few calls:
 //
 //   - [Start] starts the clients. It needs the addresses of a balsa cluster, or a
 //     [Config.Driver] for any other store.

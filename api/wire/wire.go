@@ -1,6 +1,7 @@
-// Package wire defines the JSON types, header names and problem types shared by the
-// HTTP API and its clients. Apart from the standard library, it imports only the types of
-// the diagram and a JSON library, so that a client does not link the server.
+// Package wire defines the JSON types, header names and problem types shared by the HTTP API and its
+// clients. Apart from the standard library, it imports only the types of the diagram and a JSON library, so
+// that a client does not link the server. It is public because users reach its types through package
+// client.
 //
 // The OpenAPI document is generated from these types, including their doc, example and
 // enum tags.

@@ -1,5 +1,6 @@
-// Package autopilot manages cluster membership on the leader: it adds discovered nodes,
-// promotes them to voters, and removes nodes that have left.
+// Package autopilot manages cluster membership on the leader: it adds discovered nodes, promotes them to
+// voters, and removes nodes that have left. It is public because users reach its settings through
+// cluster.Config.
 //
 // A node that is started with the address of another one appears in gossip and becomes
 // a voter some seconds later, without a command from an operator:

@@ -1,5 +1,5 @@
-// Package cluster replicates your own state machine with Raft. A program implements the three
-// methods of [node.Machine], and then needs only a few calls:
+// Package cluster replicates your own state machine with Raft. It is public for use in your own programs. A
+// program implements the three methods of [node.Machine], and then needs only a few calls:
 //
 //   - [Replicate] starts a node, and [Replica.Init] creates a cluster from such nodes.
 //   - [Replica.Propose] replicates a command, and returns the result of applying it.

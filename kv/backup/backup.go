@@ -1,5 +1,6 @@
-// Package backup defines the file format of backups. It knows nothing about the data in
-// them: a backup contains the chunks of a snapshot, and only package kv can read those.
+// Package backup defines the file format of backups. It knows nothing about the data in them: a backup
+// contains the chunks of a snapshot, and only package kv can read those. It is public because cmd imports
+// it.
 //
 // A file consists of these parts, with lengths as 4 bytes, little-endian:
 //

@@ -1,5 +1,5 @@
-// Package changes keeps the most recent changes of a key-value store in memory, for
-// clients that watch keys, and for reads.
+// Package changes keeps the most recent changes of a key-value store in memory, for clients that watch
+// keys, and for reads. It is public because api and cmd import it.
 //
 // The state machine adds the changes of each batch to a [History]. A [Watcher] reads
 // those of the keys that it has selected: all of them, in the order of their revisions,

@@ -1,5 +1,5 @@
-// Package history records the requests and responses of a key-value store's clients and
-// checks whether they are linearizable. A test needs only a few calls:
+// Package history records the requests and responses of a key-value store's clients and checks whether they
+// are linearizable. It is public for use in your own tests. A test needs only a few calls:
 //
 //   - [NewRecorder] starts a recording, which all clients share.
 //   - [Recorder.Begin] records a request before it is sent, and [Pending.End] its response.

@@ -1,4 +1,5 @@
-// Package browser opens pages in Chromium, for tests.
+// Package browser opens pages in Chromium, for tests. It is public because tests in other folders import
+// it.
 package browser
 
 import (

@@ -1,4 +1,5 @@
-// Package level sorts the tests of this repository into three levels. Each includes the ones before it:
+// Package level sorts the tests of this repository into three levels. It is public because tests in other
+// folders import it. Each level includes the ones before it:
 //
 //	go test ./...                                     tests that pass on any machine, however slow or busy
 //	TEST_LEVEL=ci go test -p 1 ./...                  all that a change must pass

@@ -1,4 +1,5 @@
-// Package testcluster starts and stops balsa processes for the tests of this repository.
+// Package testcluster starts and stops balsa processes for the tests of this repository. It is public
+// because tests in cmd and docs import it.
 //
 //	func TestMain(m *testing.M) { os.Exit(testcluster.Main(m)) }
 //

@@ -1,4 +1,5 @@
-// Package course is what you need to write your own Raft: see docs/course/exercises.md.
+// Package course is what you need to write your own Raft: see docs/course/exercises.md. It is public
+// because your server imports it.
 //
 // You implement [Server]. The simulator calls its methods one at a time, and reads the
 // [State] after each call. The server acts on the world only through its [Host]. In the second

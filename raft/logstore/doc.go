@@ -1,6 +1,6 @@
-// Package logstore stores a Raft server's persistent state in Pebble: the log,
-// currentTerm and votedFor (Figure 2), and the identity of the node. It implements
-// node.LogStore.
+// Package logstore stores a Raft server's persistent state in Pebble: the log, currentTerm and votedFor
+// (Figure 2), and the identity of the node. It implements node.LogStore. It is public because users reach
+// its settings through cluster.Config.
 //
 // README.md lists the files in reading order.
 //

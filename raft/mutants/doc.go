@@ -1,7 +1,7 @@
-// Package mutants contains mutation tests for balsa: deliberate bugs, each of which
-// breaks one rule of Raft with a change of a few lines, and the checks that must detect
-// them. Where two checks back each other up, a mutant removes both: see [equivalent]. A
-// passing test suite proves little unless it fails when a rule is broken.
+// Package mutants contains mutation tests for balsa: deliberate bugs, each of which breaks one rule of Raft
+// with a change of a few lines, and the checks that must detect them. Where two checks back each other up,
+// a mutant removes both: see [equivalent]. A passing test suite proves little unless it fails when a rule
+// is broken. It is public because cmd imports it.
 //
 // Students can read the list to learn what goes wrong without each rule. Many of these
 // bugs have occurred in real systems.

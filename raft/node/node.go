@@ -1,5 +1,5 @@
-// Package node runs a raft.Core with a real clock, log store, network and state
-// machine. These calls matter most:
+// Package node runs a raft.Core with a real clock, log store, network and state machine. It is public for
+// use in your own programs. These calls matter most:
 //
 //   - [Start] starts a node with a [LogStore], a [Transport] and a [StateMachine].
 //   - [Node.Propose] replicates a command, and returns the result of applying it.

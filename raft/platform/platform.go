@@ -1,5 +1,6 @@
-// Package platform hides the differences between Linux, macOS and Windows that concern several
-// packages of balsa. docs/run/installing.md describes them for users.
+// Package platform hides the differences between Linux, macOS and Windows that concern several packages of
+// balsa. docs/run/installing.md describes them for users. It is public because most other folders import
+// it.
 //
 // Files: platform.go (files and processes), errno.go (error numbers), text.go (text files),
 // stray.go (files that other programs leave behind), shell.go (commands for the user).

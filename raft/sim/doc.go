@@ -1,6 +1,6 @@
-// Package sim is a deterministic simulator. It runs clusters of real Raft cores,
-// injects every fault that Raft must tolerate, and checks Raft's guarantees after every
-// step. A test needs only a few calls:
+// Package sim is a deterministic simulator. It runs clusters of real Raft cores, injects every fault that
+// Raft must tolerate, and checks Raft's guarantees after every step. It is public because cmd imports it. A
+// test needs only a few calls:
 //
 //   - [Run] simulates one seed, and returns a [*Violation] if a guarantee is violated.
 //   - [Record] also returns the run as a [Scenario], which [Shrink] shortens and [Replay] repeats.

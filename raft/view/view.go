@@ -1,4 +1,5 @@
-// Package view describes a cluster at one moment, and draws it.
+// Package view describes a cluster at one moment, and draws it. It is public because users reach its types
+// through wire.Overview.
 //
 // The same picture serves a student, who moves a simulated cluster step by step, and an
 // operator, who watches a live one. Both get a [View] as JSON. JavaScript modules (see

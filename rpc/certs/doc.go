@@ -1,5 +1,5 @@
-// Package certs creates and reads the certificates with which nodes and clients prove who they
-// are.
+// Package certs creates and reads the certificates with which nodes and clients prove who they are. It is
+// public for use in your own programs.
 //
 // Each cluster has a certificate authority (CA) of its own. Its directory looks like this:
 //

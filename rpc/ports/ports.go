@@ -1,4 +1,5 @@
-// Package ports reserves ports on loopback for servers that start later, or that restart.
+// Package ports reserves ports on loopback for servers that start later, or that restart. It is public
+// because api and cmd import it.
 //
 // It is not enough to listen on port 0 and close the listener: the system may give that port to the
 // next listener or outgoing connection. Nor can the socket stay open, because then not every server

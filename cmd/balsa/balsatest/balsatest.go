@@ -1,5 +1,6 @@
 // Package balsatest runs a real balsa cluster inside a test: the same servers as balsa serve, in the
-// process of the test, with temporary directories and free ports on loopback.
+// process of the test, with temporary directories and free ports on loopback. It is public for use in your
+// own tests.
 //
 // Nodes are numbered from 1. The errors that they log appear in the output of the test. As with
 // [testing.T.Fatal], call the methods from the goroutine that runs the test.

@@ -1,4 +1,4 @@
-// Package timeline writes a checked history as an HTML page.
+// Package timeline writes a checked history as an HTML page. It is public for use in your own programs.
 //
 // The page answers in this order: which response is wrong, which operations prove it, what
 // happened to the cluster at that time, and what the other clients did. It is one file

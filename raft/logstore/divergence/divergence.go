@@ -1,4 +1,5 @@
-// Package divergence stops a node whose log conflicts with the leader's, and keeps it stopped.
+// Package divergence stops a node whose log conflicts with the leader's, and keeps it stopped. It is public
+// because gossip/cluster imports it.
 //
 // raft/diverged.go explains how logs diverge, and finds the conflicts that the core can see. Three
 // cases need the host's disk or network, and this package adds them:

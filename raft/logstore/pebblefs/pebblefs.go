@@ -1,5 +1,6 @@
-// Package pebblefs contains what the Pebble stores of the log and of the state machine share:
-// their use of the file system and of batches, the scheduler of their compactions, and the log of stalls.
+// Package pebblefs contains what the Pebble stores of the log and of the state machine share: their use of
+// the file system and of batches, the scheduler of their compactions, and the log of stalls. It is public
+// because kv imports it.
 package pebblefs
 
 import (

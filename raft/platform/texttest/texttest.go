@@ -1,4 +1,5 @@
-// Package texttest encodes the input for tests of the readers of users' text.
+// Package texttest encodes the input for tests of the readers of users' text. It is public because tests in
+// other folders import it.
 package texttest
 
 import (

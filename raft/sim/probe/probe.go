@@ -1,6 +1,6 @@
-// Package probe records which lines of package raft run, and with which values, and
-// switches mutants on. The lab uses it to show the line of code that decided a step, and
-// what happens without a rule. student.go does the same for the server of a student.
+// Package probe records which lines of package raft run, and with which values, and switches mutants on.
+// The lab uses it to show the line of code that decided a step, and what happens without a rule. student.go
+// does the same for the server of a student. It is public because cmd and the instrumented core import it.
 //
 // Only a build by package instrument calls it: the committed source of package raft
 // contains no probes, and the server does not import this package.

@@ -1,4 +1,5 @@
-// Package portstest reserves ports for the duration of a test.
+// Package portstest reserves ports for the duration of a test. It is public because tests in other folders
+// import it.
 package portstest
 
 import (
