@@ -72,7 +72,8 @@ func (h *handler) batch(ctx context.Context, w http.ResponseWriter, r *request) 
 	if contentType := r.Header.Get("Content-Type"); !acceptsAsJSON(contentType) {
 		return newProblem(wire.UnsupportedMediaType, "the body must be JSON, not "+quoteShort(contentType))
 	}
-	b := &batch{handler: h, store: r.store, client: w.(*recorder).client, response: transfer{memory: &h.memory, w: w}}
+	b := &batch{handler: h, store: r.store, client: w.(*recorder).client}
+	b.response = bodyInFlight{memory: &h.memory, w: w}
 	defer b.response.end()
 	if p := b.response.reserveOperations(r.body); p != nil {
 		return p
@@ -155,7 +156,7 @@ type batch struct {
 	failures   int // among the results
 	// response holds the memory for the operations and the values. A read without space fails alone, because the
 	// writes have been executed by then.
-	response transfer
+	response bodyInFlight
 
 	reads  []batchRead
 	writes []kv.Write

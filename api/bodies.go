@@ -24,7 +24,7 @@ const (
 // receiveBody makes the body of a request count in the budget, as far as a handler reads it.
 func (h *handler) receiveBody(w *recorder, r *http.Request) {
 	if r.ContentLength != 0 {
-		w.body = requestBody{transfer: transfer{memory: &h.memory, w: w, receiving: true}, r: r, content: r.Body}
+		w.body = requestBody{bodyInFlight: bodyInFlight{memory: &h.memory, w: w, receiving: true}, r: r, content: r.Body}
 		// net/http relies on the type of the original body. It does not see this one,
 		// because r is a copy: chi has added its context.
 		r.Body = &w.body
@@ -44,7 +44,7 @@ func (h *handler) storeAccepts(length int64) bool {
 // requestBody is the body of a request. Only the bytes that have arrived need memory, whatever
 // length the client has announced. The zero value stands for a request without a body.
 type requestBody struct {
-	transfer
+	bodyInFlight
 	r        *http.Request
 	content  io.Reader // the original body
 	received int64

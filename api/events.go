@@ -41,8 +41,8 @@ type watchResponse struct {
 	r          *http.Request
 	w          http.ResponseWriter
 	connection *http.ResponseController
-	// transfer sends the changes of the last call of read.
-	transfer transfer
+	// body sends the changes of the last call of read.
+	body bodyInFlight
 	// full reports whether that call has reached its limit, so that there may be more changes.
 	full bool
 	// eventSource: see event_source.go.
@@ -83,10 +83,10 @@ func (response *watchResponse) refuse(in *watchInput, err error) {
 	_, _ = event.WriteTo(response.w) // fails if the client has disconnected
 }
 
-// read returns the next changes. The caller must call transfer.end when it has sent them. It
+// read returns the next changes. The caller must call body.end when it has sent them. It
 // checks the right of the client each time, because a watch can outlive it.
 func (response *watchResponse) read() (found []changes.Change, revision uint64, err error) {
-	response.transfer = transfer{memory: &response.memory, w: response.w}
+	response.body = bodyInFlight{memory: &response.memory, w: response.w}
 	client, denied := authorize(response.config.Access, response.r, access.Read)
 	if denied != nil {
 		return nil, 0, denied
@@ -109,7 +109,7 @@ func (response *watchResponse) read() (found []changes.Change, revision uint64, 
 	}
 	const changeSize = int(unsafe.Sizeof(changes.Change{}))
 	response.full = length+len(found)*changeSize >= limit
-	if problem := response.transfer.advance(length+cap(found)*changeSize, true); problem != nil {
+	if problem := response.body.advance(length+cap(found)*changeSize, true); problem != nil {
 		return nil, 0, problem
 	}
 	detach(found, length)
@@ -171,7 +171,7 @@ func (response *watchResponse) poll(wait time.Duration) {
 // without changes only if this is the last attempt. It reports whether it has sent anything.
 func (response *watchResponse) sendDocument(last bool) bool {
 	found, revision, err := response.read()
-	defer response.transfer.end()
+	defer response.body.end()
 	if err != nil {
 		writeProblem(response.w, response.readFailed(err))
 		return true
@@ -180,7 +180,7 @@ func (response *watchResponse) sendDocument(last bool) bool {
 		return false
 	}
 	response.w.Header().Set("Content-Type", "application/json")
-	out := newJSONStream(&response.transfer)
+	out := newJSONStream(&response.body)
 	defer out.end()
 	writeChanges(&out, revision, found, true)
 	return true
@@ -226,12 +226,12 @@ func (response *watchResponse) stream() {
 // stream continues.
 func (response *watchResponse) sendEvents(mark, stopping bool) bool {
 	found, revision, err := response.read()
-	defer response.transfer.end()
+	defer response.body.end()
 	if len(found) == 0 && !mark && !stopping && err == nil {
 		return true
 	}
 	_ = response.connection.SetWriteDeadline(time.Now().Add(eventTimeout))
-	events := newJSONStream(&response.transfer)
+	events := newJSONStream(&response.body)
 	response.writeChangeEvents(&events, found)
 	if mark && err == nil && response.behind == nil {
 		response.writeEvent(events.Buffer, wire.EventMark, revision, wire.Changes{Revision: revision})

@@ -30,7 +30,7 @@ func (f fileRoutes) open(pattern string, serve http.HandlerFunc) {
 		if strings.Contains(r.Header.Get("Range"), ",") {
 			r.Header.Del("Range")
 		}
-		t := &transfer{memory: f.memory, w: w}
+		t := &bodyInFlight{memory: f.memory, w: w}
 		defer t.end()
 		if problem := t.advance(fileMemory, true); problem != nil {
 			writeProblem(w, problem)
@@ -43,7 +43,7 @@ func (f fileRoutes) open(pattern string, serve http.HandlerFunc) {
 // fileWriter records the progress of the client.
 type fileWriter struct {
 	http.ResponseWriter
-	transfer *transfer
+	body *bodyInFlight
 }
 
-func (w fileWriter) Write(p []byte) (int, error) { return w.transfer.Write(p) }
+func (w fileWriter) Write(p []byte) (int, error) { return w.body.Write(p) }

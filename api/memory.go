@@ -39,13 +39,13 @@ type memory struct {
 
 	// Hardly anything is allocated while mu is locked. The garbage collector could suspend
 	// the goroutine for that, while others wait for the lock with their bodies in memory.
-	mu        sync.Mutex
-	used      int64
-	transfers []*transfer
+	mu     sync.Mutex
+	used   int64
+	bodies []*bodyInFlight
 }
 
-// transfer is a body on its way from or to a client. Its owner must call end.
-type transfer struct {
+// bodyInFlight is a body on its way from or to a client. Its owner must call end.
+type bodyInFlight struct {
 	memory *memory
 	w      http.ResponseWriter
 	// receiving is true for the body of a request.
@@ -54,18 +54,18 @@ type transfer struct {
 	size int64
 
 	// The following fields are protected by memory.mu. used is the share in memory.used. It
-	// is 0 if the transfer is not in memory.transfers.
+	// is 0 if the body is not in memory.bodies.
 	used int64
-	// progress is when the transfer began to wait for the client. It is zero if it does not
+	// progress is when the body began to wait for the client. It is zero if it does not
 	// wait.
 	progress    time.Time
 	interrupted bool
 }
 
 // advance records progress of the client, and that n more bytes of the body are in memory. more
-// reports whether the transfer continues to wait for the client. It returns a problem if there
+// reports whether the body continues to wait for the client. It returns a problem if there
 // is no space for the bytes.
-func (t *transfer) advance(n int, more bool) *problem {
+func (t *bodyInFlight) advance(n int, more bool) *problem {
 	if t.size+int64(n) > smallBody && !t.memory.add(t, int64(n), more) {
 		return tooManyLargeBodies()
 	}
@@ -74,7 +74,7 @@ func (t *transfer) advance(n int, more bool) *problem {
 }
 
 // reserveOperations makes space for the decoded form of a batch or a transaction.
-func (t *transfer) reserveOperations(body []byte) *problem {
+func (t *bodyInFlight) reserveOperations(body []byte) *problem {
 	return t.advance(operationSize*min(bytes.Count(body, []byte("{")), wire.MaxBatchOperations), false)
 }
 
@@ -83,7 +83,7 @@ func tooManyLargeBodies() *problem {
 }
 
 // add reports whether there is space for n more bytes of a large body.
-func (m *memory) add(t *transfer, n int64, more bool) bool {
+func (m *memory) add(t *bodyInFlight, n int64, more bool) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if t.interrupted {
@@ -98,7 +98,7 @@ func (m *memory) add(t *transfer, n int64, more bool) bool {
 		}
 	}
 	if t.used == 0 {
-		m.transfers = append(m.transfers, t)
+		m.bodies = append(m.bodies, t)
 	}
 	m.used += needed
 	t.used += needed
@@ -108,11 +108,11 @@ func (m *memory) add(t *transfer, n int64, more bool) bool {
 	return true
 }
 
-// interruptStalled ends the transfer whose client has made no progress for longest. It returns
+// interruptStalled interrupts the body whose client has made no progress for longest. It returns
 // false if none has stalled.
 func (m *memory) interruptStalled() bool {
-	var stalled *transfer
-	for _, t := range m.transfers {
+	var stalled *bodyInFlight
+	for _, t := range m.bodies {
 		if !t.progress.IsZero() && (stalled == nil || t.progress.Before(stalled.progress)) {
 			stalled = t
 		}
@@ -132,16 +132,16 @@ func (m *memory) interruptStalled() bool {
 	return true
 }
 
-func (m *memory) remove(t *transfer) {
-	if i := slices.Index(m.transfers, t); i >= 0 {
-		m.transfers = slices.Delete(m.transfers, i, i+1)
+func (m *memory) remove(t *bodyInFlight) {
+	if i := slices.Index(m.bodies, t); i >= 0 {
+		m.bodies = slices.Delete(m.bodies, i, i+1)
 	}
 	m.used -= t.used
 	t.used = 0
 }
 
 // end frees the memory. It may be called more than once.
-func (t *transfer) end() {
+func (t *bodyInFlight) end() {
 	if t.size > smallBody {
 		t.memory.mu.Lock()
 		defer t.memory.mu.Unlock()
@@ -150,7 +150,7 @@ func (t *transfer) end() {
 }
 
 // Write sends a part of the response.
-func (t *transfer) Write(data []byte) (sent int, err error) {
+func (t *bodyInFlight) Write(data []byte) (sent int, err error) {
 	for sent < len(data) {
 		n, err := t.w.Write(data[sent:min(len(data), sent+partSize)])
 		sent += n
@@ -172,12 +172,12 @@ func (h *handler) respond(w http.ResponseWriter, size int, send func(io.Writer))
 
 // respondWithReserve does the same, and uses a second budget, if not nil, when the usual one is full.
 func (h *handler) respondWithReserve(w http.ResponseWriter, size int, reserve *memory, send func(io.Writer)) {
-	if size <= smallBody { // the usual case needs no transfer
+	if size <= smallBody { // the usual case needs no bodyInFlight
 		w.WriteHeader(http.StatusOK)
 		send(w)
 		return
 	}
-	t := &transfer{memory: &h.memory, w: w}
+	t := &bodyInFlight{memory: &h.memory, w: w}
 	defer t.end()
 	problem := t.advance(size, true)
 	if problem != nil && reserve != nil {

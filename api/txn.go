@@ -57,7 +57,7 @@ func (h *handler) txn(ctx context.Context, w http.ResponseWriter, r *request) er
 	if len(r.body) > longestLockBody && !r.store.Accepts(operationSize*min(bytes.Count(r.body, []byte("{")), kv.MaxTxnSteps)) {
 		return raft.ErrBusy // before the work of decoding it
 	}
-	decoded := transfer{memory: &h.memory, w: w}
+	decoded := bodyInFlight{memory: &h.memory, w: w}
 	defer decoded.end()
 	if p := decoded.reserveOperations(r.body); p != nil {
 		return p

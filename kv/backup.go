@@ -20,7 +20,7 @@ var errBackupRunning = fmt.Errorf("this node is already sending a backup: wait u
 // is closed, it keeps the files that it consists of, and their disk space.
 type Backup struct {
 	header backup.Header
-	source node.SnapshotSource
+	reader node.SnapshotSource
 	slots  chan struct{}
 }
 
@@ -60,14 +60,15 @@ func (s *Store) takeBackup(program string, ready func() error) (*Backup, error) 
 		return nil, err
 	}
 	// Do not flush: a backup is needed most when the disk accepts no more writes.
-	source, err := s.state.openSource(func() (*source, error) { return s.state.newSource(0, true) })
+	take := func() (*snapshotReader, error) { return s.state.newSnapshotReader(0, true) }
+	reader, err := s.state.openSnapshotReader(take)
 	if err != nil {
 		return nil, err
 	}
 	id := s.state.identity.Cluster
-	return &Backup{source: source, slots: s.backups, header: backup.Header{
+	return &Backup{reader: reader, slots: s.backups, header: backup.Header{
 		Cluster:  fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:]),
-		Revision: uint64(source.Snapshot().Last.Index),
+		Revision: uint64(reader.Snapshot().Last.Index),
 		Time:     time.Now().UTC().Truncate(time.Second),
 		Program:  program,
 	}}, nil
@@ -82,7 +83,7 @@ func (b *Backup) Write(w io.Writer) error {
 	file, err := backup.NewWriter(w, b.header)
 	for last := false; err == nil && !last; {
 		var c node.Chunk
-		if c, err = b.source.Next(); err == nil {
+		if c, err = b.reader.Next(); err == nil {
 			err, last = file.WriteChunk(c.Data), c.Last
 		}
 	}
@@ -95,7 +96,7 @@ func (b *Backup) Write(w io.Writer) error {
 // Close releases the snapshot. Call it only once.
 func (b *Backup) Close() error {
 	defer func() { <-b.slots }()
-	return b.source.Close()
+	return b.reader.Close()
 }
 
 // readBackup calls visit for each chunk of a backup. The last one is always empty, and

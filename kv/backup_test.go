@@ -112,7 +112,7 @@ func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 func TestVerifyRejectsDamagedChunks(t *testing.T) {
 	b := mustBackup(t, storeOf(leaderAt(t, randomLog(1, 100))))
 	defer b.Close()
-	all := chunks(t, b.source, node.Position{})
+	all := chunks(t, b.reader, node.Position{})
 	fileOf := func(chunks []node.Chunk) io.Reader {
 		var file bytes.Buffer
 		w, err := backup.NewWriter(&file, b.header)

@@ -86,9 +86,9 @@
 // step. A crash or a concurrent read therefore sees either the old state or the new
 // one. Sender and receiver need memory only for one chunk and a few blocks of a table.
 //
-// After a broken connection, the transfer resumes where it stopped. After a restart of
-// the receiver, it resumes after the last complete table. If the receiver's disk fails
-// or is full while it writes these tables, only the transfer fails; the server
+// After a broken connection, the sender continues where it stopped. After a restart of
+// the receiver, it continues after the last complete table. If the receiver's disk fails
+// or is full while it writes these tables, only the snapshot fails; the server
 // continues.
 //
 // A new server can receive its first state for a long time. Until that is complete, local

@@ -16,27 +16,27 @@ import (
 // the new state, or the old one and the received snapshot. As in Apply, an error of the
 // disk is fatal.
 func (s *State) Install(from node.SnapshotSink) error {
-	k, ok := from.(*sink)
-	if !ok || k.r != s.receiver {
+	w, ok := from.(*snapshotWriter)
+	if !ok || w.r != s.receiver {
 		return errors.New("kv: cannot install a snapshot that this state has not received")
 	}
-	k.r.mu.Lock()
-	defer k.r.mu.Unlock()
-	if err := k.checkUsable(); err != nil {
+	w.r.mu.Lock()
+	defer w.r.mu.Unlock()
+	if err := w.checkUsable(); err != nil {
 		return err
 	}
-	if !k.finished() {
+	if !w.finished() {
 		return errors.New("kv: cannot install a snapshot before it is finished")
 	}
-	last := k.snapshot.Last
+	last := w.snapshot.Last
 	if last.Index <= s.applied.Index { // needs no lock: only the caller changes it
 		return fmt.Errorf("kv: cannot install a snapshot up to entry %s: entry %s has already been applied", last, s.applied)
 	}
-	if err := s.replaceTables(k.paths(), last); err != nil {
+	if err := s.replaceTables(w.paths(), last); err != nil {
 		return fmt.Errorf("kv: installing a snapshot up to entry %s: %w", last, err)
 	}
-	k.r.sink = nil
-	k.r.remove()
+	w.r.writer = nil
+	w.r.remove()
 	return s.checkVersion(s.db)
 }
 

@@ -60,7 +60,7 @@ func fill(t testing.TB, s *State, bytes, valueSize int) {
 var snapshotValueSizes = []int{128, 4096}
 
 // largeSnapshot returns a snapshot of 64 MiB.
-func largeSnapshot(b *testing.B, valueSize int) *source {
+func largeSnapshot(b *testing.B, valueSize int) *snapshotReader {
 	b.Helper()
 	opts := testOptions(b, vfs.NewMem())
 	opts.CacheBytes, opts.MemTableBytes = 0, 0
@@ -99,7 +99,7 @@ func BenchmarkSink(b *testing.B) {
 				b.Fatal(err)
 			}
 			defer s.Close()
-			var k *sink
+			var k *snapshotWriter
 			i := len(all)
 			for id := byte(0); b.Loop(); i++ {
 				if i == len(all) {

@@ -11,7 +11,7 @@ import (
 	"balsa/raft/node"
 )
 
-// progress records how much of a snapshot has been received, so that the transfer can
+// progress records how much of a snapshot has been received, so that the sender can
 // resume after a restart.
 type progress struct {
 	id       node.SnapshotID
@@ -38,9 +38,9 @@ const (
 	maxProgress = 8 << 20
 )
 
-// errProgress means that the file is damaged. The transfer then starts from the
+// errProgress means that the file is damaged. The sender then starts from the
 // beginning.
-var errProgress = errors.New("kv: the progress file of a snapshot transfer is damaged")
+var errProgress = errors.New("kv: the progress file of an incoming snapshot is damaged")
 
 // encode returns the contents of the progress file, integers little-endian:
 //

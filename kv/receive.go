@@ -18,29 +18,29 @@ import (
 // tables into the store, and Pebble ignores them until then. Only the tables that are
 // listed in the progress file are valid.
 type receiver struct {
-	fs       vfs.FS
-	parent   string
-	dir      string
-	identity Identity
-	writer   sstable.WriterOptions
-	reader   sstable.ReaderOptions
+	fs            vfs.FS
+	parent        string
+	dir           string
+	identity      Identity
+	writerOptions sstable.WriterOptions
+	readerOptions sstable.ReaderOptions
 	// tableBytes is the size at which a table is finished and the next one begun.
 	tableBytes uint64
 	log        *slog.Logger
 
 	mu     sync.Mutex
 	closed bool
-	// sink is the current transfer, or the complete snapshot that has not been
+	// writer has the incoming snapshot, or the complete one that has not been
 	// installed yet.
-	sink *sink
-	// resumable is the progress of a transfer before the last restart. It is cleared
+	writer *snapshotWriter
+	// resumable is the progress of a snapshot before the last restart. It is cleared
 	// when the next snapshot is offered.
 	resumable *progress
 }
 
 // Receive prepares to receive a snapshot. If the offer is for the snapshot whose
-// transfer was interrupted, it returns the same sink, which continues. If that transfer
-// was interrupted by a restart, Receive verifies the complete tables, and the sink
+// snapshot was interrupted, it returns the same writer, which continues. If it
+// was interrupted by a restart, Receive verifies the complete tables, and the writer
 // continues after them. Otherwise, Receive deletes everything received so far.
 func (s *State) Receive(offer node.SnapshotOffer) (node.SnapshotSink, error) {
 	if err := s.failure.err(); err != nil {
@@ -53,34 +53,34 @@ func (s *State) Receive(offer node.SnapshotOffer) (node.SnapshotSink, error) {
 	return k, nil
 }
 
-func (r *receiver) receive(offer node.SnapshotOffer) (*sink, error) {
+func (r *receiver) receive(offer node.SnapshotOffer) (*snapshotWriter, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.closed {
 		return nil, node.ErrStopped
 	}
-	if r.sink != nil && r.sink.matches(offer) {
-		return r.sink, nil
+	if r.writer != nil && r.writer.matches(offer) {
+		return r.writer, nil
 	}
 	left := r.resumable
 	r.resumable = nil
 	if left != nil && left.matches(offer) {
 		err := r.check(*left)
 		if err == nil {
-			r.sink = newSink(r, *left, offer.Size)
-			return r.sink, nil
+			r.writer = newSnapshotWriter(r, *left, offer.Size)
+			return r.writer, nil
 		}
-		r.log.Warn("the received part of a snapshot is damaged; restarting the transfer", "error", err)
+		r.log.Warn("the received part of a snapshot is damaged; receiving it again", "error", err)
 	}
-	if r.sink != nil {
-		r.sink.abandonTable()
-		r.sink = nil
+	if r.writer != nil {
+		r.writer.abandonTable()
+		r.writer = nil
 	}
 	if err := r.clear(); err != nil {
 		return nil, err
 	}
-	r.sink = newSink(r, progress{id: offer.ID, snapshot: offer.Snapshot}, offer.Size)
-	return r.sink, nil
+	r.writer = newSnapshotWriter(r, progress{id: offer.ID, snapshot: offer.Snapshot}, offer.Size)
+	return r.writer, nil
 }
 
 const (
@@ -98,9 +98,9 @@ func newReceiver(dir string, identity Identity, store *pebble.Options, logger *s
 	const lowestLevel = len(po.Levels) - 1
 	return &receiver{
 		fs: po.FS, parent: dir, dir: po.FS.PathJoin(dir, receivedDir), identity: identity, log: logger,
-		writer:     po.MakeWriterOptions(lowestLevel, formatVersion.MaxTableFormat()),
-		reader:     po.MakeReaderOptions(),
-		tableBytes: tableBytes,
+		writerOptions: po.MakeWriterOptions(lowestLevel, formatVersion.MaxTableFormat()),
+		readerOptions: po.MakeReaderOptions(),
+		tableBytes:    tableBytes,
 	}
 }
 

@@ -170,15 +170,15 @@ func (c *contentsReader) finish() error {
 func (s *State) Restore(file io.Reader, contents BackupContents) error {
 	offer := node.SnapshotOffer{Snapshot: contents.snapshot, Size: contents.size}
 	_, _ = rand.Read(offer.ID[:]) // never fails
-	sink, err := s.Receive(offer)
+	writer, err := s.Receive(offer)
 	if err != nil {
 		return err
 	}
-	if _, err = readBackup(file, sink.Write); err == nil {
-		err = sink.Finish()
+	if _, err = readBackup(file, writer.Write); err == nil {
+		err = writer.Finish()
 	}
 	if err != nil {
-		return errors.Join(err, sink.Discard())
+		return errors.Join(err, writer.Discard())
 	}
-	return s.Install(sink)
+	return s.Install(writer)
 }

@@ -13,7 +13,7 @@ import (
 	"balsa/raft"
 )
 
-// Resuming the transfer of a snapshot after a restart of the receiver.
+// Resuming an incoming snapshot after a restart of the receiver.
 
 // removeStale checks the files that were received before a restart. It keeps only the
 // complete tables of a snapshot that is newer than the applied state.
@@ -37,12 +37,12 @@ func (r *receiver) removeStale(applied raft.Index) {
 		}
 	}
 	if err != nil {
-		r.log.Warn("cannot delete old files of a snapshot transfer", "directory", r.dir, "error", err)
+		r.log.Warn("cannot delete old files of an incoming snapshot", "directory", r.dir, "error", err)
 	}
 	r.resumable = &p
 }
 
-// close ends the transfer. The received data stays on disk, so that the transfer can
+// close stops receiving. The received data stays on disk, so that the sender can
 // resume after a restart.
 func (r *receiver) close() {
 	r.mu.Lock()
@@ -51,11 +51,11 @@ func (r *receiver) close() {
 		return
 	}
 	r.closed = true
-	if r.sink == nil || r.sink.table == nil {
+	if r.writer == nil || r.writer.table == nil {
 		return
 	}
-	if err := r.sink.finishTable(); err != nil {
-		r.log.Warn("cannot save the received part of a snapshot; its transfer will restart", "error", r.sink.fail(err))
+	if err := r.writer.finishTable(); err != nil {
+		r.log.Warn("cannot save the received part of a snapshot; it will be sent again", "error", r.writer.fail(err))
 	}
 }
 
@@ -124,7 +124,7 @@ func (r *receiver) checkTable(path string) error {
 	if err != nil {
 		return errors.Join(err, f.Close())
 	}
-	table, err := sstable.NewReader(context.Background(), readable, r.reader)
+	table, err := sstable.NewReader(context.Background(), readable, r.readerOptions)
 	if err != nil {
 		return errors.Join(err, readable.Close())
 	}

@@ -15,23 +15,23 @@ func offerOf(src node.SnapshotSource, id byte) node.SnapshotOffer {
 	}
 }
 
-func mustSnapshot(t testing.TB, s *State) *source {
+func mustSnapshot(t testing.TB, s *State) *snapshotReader {
 	t.Helper()
 	src, err := s.Snapshot()
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { src.Close() })
-	return src.(*source)
+	return src.(*snapshotReader)
 }
 
-func mustReceive(t testing.TB, s *State, offer node.SnapshotOffer) *sink {
+func mustReceive(t testing.TB, s *State, offer node.SnapshotOffer) *snapshotWriter {
 	t.Helper()
 	k, err := s.Receive(offer)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return k.(*sink)
+	return k.(*snapshotWriter)
 }
 
 // send transfers up to n chunks, or all if n is negative, starting at the sink's

@@ -140,8 +140,8 @@ type State struct {
 	// appliedChanged is closed when applied advances. It is nil if no goroutine waits
 	// for that.
 	appliedChanged chan struct{}
-	// sources are the open snapshots.
-	sources map[*source]struct{}
+	// snapshotReaders are the open snapshots.
+	snapshotReaders map[*snapshotReader]struct{}
 
 	// batch is scratch space of the applier, and sessions its copy of the sessions, or
 	// nil: see allSessions.
@@ -210,7 +210,7 @@ func openStore(dir string, opts Options) (*State, error) {
 	s := &State{
 		dir: dir, identity: opts.Identity, instance: opts.Instance, failure: newFailure(opts.Fatal),
 		newest:     cmp.Or(opts.NewestVersion, NewestVersion),
-		chunkBytes: node.ChunkSize, sources: make(map[*source]struct{}),
+		chunkBytes: node.ChunkSize, snapshotReaders: make(map[*snapshotReader]struct{}),
 		onSnapshotDamage: opts.OnSnapshotDamage,
 		memTableBytes:    cmp.Or(opts.MemTableBytes, defaultMemTableBytes),
 		reads:            make(chan struct{}, cmp.Or(opts.MaxReads, defaultMaxReads)),
@@ -432,7 +432,7 @@ func (s *State) AwaitApplied(ctx context.Context, index raft.Index) error {
 	}
 }
 
-// Close flushes and closes the store, including all open snapshots and the transfer of
+// Close flushes and closes the store, including all open snapshots and the writer of
 // an incoming one. Calling it again does nothing.
 func (s *State) Close() error {
 	s.receiver.close()
@@ -447,8 +447,8 @@ func (s *State) Close() error {
 	if err == nil {
 		err = s.flush()
 	}
-	for source := range s.sources {
-		err = errors.Join(err, source.snapshotView.Close())
+	for reader := range s.snapshotReaders {
+		err = errors.Join(err, reader.snapshotView.Close())
 	}
 	if err := errors.Join(err, s.closePebble()); err != nil {
 		return fmt.Errorf("kv: closing the state store in %s: %w", s.dir, err)

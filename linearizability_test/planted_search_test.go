@@ -32,9 +32,9 @@ var plantedForSearch = []plantedBug{
 		if result.Failed {`,
 	}},
 	{randomFaults, "different states|cannot read its state", mutants.Mutant{
-		Name: "snapshot-continues-after-disk-error", File: "kv/sink.go",
-		Old: `	err := k.r.clear() // if this fails, Receive tries again
-	*k = *newSink(k.r, progress{id: k.id, snapshot: k.snapshot}, k.size)`,
+		Name: "snapshot-continues-after-disk-error", File: "kv/snapshot_writer.go",
+		Old: `	err := w.r.clear() // if this fails, Receive tries again
+	*w = *newSnapshotWriter(w.r, progress{id: w.id, snapshot: w.snapshot}, w.size)`,
 		New: `	var err error`,
 	}},
 	{randomFaults, idSentTwice, mutants.Mutant{
@@ -54,7 +54,7 @@ var plantedForSearch = []plantedBug{
 	{randomFaults, "and a replay of the log have different states", mutants.Mutant{
 		Name: "snapshot-continued-with-another", File: "kv/receive.go",
 		Old: `	left := r.resumable`,
-		New: `	if k := r.sink; k != nil && !k.complete && string(k.position.After) < string(appliedKey) {
+		New: `	if k := r.writer; k != nil && !k.complete && string(k.position.After) < string(appliedKey) {
 		k.snapshot, k.size = offer.Snapshot, offer.Size
 		return k, nil
 	}

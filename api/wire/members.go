@@ -35,7 +35,7 @@ type Member struct {
 	Note          string            `json:"note,omitempty" doc:"Only from the leader: the next membership change that it plans for this node, and what it is waiting for." example:"stable for 4 of 10 s"`
 }
 
-// SnapshotProgress is the progress of a snapshot transfer between two nodes.
+// SnapshotProgress is the progress of a snapshot on its way between two nodes.
 type SnapshotProgress struct {
 	From  uint64 `json:"from" doc:"The ID of the sender." example:"1"`
 	Index uint64 `json:"index" doc:"The last log entry that the snapshot includes." example:"1000000"`

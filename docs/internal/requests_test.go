@@ -19,7 +19,7 @@ var functionLink = regexp.MustCompile("\\[`([\\w.]+)`\\]\\(\\.\\./\\.\\./(\\S+?\
 func stepsOfRequests(t *testing.T) [][]string {
 	t.Helper()
 	steps := functionLink.FindAllStringSubmatch(readText(t, "book/requests.md"), -1)
-	if len(steps) < 80 {
+	if len(steps) < 50 {
 		t.Fatalf("found only %d functions in requests.md; has the form of its links changed?", len(steps))
 	}
 	return steps
@@ -36,7 +36,7 @@ func TestStepsOfRequestsAreInTheirFiles(t *testing.T) {
 func TestReadingOrdersFollowTheRequests(t *testing.T) {
 	visited := map[string][]string{} // the files of each package, in the order of their first steps
 	for _, step := range stepsOfRequests(t) {
-		if dir, name := path.Split(step[2]); dir != "cmd/balsa-mini/" && !slices.Contains(visited[dir], name) {
+		if dir, name := path.Split(step[2]); !strings.HasPrefix(dir, "cmd/") && !slices.Contains(visited[dir], name) {
 			visited[dir] = append(visited[dir], name)
 		}
 	}

@@ -17,14 +17,14 @@ import (
 // entry. It flushes the store but copies nothing: the view keeps the files that it
 // consists of, and their disk space, until it is closed. It fails if no entry has been
 // applied yet.
-func (s *State) Snapshot() (node.SnapshotSource, error) { return s.openSource(s.takeSnapshot) }
+func (s *State) Snapshot() (node.SnapshotSource, error) { return s.openSnapshotReader(s.takeSnapshot) }
 
 // takeSnapshot flushes first, because only data in files can be kept cheaply. For data
 // in memory, Pebble would have to keep every version of every key until the next flush.
 //
 // A plain Pebble snapshot is not sufficient. It does not keep files, so installing a
 // snapshot from the leader would delete its data.
-func (s *State) takeSnapshot() (*source, error) {
+func (s *State) takeSnapshot() (*snapshotReader, error) {
 	if err := s.flush(); err != nil {
 		return nil, err
 	}
@@ -32,12 +32,12 @@ func (s *State) takeSnapshot() (*source, error) {
 	if err != nil {
 		return nil, readError(err)
 	}
-	return s.newSource(size, false)
+	return s.newSnapshotReader(size, false)
 }
 
-// newSource takes a snapshot without writing to the disk. It keeps the data in memory until the
+// newSnapshotReader takes a snapshot without writing to the disk. It keeps the data in memory until the
 // next flush.
-func (s *State) newSource(size uint64, forBackup bool) (*source, error) {
+func (s *State) newSnapshotReader(size uint64, forBackup bool) (*snapshotReader, error) {
 	view := s.db.NewEventuallyFileOnlySnapshot([]pebble.KeyRange{replicatedKeys})
 	snapshot, err := readAppliedState(view)
 	if errors.Is(err, pebble.ErrNotFound) {
@@ -46,13 +46,13 @@ func (s *State) newSource(size uint64, forBackup bool) (*source, error) {
 	if err != nil {
 		return nil, errors.Join(err, view.Close())
 	}
-	return &source{state: s, snapshotView: view, snapshot: snapshot, size: size, forBackup: forBackup}, nil
+	return &snapshotReader{state: s, snapshotView: view, snapshot: snapshot, size: size, forBackup: forBackup}, nil
 }
 
-// source is a snapshot of the state that is read chunk by chunk. It keeps no iterator
+// snapshotReader is a snapshot of the state that is read chunk by chunk. It keeps no iterator
 // open between chunks, because an iterator would keep memtables in memory for as long
 // as a slow receiver takes.
-type source struct {
+type snapshotReader struct {
 	state        *State
 	snapshotView *pebble.EventuallyFileOnlySnapshot
 	snapshot     raft.Snapshot
@@ -66,77 +66,77 @@ type source struct {
 	chunk  []byte
 }
 
-var _ node.SnapshotSource = (*source)(nil)
+var _ node.SnapshotSource = (*snapshotReader)(nil)
 
 // Next returns the next chunk. The last one has the field Last set. It fails with
 // [node.ErrStopped] after the state was closed, and with [ErrCorrupt] if a record is
 // damaged, so that damage does not spread to other servers.
-func (src *source) Next() (node.Chunk, error) {
-	if err := src.state.beginUse(); err != nil {
+func (r *snapshotReader) Next() (node.Chunk, error) {
+	if err := r.state.beginUse(); err != nil {
 		return node.Chunk{}, err
 	}
-	defer src.state.inUse.RUnlock()
-	if src.closed {
+	defer r.state.inUse.RUnlock()
+	if r.closed {
 		return node.Chunk{}, errors.New("kv: the snapshot was closed")
 	}
-	last, err := src.fill()
-	if report := src.state.onSnapshotDamage; report != nil && errors.Is(err, ErrCorrupt) {
+	last, err := r.fill()
+	if report := r.state.onSnapshotDamage; report != nil && errors.Is(err, ErrCorrupt) {
 		report(err)
 	}
 	if err != nil {
 		return node.Chunk{}, fmt.Errorf("kv: reading the snapshot: %w", err)
 	}
-	finishChunk(src.chunk, src.offset)
-	c := node.Chunk{Offset: src.offset, Data: src.chunk, Last: last}
-	src.offset += uint64(len(src.chunk))
+	finishChunk(r.chunk, r.offset)
+	c := node.Chunk{Offset: r.offset, Data: r.chunk, Last: last}
+	r.offset += uint64(len(r.chunk))
 	return c, nil
 }
 
 // fill adds records to the chunk until the next one would make it too large, and
 // reports whether there are no more.
-func (src *source) fill() (last bool, err error) {
+func (r *snapshotReader) fill() (last bool, err error) {
 	options := pebble.IterOptions{LowerBound: replicatedKeys.Start, UpperBound: replicatedKeys.End}
-	if len(src.after) > 0 {
-		options.LowerBound = slices.Concat(src.after, []byte{0})
+	if len(r.after) > 0 {
+		options.LowerBound = slices.Concat(r.after, []byte{0})
 	}
-	iter, err := src.snapshotView.NewIter(&options)
+	iter, err := r.snapshotView.NewIter(&options)
 	if err != nil {
 		return false, readError(err)
 	}
-	src.chunk = beginChunk(src.chunk)
+	r.chunk = beginChunk(r.chunk)
 	more := iter.First()
 	for ; more && err == nil; more = iter.Next() {
 		// A large value is loaded only for the chunk that has room for it.
 		key, value := iter.Key(), iter.LazyValue()
-		if len(src.chunk) > chunkHeader && len(src.chunk)+recordHeader+len(key)+value.Len() > src.state.chunkBytes {
+		if len(r.chunk) > chunkHeader && len(r.chunk)+recordHeader+len(key)+value.Len() > r.state.chunkBytes {
 			break
 		}
 		record, readErr := recordAt(iter)
 		_, err = verifyChecksum(key, record)
 		err = cmp.Or(readErr, err)
 		// A restore rejects the record closeWorkKey, and does not need it: it ends all sessions.
-		if !src.forBackup || !bytes.Equal(key, closeWorkKey) {
-			src.chunk = appendRecord(src.chunk, key, record)
+		if !r.forBackup || !bytes.Equal(key, closeWorkKey) {
+			r.chunk = appendRecord(r.chunk, key, record)
 		}
-		src.after = append(src.after[:0], key...)
+		r.after = append(r.after[:0], key...)
 	}
 	return !more, cmp.Or(err, readError(iter.Close()))
 }
 
-// openSource takes a snapshot with the given function, and records that it is open.
-func (s *State) openSource(take func() (*source, error)) (node.SnapshotSource, error) {
+// openSnapshotReader takes a snapshot with the given function, and records that it is open.
+func (s *State) openSnapshotReader(take func() (*snapshotReader, error)) (node.SnapshotSource, error) {
 	if err := s.beginUse(); err != nil {
 		return nil, err
 	}
 	defer s.inUse.RUnlock()
-	src, err := take()
+	r, err := take()
 	if err != nil {
 		return nil, fmt.Errorf("kv: cannot take a snapshot: %w", err)
 	}
 	s.mu.Lock()
-	s.sources[src] = struct{}{}
+	s.snapshotReaders[r] = struct{}{}
 	s.mu.Unlock()
-	return src, nil
+	return r, nil
 }
 
 // estimateSize returns the size of all records in files. It includes old versions that
@@ -155,37 +155,37 @@ func (s *State) estimateSize() (uint64, error) {
 	return size, nil
 }
 
-func (src *source) Snapshot() raft.Snapshot { return src.snapshot }
+func (r *snapshotReader) Snapshot() raft.Snapshot { return r.snapshot }
 
-func (src *source) Size() uint64 { return src.size }
+func (r *snapshotReader) Size() uint64 { return r.size }
 
 // Seek makes Next continue after the key in p. Where a chunk ends depends only on where
-// it begins, so the chunks that follow are the same as in an uninterrupted transfer.
-func (src *source) Seek(p node.Position) error {
+// it begins, so the chunks that follow are the same as without an interruption.
+func (r *snapshotReader) Seek(p node.Position) error {
 	if (p.Offset == 0) != (len(p.After) == 0) || len(p.After) > node.MaxPosition ||
 		p.Offset > 0 && bytes.Compare(p.After, replicatedKeys.Start) < 0 {
 		return fmt.Errorf("kv: invalid snapshot position: offset %d after key %.80q", p.Offset, p.After)
 	}
-	src.offset = p.Offset
-	src.after = append(src.after[:0], p.After...)
+	r.offset = p.Offset
+	r.after = append(r.after[:0], p.After...)
 	return nil
 }
 
 // Close releases the files of the snapshot. Calling it again does nothing.
-func (src *source) Close() error {
-	s := src.state
+func (r *snapshotReader) Close() error {
+	s := r.state
 	s.inUse.RLock()
 	defer s.inUse.RUnlock()
-	src.closed = true
+	r.closed = true
 	if s.closed {
 		return nil // State.Close has closed the view, too
 	}
 	s.mu.Lock()
-	_, open := s.sources[src]
-	delete(s.sources, src)
+	_, open := s.snapshotReaders[r]
+	delete(s.snapshotReaders, r)
 	s.mu.Unlock()
 	if !open {
 		return nil
 	}
-	return src.snapshotView.Close()
+	return r.snapshotView.Close()
 }

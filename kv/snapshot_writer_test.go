@@ -23,7 +23,7 @@ func smallTables(s *State) *State {
 }
 
 // refuses checks that a sink rejects a chunk and does not change its position.
-func refuses(t *testing.T, k *sink, name string, c node.Chunk) error {
+func refuses(t *testing.T, k *snapshotWriter, name string, c node.Chunk) error {
 	t.Helper()
 	before := k.Position()
 	err := k.Write(c)
@@ -259,7 +259,7 @@ func TestDiscardRemovesSnapshot(t *testing.T) {
 }
 
 // halfReceived returns a disk with three complete tables of a snapshot, and its source.
-func halfReceived(t *testing.T) (*vfs.MemFS, *source) {
+func halfReceived(t *testing.T) (*vfs.MemFS, *snapshotReader) {
 	t.Helper()
 	src := mustSnapshot(t, leaderAt(t, randomLog(1, 200)))
 	disk := vfs.NewCrashableMem()

@@ -47,7 +47,7 @@ func TestEmptyStateHasNoSnapshot(t *testing.T) {
 		src.Close()
 		t.Errorf("got a snapshot of an empty state: %s", src.Snapshot())
 	}
-	if len(s.sources) > 0 {
+	if len(s.snapshotReaders) > 0 {
 		t.Error("a snapshot was left open")
 	}
 }
@@ -73,7 +73,7 @@ func TestSnapshotDuringApplyIsConsistent(t *testing.T) {
 			}
 		}
 	})
-	var taken []*source
+	var taken []*snapshotReader
 	for range count {
 		next <- struct{}{}
 		src, err := s.Snapshot() // concurrently with the next entries
@@ -81,7 +81,7 @@ func TestSnapshotDuringApplyIsConsistent(t *testing.T) {
 			t.Error(err)
 			continue
 		}
-		taken = append(taken, src.(*source))
+		taken = append(taken, src.(*snapshotReader))
 	}
 	applier.Wait()
 	if err := s.db.Compact(t.Context(), allKeys.Start, allKeys.End, false); err != nil {
