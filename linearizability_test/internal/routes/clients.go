@@ -95,7 +95,9 @@ func (op *Operation) Send(ctx context.Context, n Node) bool {
 	return op.received(c, out, err)
 }
 
-func (op *Operation) callAt(n Node) call { return call{op.in, n, op.idempotencyKey, &op.clients.known} }
+func (op *Operation) callAt(n Node) call {
+	return call{op.in, n, op.idempotencyKey, op.route.Expiry, &op.clients.known}
+}
 
 func (op *Operation) received(c call, out history.Output, err error) (answered bool) {
 	cs := op.clients

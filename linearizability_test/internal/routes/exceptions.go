@@ -8,10 +8,11 @@ var Exceptions = map[string][]string{
 	},
 	"simulation/sample.go checks that a backup has reached every acknowledged revision": {"GET /api/backup"},
 	"watch.go compares the events with the acknowledged writes":                         {"GET /api/watch?prefix"},
-	"the model has no keys that expire; simulation/expiry.go checks expiry, but below the API": {
-		"PUT /api/kv/{key}?session", "PUT /api/kv/{key}?ttl", "GET /api/kv?sessions",
+	"simulation/scenario_batch.go sends these with every condition, and simulation/expiry.go checks expiry": {
+		"PUT /api/kv/{key}?session", "PUT /api/kv/{key}?ttl",
 	},
-	"this only makes the nodes of other clusters refuse the request": {"GET /api/watch?cluster"},
+	"this only adds the keys' sessions to a list, and the model has no sessions": {"GET /api/kv?sessions"},
+	"this only makes the nodes of other clusters refuse the request":             {"GET /api/watch?cluster"},
 	"these are for stale lists, which are not linearizable": {
 		"GET /api/kv?consistency", "GET /api/kv?min_revision",
 	},

@@ -119,6 +119,15 @@ func IsProblem(err error, problemType string) bool {
 	return ok && problem.Type == problemType
 }
 
+// findsNoKey reports whether a node has refused a request because the key does not exist.
+func findsNoKey(err error) bool {
+	problem, ok := errors.AsType[*wire.Problem](err)
+	if ok && problem.Type == wire.PreconditionFailed {
+		return problem.Revision != nil && *problem.Revision == 0
+	}
+	return IsProblem(err, wire.KeyNotFound)
+}
+
 // Outcome returns what an error promises about the effect of a write.
 func Outcome(err error) history.Outcome {
 	_, isProblem := errors.AsType[*wire.Problem](err)

@@ -15,24 +15,35 @@ type Route struct {
 	send  func(context.Context, call) (history.Output, error)
 	// RefusesSessions reports that the route does not take an idempotency key.
 	RefusesSessions bool
+	// Expiry is sent with each write. It is set only in the results of [Route.Variants].
+	Expiry Expiry
+	takes  expiries
 }
 
 var (
 	reads             = []history.Kind{history.Get}
 	staleReads        = []history.Kind{history.StaleGet}
 	puts              = []history.Kind{history.Put}
+	sets              = []history.Kind{history.Put, history.CompareAndSet}
+	plainWrites       = []history.Kind{history.Put, history.Delete}
 	conditionalWrites = []history.Kind{history.CompareAndSet, history.CompareAndDelete}
-	writes            = slices.Concat(puts, conditionalWrites, []history.Kind{history.Delete})
+	writes            = slices.Concat(plainWrites, conditionalWrites)
 )
 
 // All lists the routes that get, put or delete a key. Parameters that select different code count as routes of their own.
 var All = []Route{
 	{Name: "POST /api/write", kinds: puts, send: writeText},
-	{Name: "PUT /api/kv/{key}", kinds: []history.Kind{history.Put, history.CompareAndSet}, send: writeBytes},
+	{Name: "PUT /api/kv/{key}", kinds: sets, send: writeBytes, takes: ownerOrTTL},
 	{Name: "DELETE /api/kv/{key}", kinds: []history.Kind{history.Delete, history.CompareAndDelete}, send: writeBytes},
-	{Name: "/api/kv/{key} with several conditions", kinds: conditionalWrites, send: writeIfAny, RefusesSessions: true},
-	{Name: "POST /api/txn", kinds: slices.Concat(puts, conditionalWrites), send: writeInTxn},
-	{Name: "POST /api/txn with else", kinds: puts, send: writeInElse},
+	{
+		Name:            "/api/kv/{key} with several conditions",
+		kinds:           writes,
+		send:            writeIfAny,
+		takes:           ownerOrTTL,
+		RefusesSessions: true,
+	},
+	{Name: "POST /api/txn", kinds: slices.Concat(puts, conditionalWrites), send: writeInTxn, takes: onlyOwner},
+	{Name: "POST /api/txn with else", kinds: plainWrites, send: writeInElse, takes: onlyOwner},
 	{Name: batchRoute, kinds: slices.Concat(reads, writes), send: batchOfOne},
 
 	{Name: "GET /api/read/{key}", kinds: reads, send: readText},
@@ -64,6 +75,11 @@ func Names() (names []string) {
 	return names
 }
 
+// Named returns an entry of [All]. It panics if there is none.
+func Named(name string) Route {
+	return All[slices.IndexFunc(All, func(r Route) bool { return r.Name == name })]
+}
+
 // For returns the routes that can send an operation of this kind.
 func For(kind history.Kind) []Route {
 	return slices.DeleteFunc(slices.Clone(All), func(r Route) bool { return !slices.Contains(r.kinds, kind) })
@@ -74,6 +90,7 @@ type call struct {
 	history.Input
 	node           Node
 	idempotencyKey string
+	expiry         Expiry
 	known          *versions
 }
 

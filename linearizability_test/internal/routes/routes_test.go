@@ -50,8 +50,7 @@ func TestImpossibleResponseNamesItsOperation(t *testing.T) {
 		var reported error
 		recorder := history.NewRecorder()
 		clients := NewClients(recorder, func(_ Node, err error) { reported = err })
-		route := All[slices.IndexFunc(All, func(r Route) bool { return r.Name == c.route })]
-		op := clients.Begin(route, history.Input{Kind: history.Put, Key: "k1", Value: "v"}, "5-3")
+		op := clients.Begin(Named(c.route), history.Input{Kind: history.Put, Key: "k1", Value: "v"}, "5-3")
 		op.Send(t.Context(), Node{URL: "http://localhost", Transport: c.response})
 		op.End()
 		pattern := `put\("k1", "v"\) \(` + regexp.QuoteMeta(c.route) + `, request 5-3\).*` + want

@@ -32,19 +32,34 @@ func writeBytes(ctx context.Context, c call) (history.Output, error) {
 	return c.write(ctx, c.bytesRequest())
 }
 
-// writeIfAny adds impossible revisions to the If-Match header, if the request has that header. The result is the same,
-// but a list of revisions makes the node read the key first. The real one is in the middle, in case the node reads only
-// one end of the list.
+// writeIfAny sends conditions that allow several revisions. The result is that of writeBytes, but the node has to read
+// the key first. In a list, the real revision is in the middle, in case the node reads only one end of the list.
 func writeIfAny(ctx context.Context, c call) (history.Output, error) {
 	r := c.bytesRequest()
 	if r.IfMatch != "" {
 		r.IfMatch = tag(impossibleRevision) + ", " + r.IfMatch + ", " + tag(impossibleRevision+1)
+	} else if !c.compares() {
+		r.IfMatch = "*"
 	}
+	if c.Kind == history.Put {
+		r.IfNoneMatch = tag(impossibleRevision)
+	}
+	out, err := c.write(ctx, r)
+	switch {
+	case c.compares() || !findsNoKey(err):
+		return out, err
+	case c.deletes():
+		return out, errNoKey
+	}
+	r.IfMatch = "" // a put must also create a missing key
 	return c.write(ctx, r)
 }
 
+// errNoKey is the result of a deletion on a route that reports a missing key in another way.
+var errNoKey error = wire.NewProblem(wire.KeyNotFound, "")
+
 func (c call) bytesRequest() Request {
-	r := Request{Method: http.MethodPut, Path: c.path(), Body: expand(c.Value)}
+	r := Request{Method: http.MethodPut, Path: c.path() + c.expiry.query(), Body: expand(c.Value)}
 	if c.deletes() {
 		r.Method = http.MethodDelete
 	}
@@ -66,14 +81,39 @@ func writeInTxn(ctx context.Context, c call) (history.Output, error) {
 }
 
 func writeInElse(ctx context.Context, c call) (history.Output, error) {
+	if c.deletes() {
+		return deleteInBothBranches(ctx, c)
+	}
 	return c.txn(ctx, wire.Txn{
 		If:   []wire.Condition{{Key: string(c.Key), Revision: new(impossibleRevision)}},
 		Else: []wire.TxnOperation{c.operation()},
 	})
 }
 
+// deleteInBothBranches learns from the branch whether the key existed. A transaction reports that in no other way.
+func deleteInBothBranches(ctx context.Context, c call) (history.Output, error) {
+	result, err := c.sendTxn(ctx, wire.Txn{
+		If:   []wire.Condition{{Key: string(c.Key), Revision: new(uint64(0))}},
+		Then: []wire.TxnOperation{c.operation()},
+		Else: []wire.TxnOperation{c.operation()},
+	})
+	if err == nil && result.Succeeded {
+		err = errNoKey
+	}
+	return c.written(result.Revision), err
+}
+
+func (c call) sendTxn(ctx context.Context, txn wire.Txn) (wire.TxnResult, error) {
+	return Call[wire.TxnResult](ctx, c.node, Request{
+		Method:         http.MethodPost,
+		Path:           "/api/txn",
+		Body:           txn,
+		IdempotencyKey: c.idempotencyKey,
+	})
+}
+
 func (c call) txn(ctx context.Context, txn wire.Txn) (history.Output, error) {
-	result, err := Call[wire.TxnResult](ctx, c.node, Request{Method: http.MethodPost, Path: "/api/txn", Body: txn, IdempotencyKey: c.idempotencyKey})
+	result, err := c.sendTxn(ctx, txn)
 	if err == nil && result.Succeeded != (txn.Else == nil) {
 		err = fmt.Errorf("%w: the transaction reports the wrong branch, with \"succeeded\": %t", ErrImpossible, result.Succeeded)
 	}
@@ -87,6 +127,7 @@ func (c call) operation() wire.TxnOperation {
 		op.Op = wire.OpDelete
 	} else if c.writes() {
 		op.Op, op.Value = wire.OpPut, new(expand(c.Value))
+		op.Session = c.expiry.Owner
 	}
 	return op
 }

@@ -33,6 +33,7 @@
 //	process.go         how a server is assembled, and how it crashes
 //	clients.go         the clients
 //	scenario_power.go  three scenarios; scenario.go and sample.go have their building blocks
+//	scenario_batch.go  every combination of a write's condition, owner, ttl and idempotency key
 //	search.go          how a random run aims its faults; late.go holds back messages, and open_writes.go responses
 //	faults.go          the random faults; operator.go has the actions of an operator
 package simulation

@@ -64,6 +64,8 @@ type process struct {
 	saved atomic.Pointer[savedBatch]
 	// paused stops the Raft loop when it sends its next message.
 	paused atomic.Bool
+	// lastBatch is the number of entries in the latest call of Apply.
+	lastBatch atomic.Int64
 	// onSend, if it is set, is called for each Raft message after it was sent.
 	onSend atomic.Pointer[func(raft.Message)]
 	// hangs makes the disk hang after its next sync. hungAt then contains what was synced.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -73,7 +74,8 @@ func (s *sample) openSession(at func() *process) (session uint64) {
 }
 
 func (s *sample) write(at func() *process, in history.Input) (revision uint64) {
-	s.last = s.w.api.Begin(routes.RandomRoute(s.rng, in.Kind), in, s.writer.nextRequest())
+	possible := slices.DeleteFunc(routes.For(in.Kind), func(r routes.Route) bool { return r.RefusesSessions })
+	s.last = s.w.api.Begin(pick(s.rng, possible...), in, s.writer.nextRequest())
 	s.w.insist("a write to succeed", at, func(ctx context.Context, p *process) bool { return s.last.Send(ctx, p.endpoint()) })
 	defer time.Sleep(time.Nanosecond) // with an equal timestamp, the next request would count as concurrent
 	return s.last.End().Revision

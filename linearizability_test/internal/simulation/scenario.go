@@ -28,7 +28,7 @@ type Scenario struct {
 }
 
 // Scenarios lists all scenarios.
-var Scenarios = slices.Concat(deposedScenarios, powerScenarios, snapshotScenarios, trafficScenarios)
+var Scenarios = slices.Concat(deposedScenarios, powerScenarios, snapshotScenarios, trafficScenarios, batchScenarios)
 
 // Run runs the rounds of the scenario on one cluster.
 func (s Scenario) Run(t *testing.T, seed uint64) Outcome {

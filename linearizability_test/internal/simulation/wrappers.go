@@ -159,6 +159,7 @@ type machineOf struct {
 func (m machineOf) Apply(entries []raft.Entry) ([]any, error) {
 	m.p.wait()
 	m.p.waitWhileStalled()
+	m.p.lastBatch.Store(int64(len(entries)))
 	results, err := m.State.Apply(m.p.w.bugs.applied(m.p.id, entries))
 	if err == nil {
 		m.p.w.checker.applied(m.p, entries)
