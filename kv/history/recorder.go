@@ -52,6 +52,14 @@ func (p Pending) End(out Output) {
 	op.Output, op.Return = out, returned
 }
 
+// Amend replaces the request, if the response shows that the store did only a part of it. For
+// example, a get-and-delete that finds no key is only a read.
+func (p Pending) Amend(in Input) {
+	p.recorder.mu.Lock()
+	defer p.recorder.mu.Unlock()
+	p.recorder.history.Operations[p.index].Input = in
+}
+
 // AnsweredBy records the name of the node that answered the request.
 func (p Pending) AnsweredBy(node string) {
 	p.recorder.mu.Lock()

@@ -74,8 +74,10 @@ func (u *updater) update(ctx context.Context, c call) error {
 	err := u.record(c, u.Name, u.Steps, func() (string, error) {
 		result, err := u.send(ctx, c)
 		if c.idempotencyKey != "" {
-			// A retry that fails tells nothing about the first attempt.
-			if again, errAgain := u.send(ctx, c); errAgain == nil || Outcome(err) == history.Failed {
+			// A retry that fails tells nothing about the first attempt, unless it may have taken effect itself.
+			again, errAgain := u.send(ctx, c)
+			mayHaveWritten := Outcome(err) == history.Failed && Outcome(errAgain) == history.Unknown
+			if errAgain == nil || findsNoKey(errAgain) || mayHaveWritten {
 				return again, errAgain
 			}
 		}
@@ -112,15 +114,20 @@ func (u *updater) put(ctx context.Context, c call) error {
 
 // record records a request as a transaction. send returns the result of the Read, if the steps have one.
 func (u *updater) record(c call, route string, steps []Step, send func() (string, error)) error {
-	var recorded []any
-	for _, s := range steps {
-		recorded = append(recorded, s.recorded(c))
-	}
 	client := u.clients.takeIdle()
 	defer u.clients.release(client)
-	pending := u.recorder.Begin(client, 0, history.Input{Kind: history.Transaction, Steps: history.ListOf(recorded...)})
+	pending := u.recorder.Begin(client, 0, c.transaction(steps))
 	pending.AnsweredBy(fmt.Sprintf("n%d (%s)", c.node.ID, route))
 	value, err := send()
+	if findsNoKey(err) { // nothing was written, but the response is wrong if the key exists
+		nothing, _ := u.change().parse("")
+		pending.Amend(c.transaction([]Step{Read}))
+		pending.End(history.Output{
+			Outcome: history.OK,
+			Values:  history.ListOf(nothing),
+		})
+		return err
+	}
 	results := make([]any, len(steps))
 	if i := slices.Index(steps, Read); i >= 0 && err == nil {
 		results[i], err = u.change().parse(value)
@@ -133,4 +140,15 @@ func (u *updater) record(c call, route string, steps []Step, send func() (string
 	}
 	pending.End(out)
 	return err
+}
+
+func (c call) transaction(steps []Step) history.Input {
+	var recorded []any
+	for _, s := range steps {
+		recorded = append(recorded, s.recorded(c))
+	}
+	return history.Input{
+		Kind:  history.Transaction,
+		Steps: history.ListOf(recorded...),
+	}
 }

@@ -17,7 +17,8 @@ import (
 //	{Name: "POST /api/take/{key}", Steps: []Step{Read, Delete}},
 var Updates = []Update{}
 
-// Update describes a read-modify-write route.
+// Update describes a read-modify-write route. It may refuse a missing key with the problem "key not found", or
+// with a failed precondition at revision 0. Both count as a read that finds nothing.
 type Update struct {
 	// Name is the request's method and path. In both Name and Body, the clients replace {key} with a key, and {value}
 	// with a unique text.

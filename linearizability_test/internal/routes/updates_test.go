@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"balsa/api/wire"
 	"balsa/kv/history"
 )
 
@@ -39,6 +40,70 @@ func TestUpdatesPassOnlyIfAtomic(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRefusalOfMissingKeyCountsAsRead(t *testing.T) {
+	noRevision := wire.NewProblem(wire.PreconditionFailed, "")
+	noRevision.Revision = new(uint64(0))
+	for _, refusal := range []*wire.Problem{wire.NewProblem(wire.KeyNotFound, ""), noRevision} {
+		for _, steps := range [][]Step{{Read, Delete}, {Delete}, {Read, Write}, {Append}, {Add(1), Read}} {
+			for keyExists, want := range map[bool]history.Result{
+				false: history.Linearizable,
+				true:  history.NotLinearizable,
+			} {
+				h := recordTake(t, Update{Steps: steps}, keyExists, response{refusal.Status, refusal})
+				if verdict := history.Check(t.Context(), h, 0); verdict.Result != want {
+					t.Errorf("status %d for %v: %v, want %v", refusal.Status, steps, verdict, want)
+				}
+			}
+		}
+	}
+}
+
+// A route that ignores the idempotency key deletes the key, and then answers the retry with 404.
+func TestRetryThatFindsNoKeyCountsAsRead(t *testing.T) {
+	take := Update{
+		Steps:         []Step{Delete},
+		TakesSessions: true,
+	}
+	notFound := response{http.StatusNotFound, wire.NewProblem(wire.KeyNotFound, "")}
+	h := recordTake(t, take, true, &inTurn{response{http.StatusOK, ""}, notFound})
+	if verdict := history.Check(t.Context(), h, 0); verdict.Result != history.NotLinearizable {
+		t.Errorf("%v, want %v", verdict, history.NotLinearizable)
+	}
+}
+
+// recordTake records one update, which the transport answers.
+func recordTake(t *testing.T, update Update, keyExists bool, transport http.RoundTripper) (h history.History) {
+	update.Name = "POST /api/take/{key}"
+	replace(t, &Updates, []Update{update})
+	synctest.Test(t, func(t *testing.T) {
+		u := NewClients(history.NewRecorder(), func(_ Node, err error) { t.Error(err) }).updaters[0]
+		c := u.nextCall(Node{URL: "http://localhost"})
+		c.node.Transport = newFakeStore()
+		if keyExists {
+			if err := u.put(t.Context(), c); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(time.Millisecond) // otherwise, the put and the update count as concurrent
+		c.node.Transport = transport
+		if update.TakesSessions {
+			c.idempotencyKey = "5-1"
+		}
+		_ = u.update(t.Context(), c) // the history has the outcome
+		h = u.history()
+	})
+	return h
+}
+
+// inTurn is a node that sends each of its responses once.
+type inTurn []response
+
+func (rest *inTurn) RoundTrip(r *http.Request) (*http.Response, error) {
+	next := (*rest)[0]
+	*rest = (*rest)[1:]
+	return next.RoundTrip(r)
 }
 
 func recordUpdates(t *testing.T, s *fakeStore) (h history.History) {

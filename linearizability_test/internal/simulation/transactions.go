@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -52,6 +53,7 @@ func (c *client) transact(ctx context.Context, p *process) {
 		result, err := routes.Call[wire.TxnResult](ctx, p.endpoint(), routes.Request{Method: http.MethodPost, Path: "/api/txn", Body: t, IdempotencyKey: c.nextRequest()})
 		if routes.IsProblem(err, wire.PreconditionFailed) {
 			c.w.seen.conflicts.Add(1)
+			c.checkConflict(p, t.If, err)
 			return history.Output{Outcome: history.Failed}, nil
 		}
 		if err == nil {
@@ -61,6 +63,17 @@ func (c *client) transact(ctx context.Context, p *process) {
 		}
 		return history.Output{Outcome: history.OK, Values: history.ListOf(results...)}, err
 	})
+}
+
+// checkConflict checks that a failed transaction names a compared key that has changed. The history only records that
+// it had no effect. Nobody deletes the shared keys, so their revisions only grow.
+func (c *client) checkConflict(p *process, compared []wire.Condition, err error) {
+	conflict, _ := errors.AsType[*wire.Problem](err)
+	if !slices.ContainsFunc(compared, func(k wire.Condition) bool {
+		return k.Key == conflict.Key && conflict.Revision != nil && *conflict.Revision > *k.Revision
+	}) {
+		c.w.violation("n%d (POST /api/txn) names no compared key that has changed: %v", p.id, err)
+	}
 }
 
 // listShared returns the shared keys at one revision, or nil if no server can list them.
