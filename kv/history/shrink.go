@@ -22,10 +22,10 @@ type Contradiction struct {
 	// responses are linearizable.
 	Last Operation `json:"last"`
 	// PossibleReads are results of Last that would have been linearizable. There may be
-	// others. It is empty if none was found, or if Last is not a read.
+	// others. It is empty if none was found, if Last is not a read, or if it has a wrong type.
 	PossibleReads []Output `json:"valid_outputs,omitempty"`
 	// Reason explains what is wrong with Last if it is a stale read or the release of a lock, has a
-	// wrong element, or has seen a write that was recorded as failed or that took effect twice.
+	// wrong element or type, or has seen a write that was recorded as failed or that took effect twice.
 	Reason string `json:"reason,omitempty"`
 	// Minimal reports that none of the operations can be left out. It is false if the
 	// time was not sufficient to prove that. The first operations may then stand for all
@@ -84,6 +84,7 @@ func (c *Contradiction) nameCause(v Verdict) {
 	if !v.onlyStale {
 		c.nameRefusedWrite(v)
 		c.nameRepeatedWrite(v)
+		c.nameOtherType(v)
 	} else if i := slices.IndexFunc(v.Stale, func(b BrokenRead) bool { return b.Operation == c.Last }); i >= 0 && c.Reason == neverWritten {
 		c.Reason = v.Stale[i].Reason
 	}

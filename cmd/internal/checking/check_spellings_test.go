@@ -107,6 +107,35 @@ func TestEmptyValueIsNotNothing(t *testing.T) {
 	wantResult(t, own("values", `compare-and-set "from":"","value":1 -> "outcome":"conflict"`, `put "value":1`, `get -> "value":1`), 0, "")
 }
 
+func TestDifferentTypesAreNamed(t *testing.T) {
+	// Nothing follows the reason, in particular no advice to use --initial.
+	const differ = `the types differ: the %s was written as %s, but this operation has %s\.[^\n]*\nError`
+	want := func(file, what, written, seen string) {
+		t.Helper()
+		wantResult(t, file, 1, fmt.Sprintf(differ, what, regexp.QuoteMeta(written), regexp.QuoteMeta(seen)))
+	}
+	for _, pair := range [][2]string{{"1", `"1"`}, {"true", `"true"`}, {":a", `"a"`}, {"1", "1.0"}} {
+		for _, types := range [][2]string{pair, {pair[1], pair[0]}} {
+			a, b := types[0], types[1]
+			want(jepsen("write "+a, "read nil -> "+b), "value", a, b)
+			want(jepsen("write "+a, "cas ["+b+" 7]"), "value", a, b)
+			want(jepsen("write 7", "cas [7 "+a+"]", "read nil -> "+b), "value", a, b)
+			want(jepsen("txn [[:w 5 "+a+"]]", "txn [[:r 5 "+b+"]]"), "value", a, b)
+			want(jepsen("txn [[:append 5 "+a+"]]", "txn [[:r 5 ["+b+"]]]"), "value", a, b)
+			want(jepsen("add "+a, "read nil -> #{"+b+"}"), "value", a, b)
+			want(jepsen("write ["+a+" 7]", "read ["+b+" nil] -> ["+b+" 7]"), "key", a, b)
+		}
+	}
+	// balsa's format has types only within a collection, or in a string that was encoded twice.
+	wantResult(t, own("values", `put "value":1`, `get -> "value":"1"`), 0, "")
+	want(own("values", `put "value":[1]`, `get -> "value":["1"]`), "value", "[1]", `["1"]`)
+	want(own("values", `put "value":"\"1\""`, `get -> "value":1`), "value", `"1"`, "1")
+
+	// A later write cannot be the source, and a stale read has a type that was written.
+	wantResult(t, jepsen(`read nil -> "1"`, "write 1"), 1, "use: --initial")
+	wantResult(t, jepsen(`write "1"`, "write 1", `read nil -> "1"`), 1, `cannot be explained\.`)
+}
+
 func TestOptionalPartsCanBeLeftOut(t *testing.T) {
 	// Only the response names the key.
 	wantResult(t, jepsen("write [1 5]", "read nil -> [2 nil]", "write [2 6]", "read nil -> [1 5]"), 0, "on 2 keys")
