@@ -1,16 +1,11 @@
 package api_test
 
 import (
-	"bufio"
 	"context"
-	"crypto/tls"
 	"fmt"
-	"io"
-	"net/http"
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"balsa/api"
 	"balsa/api/wire"
@@ -41,44 +36,6 @@ func (c *virtualConn) offer(text string) *virtualConn {
 	return c
 }
 
-func TestHeaderLimits(t *testing.T) {
-	node, dir := newCertificates(t)
-	config, now := clientConfig(t, dir), time.Now()
-	config.Time = func() time.Time { return now } // the certificates are not valid in virtual time
-	for name, secure := range map[string]func() *tls.Config{"plain": nil, "TLS": node.Server} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				n := startVirtualSecure(t, api.Config{}, api.Limits{}, secure)
-				for _, c := range []struct {
-					name, header string
-					status       int
-					reason       string
-				}{
-					{"most fields", fields(255) + "\r\n", 200, ""},
-					{"longest field", cookie(32<<10) + "\r\n", 200, ""},
-					{"one field more", fields(256) + "\r\n", 431, "more than 256 fields"},
-					{"thousands of fields without an end", fields(3000), 431, "more than 256 fields"},
-					{"fields between blank continuations", numbered(200, "%x:\n \n") + "\r\n", 431, "more than 256 fields"},
-					{"long field", cookie(40<<10) + "\r\n", 431, "more than 32768 bytes"},
-				} {
-					conn := n.connect()
-					if secure != nil {
-						conn.Conn = tls.Client(conn.Conn, config)
-						conn.reader = bufio.NewReader(conn.Conn)
-					}
-					conn.get("/healthz") // its header does not count for the next one
-					began := time.Now()
-					got := conn.offer(head("GET /healthz") + c.header).reply()
-					if got.status != c.status || !strings.Contains(got.body, c.reason) || time.Since(began) > 0 {
-						t.Errorf("%s: %d %s after %v", c.name, got.status, got.body, time.Since(began))
-					}
-					go func() { _, _ = io.Copy(io.Discard, conn) }() // TLS says goodbye
-				}
-			})
-		})
-	}
-}
-
 // The node reads the requests together, and must not take the lines of a body for fields.
 func TestLinesOfBodiesAreNoFields(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -88,34 +45,6 @@ func TestLinesOfBodiesAreNoFields(t *testing.T) {
 		wantBody(t, c.reply(), 200, `{"revision":2}`)
 		if got := c.reply(); got.body != value {
 			t.Errorf("%d %.100s", got.status, got.body)
-		}
-	})
-}
-
-func TestLargeHeadersKeepOutNoOrdinaryOnes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := startVirtual(t, api.Config{}, api.Limits{MaxConnections: 200})
-		large := head("GET /healthz") + cookie(30<<10)
-		var unfinished []*virtualConn
-		for range 100 {
-			unfinished = append(unfinished, n.connect().offer(large))
-		}
-		got := n.connect().offer(large + "\r\n").reply()
-		if got.status != http.StatusTooManyRequests || !strings.Contains(got.body, wire.Busy) || got.header.Get("Retry-After") == "" {
-			t.Errorf("another large header: %d %v %s", got.status, got.header, got.body)
-		}
-		ordinary := head("GET /healthz") + cookie(6<<10) + numbered(38, "X-Trace-%d: 0123456789\r\n") + "\r\n"
-		if got := n.connect().offer(ordinary).reply(); got.status != 200 {
-			t.Errorf("an ordinary header: %d %s", got.status, got.body)
-		}
-		for _, c := range unfinished {
-			c.Close()
-		}
-		synctest.Wait()
-		for range 100 { // connections that stay open
-			if got := n.connect().offer(large + "\r\n").reply(); got.status != 200 {
-				t.Fatalf("one large header at a time: %d %s", got.status, got.body)
-			}
 		}
 	})
 }
@@ -209,38 +138,6 @@ func TestThousandsOfParametersAreNotParsed(t *testing.T) {
 		got := startWatched(t, api.Config{}).reply("?" + numbered(6000, "%x&"))
 		if p := wantProblem(t, got, wire.InvalidRequest); !strings.Contains(p.Detail, "more than 256 parameters") {
 			t.Error(p.Detail)
-		}
-	})
-}
-
-func TestClientOfHTTP2GetsHTTP1(t *testing.T) {
-	node, dir := newCertificates(t)
-	config := node.Server().Clone()
-	config.NextProtos = []string{"h2", "http/1.1"}
-	server := startSecure(t, http.NotFoundHandler(), api.Limits{}, func() *tls.Config { return config })
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: clientConfig(t, dir), ForceAttemptHTTP2: true}}
-	defer client.CloseIdleConnections()
-	response, err := client.Get("https://" + server.address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer response.Body.Close()
-	if response.ProtoMajor != 1 {
-		t.Error(response.Proto)
-	}
-}
-
-func TestConnectionEndsAfterLargeHeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := startVirtual(t, api.Config{}, api.Limits{}).connect()
-		for _, length := range []int{7 << 10, 13 << 10} { // the first must leave it open
-			request := "GET /healthz HTTP/1.1\r\nHost: localhost\r\nCookie: " + strings.Repeat("c", length) + "\r\n\r\n"
-			if got := c.begin(request).reply(); got.status != 200 {
-				t.Errorf("a cookie of %d bytes: %d %s", length, got.status, got.body)
-			}
-		}
-		if began := time.Now(); !c.isClosed() || time.Since(began) > time.Second {
-			t.Error("the connection has stayed open")
 		}
 	})
 }

@@ -1,4 +1,4 @@
-package api_test
+package httpserver_test
 
 import (
 	"bufio"
@@ -13,34 +13,33 @@ import (
 	"testing/synctest"
 	"time"
 
-	"balsa/api"
+	"balsa/api/internal/apitest"
+	"balsa/api/internal/httpserver"
 )
 
 // burstNode is a node with TLS in virtual time.
 type burstNode struct {
 	*virtualNode
 	client *tls.Config
-	token  string
 	// handshakes counts those that have reached the certificate, and during is called in each of them.
 	handshakes atomic.Int64
 	during     func()
 	clients    sync.WaitGroup
 }
 
-func withBurstNode(t *testing.T, limits api.Limits, test func(*testing.T, *burstNode)) {
-	node, dir := newCertificates(t)
-	k := newTokens(t)
-	config, now := clientConfig(t, dir), time.Now()
+func withBurstNode(t *testing.T, limits httpserver.Limits, test func(*testing.T, *burstNode)) {
+	node, dir := apitest.NewCertificates(t)
+	config, now := apitest.ClientConfig(t, dir), time.Now()
 	config.Time = func() time.Time { return now } // the certificates are not valid in virtual time
 	synctest.Test(t, func(t *testing.T) {
-		n := &burstNode{client: config, token: k.read, during: func() {}}
+		n := &burstNode{client: config, during: func() {}}
 		server := node.Server().Clone()
 		server.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 			n.handshakes.Add(1)
 			n.during()
 			return nil, nil
 		}
-		n.virtualNode = startVirtualSecure(t, api.Config{Access: k.file}, limits, func() *tls.Config { return server })
+		n.virtualNode = startVirtualSecure(t, limits, func() *tls.Config { return server })
 		defer n.clients.Wait()
 		test(t, n)
 	})
@@ -55,7 +54,7 @@ func (n *burstNode) addClient(delay time.Duration) {
 			return
 		}
 		time.Sleep(delay)
-		getWithToken(n.t, conn, n.token)
+		getWithToken(n.t, conn)
 	})
 }
 
@@ -71,7 +70,7 @@ func (n *burstNode) addSilent(connections int) (first net.Conn) {
 const allPlaces = 128
 
 func TestSlowClientKeepsPlaceWhileOthersAreAuthenticated(t *testing.T) {
-	withBurstNode(t, api.Limits{ReadHeaderTimeout: time.Hour}, func(t *testing.T, n *burstNode) {
+	withBurstNode(t, httpserver.Limits{ReadHeaderTimeout: time.Hour}, func(t *testing.T, n *burstNode) {
 		n.addClient(3 * time.Second)
 		silent := n.addSilent(allPlaces - 2)
 		for range 20 { // they pass through the last place
@@ -103,7 +102,7 @@ func (n *burstNode) expectHandshakes(want int64) {
 }
 
 func TestNewClientTakesPlaceOfIdleConnection(t *testing.T) {
-	withBurstNode(t, api.Limits{}, func(t *testing.T, n *burstNode) {
+	withBurstNode(t, httpserver.Limits{}, func(t *testing.T, n *burstNode) {
 		n.addClient(500 * time.Millisecond) // it is the oldest, but has had no response
 		n.addSilent(allPlaces - 3)
 		older := n.checkHealth(n.connect())
@@ -113,12 +112,12 @@ func TestNewClientTakesPlaceOfIdleConnection(t *testing.T) {
 		if !older.isClosed() {
 			t.Error("the node has more anonymous connections than places")
 		}
-		getWithToken(t, newer, n.token) // no other connection has needed its place
+		getWithToken(t, newer) // no other connection has needed its place
 	})
 }
 
 func TestWaitingClientTakesPlaceOfConnectionThatBecomesIdle(t *testing.T) {
-	withBurstNode(t, api.Limits{}, func(_ *testing.T, n *burstNode) {
+	withBurstNode(t, httpserver.Limits{}, func(_ *testing.T, n *burstNode) {
 		check := n.addSilent(allPlaces)
 		n.addClient(0)
 		n.expectHandshakes(0)
@@ -128,7 +127,7 @@ func TestWaitingClientTakesPlaceOfConnectionThatBecomesIdle(t *testing.T) {
 }
 
 func TestConnectionKeepsPlaceDuringSecondRequest(t *testing.T) {
-	withBurstNode(t, api.Limits{}, func(t *testing.T, n *burstNode) {
+	withBurstNode(t, httpserver.Limits{}, func(t *testing.T, n *burstNode) {
 		check := n.checkHealth(n.connect())
 		n.addSilent(allPlaces - 1)
 		check.begin("GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n")
@@ -142,28 +141,28 @@ func TestConnectionKeepsPlaceDuringSecondRequest(t *testing.T) {
 }
 
 func TestIdleAuthenticatedConnectionStaysOpenWhileOthersWait(t *testing.T) {
-	withBurstNode(t, api.Limits{}, func(t *testing.T, n *burstNode) {
+	withBurstNode(t, httpserver.Limits{}, func(t *testing.T, n *burstNode) {
 		client := tls.Client(n.addSilent(2*allPlaces), n.client)
-		getWithToken(t, client, n.token)
+		getWithToken(t, client)
 		synctest.Wait()
-		getWithToken(t, client, n.token)
+		getWithToken(t, client)
 	})
 }
 
 func TestWaitForPlaceIsNotPartOfHeaderTimeout(t *testing.T) {
-	withBurstNode(t, api.Limits{ReadHeaderTimeout: 2 * time.Second}, func(_ *testing.T, n *burstNode) {
+	withBurstNode(t, httpserver.Limits{ReadHeaderTimeout: 2 * time.Second}, func(_ *testing.T, n *burstNode) {
 		n.addSilent(3 * allPlaces)
 		n.addClient(0)
 	})
 }
 
 func TestNewConnectionDoesNotWaitForWholeBurst(t *testing.T) {
-	withBurstNode(t, api.Limits{}, func(t *testing.T, n *burstNode) {
+	withBurstNode(t, httpserver.Limits{}, func(t *testing.T, n *burstNode) {
 		n.addSilent(allPlaces - 1)
 		for range 20 {
 			n.addClient(10 * time.Millisecond)
 		}
-		getWithToken(t, tls.Client(n.connect(), n.client), n.token)
+		getWithToken(t, tls.Client(n.connect(), n.client))
 		if before := n.handshakes.Load(); before > 10 {
 			t.Errorf("it has waited for %d handshakes", before)
 		}
@@ -171,7 +170,7 @@ func TestNewConnectionDoesNotWaitForWholeBurst(t *testing.T) {
 }
 
 func TestClientThatHasGivenUpGetsNoHandshake(t *testing.T) {
-	withBurstNode(t, api.Limits{}, func(t *testing.T, n *burstNode) {
+	withBurstNode(t, httpserver.Limits{}, func(t *testing.T, n *burstNode) {
 		n.addSilent(allPlaces)
 		hello := recordHello(n.client)
 		for range 10 {
@@ -202,7 +201,7 @@ func recordHello(config *tls.Config) []byte {
 }
 
 func TestPlacesOfClosedConnectionsGoToOldestAndNewest(t *testing.T) {
-	withBurstNode(t, api.Limits{}, func(t *testing.T, n *burstNode) {
+	withBurstNode(t, httpserver.Limits{}, func(t *testing.T, n *burstNode) {
 		first, second := n.addSilent(1), n.addSilent(allPlaces-1)
 		n.addClient(500 * time.Millisecond)
 		n.addSilent(allPlaces)
@@ -220,7 +219,7 @@ func TestHandshakesLeaveHalfOfTheCoresFree(t *testing.T) {
 	for duration, want := range map[time.Duration]int64{time.Millisecond: 1, time.Second: 5} {
 		func() {
 			defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
-			withBurstNode(t, api.Limits{}, func(t *testing.T, n *burstNode) {
+			withBurstNode(t, httpserver.Limits{}, func(t *testing.T, n *burstNode) {
 				n.during = func() { time.Sleep(duration) }
 				for range 5 {
 					n.addClient(0)
