@@ -65,6 +65,12 @@ func (s *Store) syncIsDue() bool {
 
 // Save applies all`},
 	}},
+	{"HoldInVirtualTime/^writes_share_a_batch$", `not linearizable: key "form`, mutants.Mutant{
+		Name: "owner-hides-comparison",
+		File: "kv/command.go",
+		Old:  `		return encoded[ownedSize:], 0`,
+		New:  `		return encoded, 0`,
+	}},
 	{"HoldInVirtualTime/^snapshot$", contradiction, mutants.Mutant{
 		Name: "snapshot-keeps-deleted-keys", File: "kv/install.go",
 		Old: `_, err := s.db.IngestAndExcise(context.Background(), tables, nil, nil, allKeys)`,
