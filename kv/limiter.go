@@ -91,17 +91,24 @@ func (l *limiter) admit(submissions []*submission) (a admission) {
 // release removes commands that have ended, and learns from the time that they took.
 func (l *limiter) release(a admission) {
 	if a.queue >= freeBytes/2 { // a shorter queue does not show the speed: its time goes into fsyncs and round trips
-		if last := a.submissions[len(a.submissions)-1].outcome; last.wasApplied() || last.code == outcomeUnknown {
-			l.measured(a.queue, time.Since(a.began), last.wasApplied())
+		last := a.submissions[len(a.submissions)-1]
+		if o := last.outcome; last.reserved == nil && (o.wasApplied() || o.code == outcomeUnknown) {
+			l.measured(a.queue, time.Since(a.began), o.wasApplied())
 		}
 	}
 	for _, s := range a.submissions {
-		if s.counted > 0 {
-			l.leave(1, s.counted)
-		}
+		l.uncount(s)
 		if s.reserved != nil {
 			l.reserve.leave(*s.reserved)
 		}
+	}
+}
+
+// uncount removes a command from the waiting requests, if it is among them.
+func (l *limiter) uncount(s *submission) {
+	if s.counted > 0 {
+		l.leave(1, s.counted)
+		s.counted = 0
 	}
 }
 

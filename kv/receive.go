@@ -39,7 +39,7 @@ type receiver struct {
 }
 
 // Receive prepares to receive a snapshot. If the offer is for the snapshot whose
-// snapshot was interrupted, it returns the same writer, which continues. If it
+// sending was interrupted, it returns the same writer, which continues. If it
 // was interrupted by a restart, Receive verifies the complete tables, and the writer
 // continues after them. Otherwise, Receive deletes everything received so far.
 func (s *State) Receive(offer node.SnapshotOffer) (node.SnapshotSink, error) {

@@ -109,16 +109,19 @@ func decrement(counts map[share]int, s share) {
 	}
 }
 
-// enterReserve lets a command wait in the reserve, if it may and is not there yet. Most commands never need the
+// enterReserve moves a command into the reserve, if it may and is not there yet. Most commands never need the
 // reserve, so they are not examined before they were rejected.
 func (l *limiter) enterReserve(s *submission) bool {
 	if !s.alone || s.reserved != nil { // a batch is data
 		return false
 	}
-	if share, ok := l.shareOf(s.encoded); ok && l.reserve.enter(share) {
-		s.reserved = new(share)
+	share, ok := l.shareOf(s.encoded)
+	if !ok || !l.reserve.enter(share) {
+		return false
 	}
-	return s.reserved != nil
+	l.uncount(s)
+	s.reserved = new(share)
+	return true
 }
 
 // shareOf returns the share of the reserve that a command may use, or false if it is data.

@@ -127,6 +127,17 @@ func TestOnlySessionsAndLocksPassFullQueues(t *testing.T) {
 	}
 }
 
+func TestRenewalEntersReserveWithoutPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		state := lockedState(t)
+		leader := NewStore(state, &fakeNode{answers: []answer{becomes(applied(1))}}, &fakeWire{}, StoreOptions{})
+		s, began := NewStore(state, &fakeNode{leader: 2}, fullWire{leader}, StoreOptions{}), time.Now()
+		if err := s.RenewSession(inTime(t), holder); err != nil || time.Since(began) > 0 || s.waiting.requests != 0 {
+			t.Errorf("after %v, %d requests count; error %v", time.Since(began), s.waiting.requests, err)
+		}
+	})
+}
+
 // Fault 67.
 func TestFloodFillsOnlyItsShareOfReserve(t *testing.T) {
 	const first, sessions = 9, reservedRenewals // the number of the flood's first session, and of all

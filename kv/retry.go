@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"balsa/raft"
+	"balsa/raft/node"
 )
 
 // retryable reports whether another attempt is safe and may succeed.
@@ -23,6 +24,12 @@ func (s *Store) toRetry(submissions []*submission) (again []*submission) {
 		}
 	}
 	return again
+}
+
+// backoff waits before the next attempt, and returns false if ctx ends first. A command that was busy has just entered
+// the reserve, and need not wait.
+func backoff(ctx context.Context, pending []*submission, failures int) bool {
+	return pending[0].outcome.code == outcomeBusy || node.Backoff(ctx, failures)
 }
 
 // attemptContext returns the context of one attempt, and a function to call when the attempt is over.

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"balsa/raft"
-	"balsa/raft/node"
 )
 
 // submit has commands executed, on this node or on the leader, and sets their outcomes. Commands that arrive in one
@@ -16,7 +15,7 @@ func (s *Store) submit(ctx context.Context, submissions ...*submission) {
 	admitted := s.waiting.admit(submissions) // the others end as busy
 	defer s.waiting.release(admitted)
 	pending := admitted.submissions
-	for failures := 0; len(pending) > 0 && node.Backoff(ctx, failures); failures++ {
+	for failures := 0; len(pending) > 0 && backoff(ctx, pending, failures); failures++ {
 		s.attempt(ctx, pending)
 		pending = s.toRetry(pending)
 	}

@@ -38,7 +38,7 @@ func (g *group) tick() {
 	for busy := true; busy; {
 		busy = false
 		for _, c := range g.cores {
-			busy = g.processOutput(c) || busy
+			busy = g.carryOut(c) || busy
 		}
 		arriving := g.network
 		g.network = nil
@@ -51,9 +51,9 @@ func (g *group) tick() {
 	}
 }
 
-// processOutput carries out a core's output, and reports whether there was any. It
+// carryOut carries out a core's output, and reports whether there was any. It
 // makes up the entries that are not in memory from their terms.
-func (g *group) processOutput(c *Core) bool {
+func (g *group) carryOut(c *Core) bool {
 	out := c.TakeOutput()
 	if out.Write != nil {
 		c.Written(out.Write.ID)

@@ -29,7 +29,7 @@ type Handler interface {
 	// ChangeMembers does the same for a membership change or a leadership transfer.
 	ChangeMembers(ctx context.Context, request []byte) (reply []byte)
 	// Bootstrap answers a node that wants to create a cluster with this one. The answer has at most
-	// maxAnswer bytes. ctx ends when the connection breaks.
+	// 64 KiB. ctx ends when the connection breaks.
 	Bootstrap(ctx context.Context, question []byte) (answer []byte)
 	// Admission returns whether a node belongs to this node's cluster.
 	Admission(peer Identity) Admission
@@ -193,7 +193,7 @@ type Limits struct {
 	// messages, 32 MiB.
 	QueueMessages, QueueBytes int
 	// BatchBytes is the maximum size of the messages in one call. A single message may
-	// be longer, up to maxMessage. 4 MiB.
+	// be longer. 4 MiB.
 	BatchBytes int
 	// Commands is how many forwarded commands may be in flight on one connection, for
 	// each direction. 1024.

@@ -49,7 +49,7 @@ var errNoClusterID = errors.New("the cluster id is zero")
 // Bootstrap makes this node one of the first members of a new cluster. In one atomic
 // operation it stores the cluster's ID and the initial state, which is the same on all
 // of these members. The entries must begin at index 1. Bootstrap fails with
-// errNotEmpty if the store is not empty.
+// an error if the store is not empty.
 func (s *Store) Bootstrap(clusterID [16]byte, hs raft.HardState, entries []raft.Entry) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -70,7 +70,7 @@ func (s *Store) Bootstrap(clusterID [16]byte, hs raft.HardState, entries []raft.
 }
 
 // Join stores the ID of the cluster that this node has joined. Joining the same cluster
-// again changes nothing; joining another one fails with a wrongClusterError.
+// again changes nothing; joining another one fails.
 func (s *Store) Join(clusterID [16]byte) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()

@@ -375,7 +375,7 @@ func mustReadRecord[T any](s *Store, key []byte, decode func([]byte) (T, error))
 }
 
 // Close closes the store and unlocks the directory. It waits for calls in progress;
-// later calls return errClosed. If the store has failed, Close returns the failure
+// later calls fail. If the store has failed, Close returns the failure
 // and changes nothing: the directory stays locked until the process ends.
 func (s *Store) Close() error {
 	if err := s.end(); err != nil {

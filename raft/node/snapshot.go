@@ -52,7 +52,7 @@ type Position struct {
 // MaxPosition limits Position.After, in bytes.
 const MaxPosition = 8 << 10
 
-// SnapshotSource reads a snapshot of a state machine. Only one goroutine uses it at a
+// SnapshotSource is the reader of a snapshot of a state machine. Only one goroutine uses it at a
 // time.
 type SnapshotSource interface {
 	// Snapshot returns the last entry that the snapshot contains, and the configuration
@@ -68,7 +68,7 @@ type SnapshotSource interface {
 	Close() error
 }
 
-// SnapshotSink stores a snapshot that is being received. Only one goroutine uses it at
+// SnapshotSink is the writer of a snapshot that is being received. Only one goroutine uses it at
 // a time.
 type SnapshotSink interface {
 	// Position returns the position of the next chunk.

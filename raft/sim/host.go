@@ -9,7 +9,7 @@ import (
 // The host's duties toward its core, as listed at raft.Output. Writing is in disk.go;
 // snapshots are in compaction.go, snapshots.go and install.go.
 
-func (n *node) processOutput(out raft.Output) {
+func (n *node) carryOut(out raft.Output) {
 	if n.crashPoint(crashBeforeOutput) {
 		return
 	}

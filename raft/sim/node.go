@@ -251,5 +251,5 @@ func (n *node) wake() {
 		n.w.oracle.checkQuietTicks(n, out)
 	}
 	n.w.oracle.checkOutput(n, out)
-	n.processOutput(out)
+	n.carryOut(out)
 }

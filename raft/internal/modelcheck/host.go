@@ -92,7 +92,7 @@ func (h *host) settle() {
 		if isEmpty(out) {
 			break
 		}
-		h.processOutput(out)
+		h.carryOut(out)
 	}
 	h.attachLogs()
 	if err := h.s.core.CheckInvariants(); err != nil {
@@ -105,7 +105,7 @@ func isEmpty(out raft.Output) bool {
 		out.Apply.First == 0 && out.Install == nil
 }
 
-func (h *host) processOutput(out raft.Output) {
+func (h *host) carryOut(out raft.Output) {
 	if out.Write != nil {
 		h.trackWrite(out.Write)
 	}

@@ -63,11 +63,11 @@ func (s *server) startMember() error {
 		return err
 	}
 	s.state.Store(state)
+	s.metrics.addProposalCounters()
 	n, pilot, err := s.cluster.StartNode(state, raft.EntryID{})
 	if err != nil {
 		return errors.Join(s.explainLateDamage(err, s.logStore), state.Close())
 	}
-	s.metrics.addProposalCounters()
 	store := kv.NewStore(state, n, s.transport, kv.StoreOptions{
 		MaxValue:    s.cfg.MaxValue,
 		MaxRequests: s.cfg.MaxInFlight,
