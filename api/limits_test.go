@@ -156,7 +156,8 @@ func TestTruncatedBodyIsNotWritten(t *testing.T) {
 // Fault 61.
 func TestClientThatSendsWholeBodyGetsRejection(t *testing.T) {
 	store := apitest.NewStore(t)
-	server := startServe(t, api.New(api.Config{Store: apitest.Always(store), Cluster: &apitest.Cluster{}, NodeID: 7}), api.Limits{})
+	routes := api.New(api.Config{Store: apitest.Always(store), Cluster: &apitest.Cluster{}, NodeID: 7})
+	server := apitest.Listen(t, routes, api.Limits{})
 	const length = 32 << 20 // more than the buffers of both kernels
 	body := strings.Repeat("v", length)
 	withLength := fmt.Sprintf("Content-Length: %d\r\n\r\n%s", length, body)
@@ -169,7 +170,7 @@ func TestClientThatSendsWholeBodyGetsRejection(t *testing.T) {
 		{"POST /api/unknown HTTP/1.1\r\nHost: localhost\r\n", withLength, wire.EndpointNotFound},
 		{"PUT /api/kv/k HTTP/1.1\r\nHost: evil.example\r\n", withLength, wire.HostNotAllowed},
 	} {
-		wantProblem(t, rawRequest(t, server.address, test.request+test.rest), test.problem)
+		wantProblem(t, rawRequest(t, server.Address, test.request+test.rest), test.problem)
 	}
 	if store.Calls() != 0 {
 		t.Error("a rejected body reached the store")

@@ -68,7 +68,7 @@ func TestCertificateProvesClient(t *testing.T) {
 	k := newTokens(t)
 	k.replace(t, "alice read certificate")
 	handler := api.New(api.Config{Access: k.file, Cluster: &apitest.Cluster{}, NodeID: 7})
-	server := startSecure(t, handler, api.Limits{}, node.Server)
+	server := apitest.ListenSecure(t, handler, api.Limits{}, node.Server)
 	for name, want := range map[string]int{"alice": 200, "bob": 403, "": 401} {
 		files := dir
 		if name != "" {
@@ -78,7 +78,7 @@ func TestCertificateProvesClient(t *testing.T) {
 			}
 		}
 		client := http.Client{Transport: &http.Transport{TLSClientConfig: apitest.ClientConfig(t, files)}}
-		response, err := client.Get("https://" + server.address + "/api/cluster")
+		response, err := client.Get("https://" + server.Address + "/api/cluster")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -99,12 +99,12 @@ func TestRemovedCAEndsRightsOfClients(t *testing.T) {
 	var current atomic.Pointer[certs.Directory]
 	current.Store(old)
 	handler := api.New(api.Config{Access: k.file, Cluster: &apitest.Cluster{}, NodeID: 7})
-	server := startSecure(t, handler, api.Limits{}, func() *tls.Config { return current.Load().Server() })
+	server := apitest.ListenSecure(t, handler, api.Limits{}, func() *tls.Config { return current.Load().Server() })
 	files, err := certs.CreateClient(dir, "alice")
 	if err != nil {
 		t.Fatal(err)
 	}
-	conn, err := tls.Dial("tcp", server.address, apitest.ClientConfig(t, files))
+	conn, err := tls.Dial("tcp", server.Address, apitest.ClientConfig(t, files))
 	if err != nil {
 		t.Fatal(err)
 	}

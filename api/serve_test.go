@@ -2,7 +2,6 @@ package api_test
 
 import (
 	"context"
-	"crypto/tls"
 	"log/slog"
 	"net"
 	"net/http"
@@ -19,36 +18,6 @@ import (
 
 var discard = slog.New(slog.DiscardHandler)
 
-// running is a call of api.Serve in progress.
-type running struct {
-	address string
-	stop    context.CancelFunc
-	result  chan error
-}
-
-func startServe(t *testing.T, handler http.Handler, limits api.Limits) *running {
-	t.Helper()
-	return startSecure(t, handler, limits, nil)
-}
-
-func startSecure(t *testing.T, handler http.Handler, limits api.Limits, secure func() *tls.Config) *running {
-	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	r := &running{address: listener.Addr().String(), stop: cancel, result: make(chan error, 1)}
-	go func() { r.result <- api.Serve(ctx, listener, secure, handler, limits, discard) }()
-	t.Cleanup(func() {
-		cancel()
-		if err := <-r.result; err != nil {
-			t.Errorf("Serve: %v", err)
-		}
-	})
-	return r
-}
-
 func TestShutdownWaitsForRequests(t *testing.T) {
 	store := apitest.NewStore(t)
 	entered, leave := make(chan struct{}), make(chan struct{})
@@ -57,13 +26,14 @@ func TestShutdownWaitsForRequests(t *testing.T) {
 		<-leave
 		return nil
 	})
-	server := startServe(t, api.New(api.Config{Store: apitest.Always(store), Cluster: &apitest.Cluster{}}), api.Limits{})
+	routes := api.New(api.Config{Store: apitest.Always(store), Cluster: &apitest.Cluster{}})
+	server := apitest.Listen(t, routes, api.Limits{})
 	got := make(chan reply)
-	go func() { got <- send(t, "PUT", "http://"+server.address+"/api/kv/k", "v") }()
+	go func() { got <- send(t, "PUT", "http://"+server.Address+"/api/kv/k", "v") }()
 	<-entered
-	server.stop()
+	server.Stop()
 	waitUntil(t, "the listener is closed", func() bool {
-		conn, err := net.Dial("tcp", server.address)
+		conn, err := net.Dial("tcp", server.Address)
 		if err == nil {
 			conn.Close()
 		}
@@ -85,12 +55,13 @@ func TestServeTimesOutSlowBodies(t *testing.T) {
 
 // Fault 61.
 func TestHeaderLimitAllowsLongestKey(t *testing.T) {
-	server := startServe(t, api.New(api.Config{Store: apitest.Always(apitest.NewStore(t)), Cluster: &apitest.Cluster{}, NodeID: 7}), api.Limits{})
-	longest := "http://" + server.address + "/api/kv/" + percentEncode(strings.Repeat("\xff", kv.MaxKey), false)
+	routes := api.New(api.Config{Store: apitest.Always(apitest.NewStore(t)), Cluster: &apitest.Cluster{}, NodeID: 7})
+	server := apitest.Listen(t, routes, api.Limits{})
+	longest := "http://" + server.Address + "/api/kv/" + percentEncode(strings.Repeat("\xff", kv.MaxKey), false)
 	if got := send(t, "PUT", longest, "v"); got.status != 200 {
 		t.Errorf("the longest key: %d %s", got.status, got.body)
 	}
-	request, err := http.NewRequestWithContext(t.Context(), "GET", "http://"+server.address+"/healthz", nil)
+	request, err := http.NewRequestWithContext(t.Context(), "GET", "http://"+server.Address+"/healthz", nil)
 	if err != nil {
 		t.Fatal(err)
 	}

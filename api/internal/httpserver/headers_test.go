@@ -86,11 +86,11 @@ func TestClientOfHTTP2GetsHTTP1(t *testing.T) {
 	node, dir := apitest.NewCertificates(t)
 	config := node.Server().Clone()
 	config.NextProtos = []string{"h2", "http/1.1"}
-	server := startSecure(t, http.NotFoundHandler(), httpserver.Limits{}, func() *tls.Config { return config })
+	server := apitest.ListenSecure(t, http.NotFoundHandler(), httpserver.Limits{}, func() *tls.Config { return config })
 	transport := &http.Transport{TLSClientConfig: apitest.ClientConfig(t, dir), ForceAttemptHTTP2: true}
 	client := &http.Client{Transport: transport}
 	defer client.CloseIdleConnections()
-	response, err := client.Get("https://" + server.address)
+	response, err := client.Get("https://" + server.Address)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,36 +17,6 @@ import (
 
 var discard = slog.New(slog.DiscardHandler)
 
-// running is a call of httpserver.Serve in progress.
-type running struct {
-	address string
-	stop    context.CancelFunc
-	result  chan error
-}
-
-func startServe(t *testing.T, handler http.Handler, limits httpserver.Limits) *running {
-	t.Helper()
-	return startSecure(t, handler, limits, nil)
-}
-
-func startSecure(t *testing.T, handler http.Handler, limits httpserver.Limits, secure func() *tls.Config) *running {
-	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	r := &running{address: listener.Addr().String(), stop: cancel, result: make(chan error, 1)}
-	go func() { r.result <- httpserver.Serve(ctx, listener, secure, handler, limits, discard) }()
-	t.Cleanup(func() {
-		cancel()
-		if err := <-r.result; err != nil {
-			t.Errorf("Serve: %v", err)
-		}
-	})
-	return r
-}
-
 // virtualNode is a server without a network, for tests in virtual time. It answers every request with 200, and
 // takes any Authorization header for valid. The tests in package api run the server with the real routes.
 type virtualNode struct {

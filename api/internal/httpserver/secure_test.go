@@ -121,9 +121,9 @@ func TestSlowHandshakeEnds(t *testing.T) {
 	level.Alone(t)
 	node, _ := apitest.NewCertificates(t)
 	limits := httpserver.Limits{ReadHeaderTimeout: 20 * time.Millisecond}
-	server := startSecure(t, http.NotFoundHandler(), limits, node.Server)
+	server := apitest.ListenSecure(t, http.NotFoundHandler(), limits, node.Server)
 	for _, sent := range []string{"", "\x16\x03\x01"} {
-		conn, err := net.Dial("tcp", server.address)
+		conn, err := net.Dial("tcp", server.Address)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -140,8 +140,8 @@ func TestSlowHandshakeEnds(t *testing.T) {
 
 func TestRequestWithoutTLSGetsClearAnswer(t *testing.T) {
 	node, _ := apitest.NewCertificates(t)
-	server := startSecure(t, http.NotFoundHandler(), httpserver.Limits{}, node.Server)
-	response, err := http.Get("http://" + server.address)
+	server := apitest.ListenSecure(t, http.NotFoundHandler(), httpserver.Limits{}, node.Server)
+	response, err := http.Get("http://" + server.Address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -158,9 +158,9 @@ func TestCertificatesChangeWhileServing(t *testing.T) {
 	var current atomic.Pointer[certs.Directory]
 	current.Store(old)
 	secure := func() *tls.Config { return current.Load().Server() }
-	server := startSecure(t, http.NotFoundHandler(), httpserver.Limits{}, secure)
+	server := apitest.ListenSecure(t, http.NotFoundHandler(), httpserver.Limits{}, secure)
 	connect := func(dir string) error {
-		conn, err := tls.Dial("tcp", server.address, apitest.ClientConfig(t, dir))
+		conn, err := tls.Dial("tcp", server.Address, apitest.ClientConfig(t, dir))
 		if err == nil {
 			conn.Close()
 		}

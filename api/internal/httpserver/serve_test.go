@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"balsa/api/internal/apitest"
 	"balsa/api/internal/httpserver"
 )
 
@@ -20,16 +21,16 @@ func TestShutdownCancelsSlowRequests(t *testing.T) {
 		<-r.Context().Done()
 		close(left)
 	})
-	server := startServe(t, handler, httpserver.Limits{ShutdownTimeout: time.Millisecond})
+	server := apitest.Listen(t, handler, httpserver.Limits{ShutdownTimeout: time.Millisecond})
 	failed := make(chan error)
 	go func() {
-		_, err := http.Get("http://" + server.address)
+		_, err := http.Get("http://" + server.Address)
 		failed <- err
 	}()
 	<-entered
-	server.stop()
-	err := <-server.result
-	server.result <- err // for the cleanup
+	server.Stop()
+	err := <-server.Result
+	server.Result <- err // for the cleanup
 	if err != nil {
 		t.Error(err)
 	}
