@@ -24,7 +24,8 @@ const (
 // receiveBody makes the body of a request count in the budget, as far as a handler reads it.
 func (h *handler) receiveBody(w *recorder, r *http.Request) {
 	if r.ContentLength != 0 {
-		w.body = requestBody{bodyInFlight: bodyInFlight{memory: &h.memory, w: w, receiving: true}, r: r, content: r.Body}
+		body := bodyInFlight{memory: &h.memory, w: w, receiving: true}
+		w.body = requestBody{bodyInFlight: body, r: r, content: r.Body}
 		// net/http relies on the type of the original body. It does not see this one,
 		// because r is a copy: chi has added its context.
 		r.Body = &w.body

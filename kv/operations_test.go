@@ -41,8 +41,8 @@ func TestUpdateDoesNotDependOnBatches(t *testing.T) {
 		for batch := range slices.Chunk(entries, length) {
 			got = append(got, mustApply(t, s, batch)...)
 		}
-		wantOutcomes(t, got, applied(1), applied(2), applied(3), applied(4), refused, applied(6), applied(7), applied(8),
-			deleted(9), applied(10), applied(10))
+		wantOutcomes(t, got, applied(1), applied(2), applied(3), applied(4), refused, applied(6), applied(7),
+			applied(8), deleted(9), applied(10), applied(10))
 		wantItem(t, s, "a", "123", 4)
 		wantItem(t, s, "empty", "x", 7)
 		wantItem(t, s, "gone", "^y", 10)

@@ -177,6 +177,7 @@ func TestStoreRejectsOversizedRequests(t *testing.T) {
 	s := NewStore(openMem(t), n, &fakeWire{}, StoreOptions{MaxValue: 10})
 	ctx := inTime(t)
 	large := make([]byte, MaxKey+1)
+	largeSet := Write{Key: large[:1], Value: large[:11], Expected: new(uint64)}
 	writing := func(w Write) func() error {
 		return func() error { _, err := s.Write(ctx, w); return err }
 	}
@@ -191,7 +192,7 @@ func TestStoreRejectsOversizedRequests(t *testing.T) {
 		"put with large key":       {writing(Write{Key: large}), raft.ErrTooLarge},
 		"get with large key":       {func() error { _, _, err := s.Get(large); return err }, raft.ErrTooLarge},
 		"put of large value":       {writing(Write{Key: large[:1], Value: large[:11]}), raft.ErrTooLarge},
-		"set of large value":       {writing(Write{Key: large[:1], Value: large[:11], Expected: new(uint64)}), raft.ErrTooLarge},
+		"set of large value":       {writing(largeSet), raft.ErrTooLarge},
 	} {
 		if err := try.call(); !errors.Is(err, try.want) {
 			t.Errorf("%s: error is %v, want %v", what, err, try.want)

@@ -53,7 +53,8 @@ func TestRecipeForAnOperationWorks(t *testing.T) {
 	check := exec.Command("go", "test", "-overlay", overlay, "-count=1", "-v", "-run", tests)
 	check.Env = append(os.Environ(), "TEST_LEVEL=")
 	out, err := check.CombinedOutput()
-	if err != nil || strings.Count("\n"+string(out), "\n--- PASS") != 2 || strings.Contains(string(out), "NOT CHECKED") {
+	passed := strings.Count(string(out), "\n--- PASS")
+	if err != nil || passed != 2 || strings.Contains(string(out), "NOT CHECKED") {
 		t.Errorf("with the increment, the checker fails or leaves it out: %v\n%s", err, out)
 	}
 }

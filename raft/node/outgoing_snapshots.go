@@ -221,7 +221,9 @@ func (s *snapshotSender) beginSending(x *outgoingSnapshot, offer SnapshotOffer) 
 
 // endSending logs the result of sending a snapshot. If the follower may have it, the log keeps the entries
 // after it for a while.
-func (s *snapshotSender) endSending(ctx context.Context, x *outgoingSnapshot, last raft.Index, began time.Time, err error) {
+func (s *snapshotSender) endSending(
+	ctx context.Context, x *outgoingSnapshot, last raft.Index, began time.Time, err error,
+) {
 	log := s.node.cfg.Logger.With("to", x.to, "last", last)
 	switch {
 	case err == nil:

@@ -399,7 +399,8 @@ func TestSnapshotThatDoesNotFitIsNotTakenAgain(t *testing.T) {
 		return nil
 	})
 	for range 3 {
-		if err := s.Flush(); !lacksSpace(err) || !errors.Is(err, errDisk) || m.marshaled != 1 || claimed < 2*bytesPerSync {
+		if err := s.Flush(); !lacksSpace(err) || !errors.Is(err, errDisk) ||
+			m.marshaled != 1 || claimed < 2*bytesPerSync {
 			t.Fatalf("Flush returns %v after %d calls of MarshalBinary, and claims %d bytes", err, m.marshaled, claimed)
 		}
 	}
