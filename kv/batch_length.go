@@ -12,6 +12,7 @@ const (
 	// much memory as the shortest write of a transaction has bytes, so a limit on the size of the
 	// entries is not enough.
 	maxBatchChanges = 8192
+	// maxBatchUpdates limits the new values that a batch keeps, each of up to DefaultMaxValue bytes.
 	maxBatchUpdates = 8
 	// leastTxnWrite is the size of that write: its length, its kind, and a key of one byte.
 	leastTxnWrite = 4 + 1 + 2 + 1

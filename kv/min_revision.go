@@ -49,5 +49,5 @@ func (s *Store) awaitRevision(ctx context.Context, revision raft.Index) error {
 	asking.Go(func() { _, _ = s.proposer.ReadIndex(ctx) })
 	defer asking.Wait()
 	defer cancel()
-	return s.state.AwaitApplied(ctx, revision)
+	return s.state.awaitApplied(ctx, revision)
 }

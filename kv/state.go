@@ -410,9 +410,9 @@ func (s *State) hasApplied(index raft.Index) bool {
 	return s.applied.Index >= index
 }
 
-// AwaitApplied waits until the store contains the effects of all entries up to index.
+// awaitApplied waits until the store contains the effects of all entries up to index.
 // It returns the error of ctx if that ends first.
-func (s *State) AwaitApplied(ctx context.Context, index raft.Index) error {
+func (s *State) awaitApplied(ctx context.Context, index raft.Index) error {
 	for {
 		s.mu.Lock()
 		if s.applied.Index >= index {

@@ -6,8 +6,8 @@ import (
 	"balsa/raft"
 )
 
-// submit has commands executed, on this node or on the leader, and sets their outcomes. Commands that arrive in one
-// request travel together.
+// submit passes commands to the leader, which may be this node, and waits for their outcomes. Commands that arrive
+// in one request travel together.
 func (s *Store) submit(ctx context.Context, submissions ...*submission) {
 	if endedBeforeSending(ctx, submissions) {
 		return

@@ -195,7 +195,7 @@ func (s *Store) awaitVersion(ctx context.Context, needed StateVersion) error {
 			}
 			missedSince = s.rise.firstMiss()
 		case !waited:
-			waited = s.state.AwaitApplied(waiting, applied.Index+1) != nil
+			waited = s.state.awaitApplied(waiting, applied.Index+1) != nil
 		case raising, ctx.Err() != nil && time.Since(missedSince) < wait:
 			return raft.ErrNoLeader
 		default:

@@ -149,7 +149,7 @@ func TestHistoryIsNeverBehindAppliedIndex(t *testing.T) {
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		for applied := raft.Index(0); applied < last; {
-			if err := s.AwaitApplied(t.Context(), applied+1); err != nil {
+			if err := s.awaitApplied(t.Context(), applied+1); err != nil {
 				t.Error(err)
 				return
 			}

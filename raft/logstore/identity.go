@@ -48,8 +48,8 @@ var errNoClusterID = errors.New("the cluster id is zero")
 
 // Bootstrap makes this node one of the first members of a new cluster. In one atomic
 // operation it stores the cluster's ID and the initial state, which is the same on all
-// of these members. The entries must begin at index 1. Bootstrap fails with
-// an error if the store is not empty.
+// of these members. The entries must begin at index 1. Bootstrap fails
+// if the store is not empty.
 func (s *Store) Bootstrap(clusterID [16]byte, hs raft.HardState, entries []raft.Entry) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
