@@ -32,7 +32,6 @@ const (
 	choiceSurvive
 	choiceReception
 	choiceMarkerLate
-	choiceMarkerUnsynced
 	choiceWake
 	choiceWrite
 	choiceMessagesFirst
@@ -99,7 +98,6 @@ var choicePoints = [...]struct {
 	choiceSurvive:          {"survive", atNode, isNumber, maxLimit, false, "how many unfinished writes survive a crash (0)"},
 	choiceReception:        {"chunks-survive", atNode, isNumber, maxLimit, false, "how many received chunks of a snapshot survive a crash (all)"},
 	choiceMarkerLate:       {"marker-late", atNode, isFlag, 1, false, "the tail marker does not cover the writes that survive a crash"},
-	choiceMarkerUnsynced:   {"marker-unsynced", atNode, isFlag, 1, false, "the tail marker is lazy, and a crash is a power failure that undoes its last writes"},
 	choiceWake:             {"wake", atNode, isTime, 0, true, "how long the inbox fills before the server processes it (0.000)"},
 	choiceWrite:            {"write", atNode, isTime, int64(oneTick / 2), true, "duration of a write (0.050)"},
 	choiceMessagesFirst:    {"messages-first", atNode, isFlag, 1, false, "messages that waited for a write are sent before the write is reported to the core"},

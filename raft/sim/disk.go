@@ -18,7 +18,6 @@ type disk struct {
 	log       check.Log
 	// marker is the content of the tail marker.
 	marker raft.EntryID
-	lazy   lazyMarker
 	// damaged is the index of a corrupted entry, or zero.
 	damaged raft.Index
 	// lastWrite is the newest durable write.
@@ -183,7 +182,7 @@ func (n *node) finishWrite() *pendingWrite {
 		return done
 	}
 	n.w.oracle.checkWrite(n, done.write)
-	n.writeMarker(done.write)
+	d.marker = done.write.Marker
 	d.hardState, d.lastWrite = done.write.HardState, done.write.ID
 	if err := d.log.Write(done.write, n.w.oracle.resetTo(done.write)); err != nil {
 		n.refuse("Storage", "requests the write %s, which %v", done.write, err)

@@ -82,9 +82,6 @@
 // entries, so the oracle still counts them for elections and commitment. It checks that
 // the server does so, and that the tail marker next to the log reveals the loss.
 //
-// In half of the runs, the tail markers are lazy: a write that only appends entries of the
-// same term is complete before its marker is synced.
-//
 // If an old copy replaces the whole directory, the tail marker is old, too. The simulator
 // does this only if the cluster does not need the lost data, because no protocol survives
 // more. The fault "unsafe-restore" demonstrates that: runs with it end in violations.

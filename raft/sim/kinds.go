@@ -144,9 +144,6 @@ var faultKinds = []faultKind{
 		e := core.ElectionTicks
 		f.throttleEvery, f.throttleTicks, f.bandwidth = pick(r, 5*e, 20*e), pick(r, 3*e, 10*e), pick(r, 50, 200, 1000)
 	}},
-	{lazyMarkerKind, "tail markers are synced late, as with --log-loss-detection lazy, and power failures undo their last writes", 2, false, func(_ random, f *Faults, _ raft.Config) {
-		f.lazyMarker = true
-	}},
 	{formerLeaderKind, "a leader is cut off with a minority, loses entries, and leads again", 1, false, func(r random, f *Faults, core raft.Config) {
 		e := core.ElectionTicks
 		f.formerLeaderEvery = pick(r, 10*e, 20*e)

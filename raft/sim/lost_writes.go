@@ -36,7 +36,7 @@ func (n *node) loseData(how string, left func(log check.Log) check.Log) {
 	if !older(after.LastID(), n.disk.marker) {
 		return
 	}
-	if !n.mayLoseUnmarked() || !n.w.oracle.canLose(n, after) {
+	if !n.w.oracle.canLose(n, after) {
 		return
 	}
 	n.w.stats.LogLoss.Losses++
@@ -48,11 +48,8 @@ func (n *node) loseData(how string, left func(log check.Log) check.Log) {
 	// Some unfinished writes may have survived and extended the log.
 	before, after = n.durableState().log.Clone(), left(n.disk.log.Clone())
 	n.disk.damaged = 0
-	if !older(after.LastID(), n.disk.marker) || !n.mayLoseUnmarked() {
+	if !older(after.LastID(), n.disk.marker) {
 		return
-	}
-	if n.disk.lazy.behind {
-		n.w.oracle.rememberTrusted(n)
 	}
 	n.w.note(n, "has lost the entries after %s from its log, which ended with %s", after.LastID(), before.LastID())
 	n.w.oracle.recordLostLog(n, before)

@@ -122,7 +122,6 @@ func (n *node) start() {
 	if older(n.disk.marker, n.disk.log.LastID()) {
 		n.disk.marker = n.disk.log.LastID()
 	}
-	n.disk.lazy = lazyMarker{}
 	n.incarnation++
 	n.up, n.stopped, n.waking, n.pausedUntil = true, "", false, 0
 	n.disk.lastWrite = 0
@@ -167,12 +166,10 @@ func (n *node) crash(cause string) {
 	for range survivors {
 		n.finishWrite()
 	}
-	// The marker is synced after the log. It may lack entries that were never
-	// acknowledged.
+	// The log may be synced before the marker, which then lacks entries that were never acknowledged.
 	if older(marker, n.disk.marker) && n.flag(choiceMarkerLate, n.random.coin) {
 		n.disk.marker = marker
 	}
-	n.loseUnsyncedMarker()
 	n.crashedInstalling()
 	n.disk.unfinished, n.disk.busyUntil = nil, 0
 	n.machine.crash()

@@ -149,8 +149,6 @@ type Faults struct {
 	// unsafeRestore restores old copies of whole disks even if the cluster needs the data
 	// that they lack. No protocol survives that.
 	unsafeRestore bool
-	// lazyMarker makes the tail markers lazy, and every second crash a power failure.
-	lazyMarker bool
 
 	// changeEvery is how often an operator requests a membership change. wrongStatus is the
 	// probability that the operator acts on wrong information.

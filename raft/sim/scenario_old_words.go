@@ -26,8 +26,12 @@ var renamedWords = map[string]string{
 	"witness-late":          "marker-late",
 }
 
-// currentWords translates the words of a line of a scenario in place.
+// currentWords translates the words of a line of a scenario in place. It returns none if the line
+// overrides marker-unsynced, a point that no longer exists. Release a4aba3ee records such lines.
 func currentWords(words []string) []string {
+	if slices.Contains(words, "marker-unsynced") {
+		return nil
+	}
 	for i, word := range words {
 		name, _, _ := strings.Cut(word, "=")
 		if current, ok := renamedWords[name]; ok && current == "" {

@@ -69,6 +69,13 @@ func TestCutAcceptsGroups(t *testing.T) {
 	}
 }
 
+func TestOverrideOfFormerPointIsIgnored(t *testing.T) {
+	s, err := ParseScenario([]byte(scenarioOf("1 crash n1", "1 next n1 marker-unsynced")))
+	if err != nil || len(s.Actions) != 1 {
+		t.Errorf("the actions are %v, and the error is %v", s.Actions, err)
+	}
+}
+
 func TestManualWorldNeedsNoTimes(t *testing.T) {
 	s, err := ParseScenario([]byte(scenarioMagic + "\nworld nodes=3 by-hand\ncore election-ticks=10 heartbeat-ticks=2\nelect n1\n2.500 crash n1\nstart n1\n"))
 	if err != nil {

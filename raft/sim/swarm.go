@@ -43,9 +43,6 @@ func randomFaults(r random, seed uint64, core raft.Config, kinds map[string]bool
 	}
 	calm := newRandom(seed, "calm")
 	for _, kind := range faultKinds {
-		if kind.name == lazyMarkerKind {
-			r = newRandom(seed, kind.name) // so that the runs of released seeds stay the same
-		}
 		// Draw every kind, so that switching one of them off does not change the others.
 		with, on := f, r.IntN(kind.oneIn) == 0
 		kind.draw(r, &with, core)

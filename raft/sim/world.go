@@ -24,7 +24,7 @@ type world struct {
 	faults       Faults
 	faultsActive bool
 
-	faultRandom, clientRandom, operatorRandom, lazyRandom random
+	faultRandom, clientRandom, operatorRandom random
 	// reads and snapshots count the read requests to nodes and the snapshots taken.
 	reads, snapshots uint64
 	targetVoters     int // the number of voters that operators aim for
@@ -109,7 +109,6 @@ func newWorld(o Options) *world {
 		options: o, faults: *o.Faults, faultsActive: true,
 		faultRandom:    newRandom(o.Seed, "faults"),
 		clientRandom:   newRandom(o.Seed, "clients"),
-		lazyRandom:     newRandom(o.Seed, "power"),
 		operatorRandom: newRandom(o.Seed, "operators"),
 		recorder:       newRecorder(o),
 		targetVoters:   o.Nodes,
