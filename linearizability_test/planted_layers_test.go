@@ -43,14 +43,13 @@ var plantedInLayers = []plantedBug{
 	{"HoldInVirtualTime/^power_fails_everywhere$", contradiction, mutants.Mutant{
 		Name: "follower-replies-before-sync", File: "raft/node/pipeline.go",
 		Old: `	if len(writes) > 0 {`,
-		New: `	n.cfg.Transport.Send(saved.toPeers)
-	saved.toPeers = nil
+		New: `	n.cfg.Transport.Send(toPeers)
+	toPeers = nil
 	if len(writes) > 0 {`,
 	}},
 	{"HoldInVirtualTime/^power_fails_everywhere$", contradiction, mutants.Mutant{
 		Name: "one-sync-in-20-ms", File: "raft/logstore/save.go",
-		Old: `s.writeBatch(pebble.Sync)`,
-		New: `s.writeBatch(&pebble.WriteOptions{Sync: s.syncIsDue()})`,
+		Old: appendWithCopy, New: appendWithoutSync("!s.syncIsDue()"),
 		Also: &mutants.Edit{Old: `// Save applies all`, New: `import "sync"
 
 var lastSyncs sync.Map

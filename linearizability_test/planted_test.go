@@ -33,17 +33,9 @@ var planted = []struct {
 	{
 		combination: combination{workload: "mixed", nemesis: onePowerFailure},
 		bug: mutants.Mutant{
-			// The first 100 entries are synced, so that the bootstrap of the cluster is not lost. Pebble
-			// and the marker must not count on later ones: a node would notice the loss, and stop.
+			// The first 100 entries are synced, so that the bootstrap of the cluster is not lost.
 			Name: "log-not-synced", File: "raft/logstore/save.go",
-			Old: `s.writeBatch(pebble.Sync)`,
-			New: `s.writeBatch(&pebble.WriteOptions{Sync: after.last <= 100})`,
-			Also: &mutants.Edit{
-				Old: `	s.marker.update(known, inLog)`,
-				New: `	if after.last <= 100 {
-		s.marker.update(known, inLog)
-	}`,
-			},
+			Old: appendWithCopy, New: appendWithoutSync("after.last > 100"),
 		},
 		expected: "was acknowledged at revision",
 	},
@@ -162,4 +154,17 @@ func TestPlantedBugsAreFound(t *testing.T) {
 			t.Errorf("none of %d runs shows %q", maxRuns, p.expected)
 		})
 	}
+}
+
+const appendWithCopy = `return s.failed(s.marker.writeWithCopy(entries, syncLog))`
+
+// appendWithoutSync returns code that syncs neither file if the condition holds. With a synced marker, a node would
+// notice the loss, or repair it.
+func appendWithoutSync(condition string) string {
+	return `if ` + condition + ` {
+			defer s.last.Store(uint64(after.last))
+			s.marker.known.last = next.last
+			return s.writeBatch(pebble.NoSync)
+		}
+		` + appendWithCopy
 }

@@ -48,7 +48,7 @@
 //     round began: see confirm.go.
 //   - An instance ID identifies a data directory. A server whose disk was replaced
 //     comes back with the same node ID and a new instance ID.
-//   - The tail marker is a small file next to the log that records the last entry of
+//   - The tail marker is a file next to the log that records the last entry of
 //     the log. It reveals that a disk has lost the end of the log: see recovering.go.
 //
 // # Finding a rule

@@ -14,9 +14,7 @@ type Write struct {
 	// recovering.go. It is always set. The write is durable only when both the log and
 	// the marker are. A marker that moves forward must be synced after the log, and one
 	// that moves back before it. Otherwise a crash in between would look like lost entries.
-	//
-	// A host may sync a marker that only moves forward later. If the power fails before,
-	// it cannot detect the loss of the last entries.
+	// A host that can complete the write after such a crash may sync both at the same time.
 	Marker EntryID
 	// Reset, if set, replaces the whole stored log with an empty one that begins after
 	// the snapshot's last entry and has the snapshot's configuration. Apply it before

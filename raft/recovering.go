@@ -17,9 +17,9 @@ package raft
 //  3. C, which never had entry 7, asks B for its vote. B's log is no longer than C's,
 //     so B votes for C, and entry 7 is lost.
 //
-// To detect the loss, each server has a tail marker: a small file next to the log that
-// records the last entry of the log. It is synced after the log, so a crash can leave it
-// behind the log, but never ahead of it. If the log ends before the entry in the marker,
+// To detect the loss, each server has a tail marker: a file next to the log that
+// records the last entry of the log. The host makes sure that a crash alone never leaves it
+// ahead of the log: see [Write]. So if the log ends before the entry in the marker,
 // the disk has lost entries. The server is then recovering, until its log is at least as
 // up-to-date as the marker:
 //

@@ -101,7 +101,7 @@ func startCluster(ctx context.Context, o options, s subject, flags []string, l *
 
 func (cl *cluster) node(id int) node {
 	return node{
-		Node:    server.Node{ID: id, Directory: filepath.Join(cl.directory, strconv.Itoa(id)), Addresses: cl.Addresses, Lazy: cl.mode == "lazy"},
+		Node:    server.Node{ID: id, Directory: filepath.Join(cl.directory, strconv.Itoa(id)), Addresses: cl.Addresses},
 		PeerTLS: cl.regions != nil,
 	}
 }

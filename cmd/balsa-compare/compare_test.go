@@ -20,7 +20,6 @@ func TestEachSystemAndOperationIsMeasured(t *testing.T) {
 	}
 	for _, r := range rows {
 		t.Run(r.pair.title+", "+r.load.name, func(t *testing.T) {
-			o.modes = []string{"strict", "lazy"}[r.number%2:][:1]
 			all, err := compare(t.Context(), o, []row{r})
 			if err != nil {
 				t.Fatal(err)
@@ -42,7 +41,13 @@ func TestEachLoadIsMeasuredAcrossRegions(t *testing.T) {
 	if err := checkRegions(); err != nil {
 		t.Skip(err)
 	}
-	o := options{rounds: 1, duration: 450 * time.Millisecond, roundTrip: 60 * time.Millisecond, data: t.TempDir(), programs: []string{""}, modes: []string{"strict"}}
+	o := options{
+		rounds:    1,
+		duration:  450 * time.Millisecond,
+		roundTrip: 60 * time.Millisecond,
+		data:      t.TempDir(),
+		programs:  []string{""},
+	}
 	rows, err := selectRows("26-29") // row 25 differs only in its numbers
 	if err != nil {
 		t.Fatal(err)
@@ -73,7 +78,6 @@ func TestSyncsAreDelayed(t *testing.T) {
 		etcdClients: 1,
 		data:        t.TempDir(),
 		programs:    []string{""},
-		modes:       []string{"strict"},
 	}
 	rows, err := selectRows("31") // row 32 differs only in its numbers
 	if err != nil {
@@ -110,20 +114,18 @@ func TestEachNumberSelectsOneRow(t *testing.T) {
 	}
 }
 
-// A program is a variant of the store only, and a mode one of the library, too.
+// A program is a variant of the store only.
 func TestVariantsAreComparedWithTheirLike(t *testing.T) {
 	rows, err := selectRows("1,24")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var got []string
-	for _, c := range (options{programs: []string{"old", "new"}, modes: []string{"strict", "lazy"}}).comparisons(rows) {
+	for _, c := range (options{programs: []string{"old", "new"}}).comparisons(rows) {
 		got = append(got, fmt.Sprint(c.us, " / ", c.them))
 	}
 	if want := []string{
-		"balsa's library (strict) / dragonboat", "balsa's library (lazy) / dragonboat",
-		"balsa's store (old, strict) / balsa's library (strict)", "balsa's store (old, lazy) / balsa's library (lazy)",
-		"balsa's store (new, strict) / balsa's library (strict)", "balsa's store (new, lazy) / balsa's library (lazy)",
+		"balsa's library / dragonboat", "balsa's store (old) / balsa's library", "balsa's store (new) / balsa's library",
 	}; !slices.Equal(got, want) {
 		t.Errorf("the comparisons are\n%s", strings.Join(got, "\n"))
 	}

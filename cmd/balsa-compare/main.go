@@ -33,9 +33,9 @@ type options struct {
 	// etcdClients is the number of etcd's Go clients, each with one connection.
 	etcdClients int
 	data        string // directory for the programs and the data of all nodes
-	// programs and modes are the variants of balsa. The program "" is built from this repository.
-	programs, modes []string
-	storeFlags      []string
+	// programs are the variants of balsa's store. The program "" is built from this repository.
+	programs   []string
+	storeFlags []string
 	// systems are the only ones to measure. Empty means all.
 	systems   []system
 	roundTrip time.Duration // between regions
@@ -66,7 +66,6 @@ func compareFromFlags(ctx context.Context) error {
 	flag.IntVar(&o.etcdClients, "etcd-clients", 1, "`number` of etcd's Go clients that the 64 goroutines share, from 1 to 64; row 30 always has 8")
 	flag.StringVar(&o.data, "data", os.TempDir(), "`directory` on a disk, for temporary data")
 	programs := flag.String("balsa", "", "`programs` of balsa's store to measure, separated by commas (default: build it from this repository)")
-	modes := flag.String("modes", "strict", "`values` of balsa's --log-loss-detection to measure, separated by commas")
 	nodeFlags := flag.String("balsa-flags", "", "further `flags` for the nodes of balsa's store, separated by spaces")
 	flag.DurationVar(&o.roundTrip, "round-trip", 160*time.Millisecond, "`time` of a round trip between the nodes in the rows 25 to 29, from 1ms to 500ms")
 	flag.Func("systems", "`names` of the only systems to measure, such as balsa or etcd, separated by commas (default: all)", func(names string) (err error) {
@@ -106,12 +105,8 @@ func compareFromFlags(ctx context.Context) error {
 			return err
 		}
 	}
-	o.programs, o.modes, o.storeFlags = strings.Split(*programs, ","), strings.Split(*modes, ","), strings.Fields(*nodeFlags)
-	for _, mode := range o.modes {
-		if mode != "strict" && mode != "lazy" {
-			return fmt.Errorf("invalid -modes %q: want strict, lazy or strict,lazy", *modes)
-		}
-	}
+	o.programs = strings.Split(*programs, ",")
+	o.storeFlags = strings.Fields(*nodeFlags)
 	if o.data, err = os.MkdirTemp(o.data, "balsa-compare-"); err != nil {
 		return err
 	}

@@ -48,29 +48,19 @@ func (o options) measures(s system) bool { return len(o.systems) == 0 || slices.
 type subject struct {
 	system  system
 	program string
-	mode    string // of balsa's detection of lost entries
 	// variant follows the name if several variants are measured.
 	variant string
 }
 
 func (s subject) String() string { return s.system.name + s.variant }
 
-// subject returns a system with as much of a variant as applies to it.
-func (o options) subject(sys system, program, mode string) subject {
+// subject returns a system. The program applies only to balsa's store.
+func (o options) subject(sys system, program string) subject {
 	s := subject{system: sys, program: o.programOf(sys)}
-	var words []string
 	if sys == balsaStore && program != "" {
 		if s.program = program; len(o.programs) > 1 {
-			words = append(words, program)
+			s.variant = " (" + program + ")"
 		}
-	}
-	if sys == balsaStore || sys == balsaLibrary {
-		if s.mode = mode; len(o.modes) > 1 {
-			words = append(words, mode)
-		}
-	}
-	if len(words) > 0 {
-		s.variant = " (" + strings.Join(words, ", ") + ")"
 	}
 	return s
 }
@@ -96,7 +86,7 @@ func (o options) build(ctx context.Context, s subject) error {
 func (s subject) arguments(n node) ([]string, error) {
 	switch s.system {
 	case balsaStore:
-		return storeArguments(n, s.mode), nil
+		return storeArguments(n), nil
 	case etcd:
 		return etcdArguments(n), nil
 	}
@@ -104,10 +94,10 @@ func (s subject) arguments(n node) ([]string, error) {
 	return []string{string(encoded)}, err
 }
 
-func storeArguments(n node, mode string) []string {
+func storeArguments(n node) []string {
 	return []string{"serve", "--id", strconv.Itoa(n.ID), "--data-dir", n.Directory,
 		"--api-addr", n.own().API, "--rpc-addr", n.own().Peer, "--gossip-addr", n.own().Gossip,
-		"--seed-gossip-addrs", strings.Join(n.Gossip[:], ","), "--log-level", "warn", "--log-loss-detection", mode}
+		"--seed-gossip-addrs", strings.Join(n.Gossip[:], ","), "--log-level", "warn"}
 }
 
 // peerURL returns etcd's form of an address for traffic between nodes.

@@ -19,11 +19,10 @@ type comparison struct {
 func (o options) comparisons(rows []row) (all []comparison) {
 	for _, r := range rows {
 		for _, program := range o.programs {
-			for _, mode := range o.modes {
-				c := comparison{row: r, us: o.subject(r.pair.ours, program, mode), them: o.subject(r.pair.theirs, program, mode)}
-				if !slices.ContainsFunc(all, func(other comparison) bool { return other.number == r.number && other.us == c.us }) {
-					all = append(all, c)
-				}
+			c := comparison{row: r, us: o.subject(r.pair.ours, program), them: o.subject(r.pair.theirs, program)}
+			isSame := func(other comparison) bool { return other.number == r.number && other.us == c.us }
+			if !slices.ContainsFunc(all, isSame) {
+				all = append(all, c)
 			}
 		}
 	}

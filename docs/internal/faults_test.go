@@ -37,7 +37,9 @@ var faultGroups = []struct {
 	{"Disks", []fault{
 		{event: "The last record of the write-ahead log is incomplete", expected: "The record was not acknowledged and is dropped."},
 		{event: "A bit flips in the log", expected: "The node detects it and never serves the wrong value."},
-		{event: "The end of the log is truncated, deleted or damaged, as if it had never been written", expected: "The tail marker shows the loss. Until the server has recovered the entries, it does not lead, and votes only for candidates that have them."},
+		{event: "The end of the log is truncated, deleted or damaged, as if it had never been written",
+			expected: "The tail marker shows the loss, and has a copy of the last write. A server that has lost more " +
+				"does not lead until it has recovered the entries, and votes only for candidates that have them."},
 		{event: "The data directory is replaced by an older copy", expected: "If only the log is older, the server detects the loss and recovers, or does not start. If the whole directory is, only a leader to which it had acknowledged later entries notices. Otherwise acknowledged writes can be lost; a server that has applied them stops serving when it sees the conflict."},
 		{event: "The data directory is deleted", expected: "The cluster rejects the server until it is added as a new one."},
 		{event: "Two processes use the same data directory", expected: "The second one exits with an error."},

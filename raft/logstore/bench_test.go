@@ -26,30 +26,22 @@ func openForBenchmark(b *testing.B, dir string) *Store {
 	return s
 }
 
-// BenchmarkSave saves batches one after the other, and overlapped as in a node under
-// load: the marker of one batch is synced while the log writes the next.
+// BenchmarkSave saves batches one after the other.
 func BenchmarkSave(b *testing.B) {
-	for _, batch := range []int{1, 64, 1024} {
-		for _, mode := range []string{"lazy", "strict", "strict-overlapped"} {
-			b.Run(fmt.Sprintf("entries=%d/%s", batch, mode), func(b *testing.B) {
-				s, err := Open(filepath.Join(b.TempDir(), "log"), Options{NodeID: 1, LazyMarker: mode == "lazy"})
-				if err != nil {
-					b.Fatal(err)
-				}
-				defer s.Close()
-				benchmarkSave(b, s, batch, mode == "strict-overlapped")
-			})
-		}
+	for _, batch := range []int{1, 64, 1024, 16384} {
+		b.Run(fmt.Sprintf("entries=%d", batch), func(b *testing.B) {
+			s := openForBenchmark(b, filepath.Join(b.TempDir(), "log"))
+			defer s.Close()
+			benchmarkSave(b, s, batch)
+		})
 	}
 }
 
-func benchmarkSave(b *testing.B, s *Store, batch int, overlapped bool) {
+func benchmarkSave(b *testing.B, s *Store, batch int) {
 	data := []byte(strings.Repeat("x", entrySize))
 	before := s.Stats()
 	next := raft.Index(1)
 	entries := make([]raft.Entry, batch)
-	synced := make(chan error, 1)
-	synced <- nil
 	b.SetBytes(int64(batch * entrySize))
 	b.ReportAllocs()
 	for b.Loop() {
@@ -63,17 +55,6 @@ func benchmarkSave(b *testing.B, s *Store, batch int, overlapped bool) {
 		if err := s.Save(writes); err != nil {
 			b.Fatal(err)
 		}
-		if err := <-synced; err != nil {
-			b.Fatal(err)
-		}
-		if overlapped {
-			go func() { synced <- s.SyncMarker() }()
-		} else {
-			synced <- s.SyncMarker()
-		}
-	}
-	if err := <-synced; err != nil {
-		b.Fatal(err)
 	}
 	after := s.Stats()
 	b.ReportMetric(float64(after.Syncs-before.Syncs)/float64(b.N), "fsyncs/op")

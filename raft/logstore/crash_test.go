@@ -23,8 +23,7 @@ import (
 // step, and not later than the one in progress. A crash must never look like lost entries,
 // and the marker must still have the state that it had when a step was acknowledged.
 //
-// With an odd seed the marker is lazy. With an even one, the memtables are so small that Pebble often replaces its
-// manifest.
+// With an even seed, the memtables are so small that Pebble often replaces its manifest.
 //
 // Pitfall 2.
 // Rules: vote.persist.
@@ -46,7 +45,6 @@ func TestPowerFailureAtEveryWrite(t *testing.T) {
 type crashRun struct {
 	t    *testing.T
 	disk *vfs.MemFS
-	lazy bool
 	// memTable is zero for the default size.
 	memTable int
 	history  history
@@ -85,10 +83,10 @@ type crashStep struct {
 
 func newCrashRun(t *testing.T, seed uint64) *crashRun {
 	r := &crashRun{
-		t: t, disk: vfs.NewCrashableMem(), lazy: seed%2 == 1, rng: rand.New(rand.NewPCG(seed, 7)), outcomes: map[int]int{},
+		t: t, disk: vfs.NewCrashableMem(), rng: rand.New(rand.NewPCG(seed, 7)), outcomes: map[int]int{},
 		history: history{rng: rand.New(rand.NewPCG(seed, 8))},
 	}
-	if !r.lazy {
+	if seed%2 == 0 {
 		r.memTable = tinyMemTable
 	}
 	h := &r.history
@@ -136,20 +134,11 @@ func (r *crashRun) saveStep(i int) {
 			writes = append(writes, w)
 		}
 	}
-	if i%3 == 1 {
-		r.step(func(s *Store) error { return s.Save(writes) })
-		return
-	}
-	r.step(func(s *Store) error {
-		// As in a node, the marker of the previous step may still be in progress.
-		synced := make(chan error, 1)
-		go func() { synced <- s.SyncMarker() }()
-		return errors.Join(s.Save(writes), <-synced, s.SyncMarker())
-	})
+	r.step(func(s *Store) error { return s.Save(writes) })
 	r.steps[len(r.steps)-1].syncsMarker = true
 }
 
-// appendAndRemove adds steps that append entries, which a lazy marker does not sync, and remove
+// appendAndRemove adds steps that append entries, of which the marker gets a copy, and remove
 // the last of them again.
 func (r *crashRun) appendAndRemove(i int) {
 	h := &r.history
@@ -157,7 +146,7 @@ func (r *crashRun) appendAndRemove(i int) {
 	for range 2 {
 		previous = h.lastID()
 		entries := commands(h.hs.CurrentTerm, previous.Index+1, previous.Index+2)
-		long := strings.Repeat(entries[1].ID().String(), 300) // several sectors
+		long := strings.Repeat(entries[1].ID().String(), 1500) // more than a slot
 		entries[1] = command(h.hs.CurrentTerm, previous.Index+2, long)
 		r.writeStep(raft.Write{HardState: h.hs, Entries: entries})
 	}
@@ -176,7 +165,7 @@ func (r *crashRun) appendAndRemove(i int) {
 func (r *crashRun) writeStep(w raft.Write) {
 	r.history.save(w)
 	w.Marker = r.history.lastID()
-	r.step(func(s *Store) error { return saveAndSyncMarker(s, w) })
+	r.step(func(s *Store) error { return s.Save([]raft.Write{w}) })
 	r.steps[len(r.steps)-1].syncsMarker = true
 }
 
@@ -189,7 +178,6 @@ func (r *crashRun) options(fs vfs.FS) Options {
 	return Options{
 		NodeID:        1,
 		FS:            fs,
-		LazyMarker:    r.lazy,
 		MemTableBytes: r.memTable,
 		Fatal:         func(message string) { panic(message) },
 	}
@@ -261,24 +249,29 @@ func (r *crashRun) crash(op errorfs.Op) {
 		check(clone, fmt.Sprintf("%d %% of the unsynced data", percent))
 	}
 	if op.Path == testMarker && op.Kind == errorfs.OpFileSyncData {
-		for _, percent := range []int{50, 100} {
-			check(r.cloneWithMarker(percent), fmt.Sprintf("%d %% of the marker", percent))
+		for _, bytes := range []int{slotLength / 2, slotLength, slotSize} {
+			check(r.cloneWithMarker(bytes), fmt.Sprintf("%d bytes of the marker's slot", bytes))
 		}
 	}
 }
 
 // cloneWithMarker returns the disk after a crash during a sync of the marker. Of the unsynced
-// data, only the first part of the marker's newest slot survives, given in percent. A CrashClone
+// data, only the first bytes of the marker's newest slot survive, and its overflow area. A CrashClone
 // keeps or loses whole blocks.
-func (r *crashRun) cloneWithMarker(percent int) *vfs.MemFS {
+func (r *crashRun) cloneWithMarker(bytes int) *vfs.MemFS {
 	newest := slotOnDisk(r.t, r.disk)
+	written, err := readMarkerFile(r.disk, testMarker, markerSize)
+	if err != nil {
+		r.t.Fatal(err)
+	}
 	clone := r.disk.CrashClone(vfs.CrashCloneCfg{})
 	file, err := clone.OpenReadWrite(testMarker, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	_, err = file.WriteAt(newest.encode()[:slotLength*percent/100], newest.offset())
-	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
+	_, err = file.WriteAt(written[newest.offset():][:bytes], newest.offset())
+	_, overflowErr := file.WriteAt(written[newest.overflowOffset():][:overflowSize], newest.overflowOffset())
+	if err := errors.Join(err, overflowErr, file.Sync(), file.Close()); err != nil {
 		r.t.Fatal(err)
 	}
 	if slotOnDisk(r.t, clone).number < newest.number {
@@ -325,14 +318,13 @@ func (r *crashRun) recover(disk *vfs.MemFS) error {
 }
 
 // checkMarker checks the marker before the store is opened. It must have the state after one
-// of the steps, and not an earlier one than the last acknowledged step. Only the last entry of
-// a lazy marker may be older.
+// of the steps, and not an earlier one than the last acknowledged step.
 func (r *crashRun) checkMarker(disk *vfs.MemFS) error {
 	if r.returned == 0 {
 		return nil
 	}
 	marked := markerOnDisk(r.t, disk)
-	last, hard := r.lazy, false
+	last, hard := false, false
 	for _, step := range r.steps[r.markerSynced:min(r.returned+2, len(r.steps))] {
 		last = last || step.after.Log.Marker == marked.last
 		hard = hard || step.after.HardState == marked.hard
@@ -365,7 +357,7 @@ func (r *crashRun) continueWith(s *Store, before contents) error {
 	m.save(w)
 	w.Marker = next
 	m.compact(next)
-	if err := errors.Join(saveAndSyncMarker(s, w), s.Compact(next)); err != nil {
+	if err := errors.Join(s.Save([]raft.Write{w}), s.Compact(next)); err != nil {
 		return err
 	}
 	if after, err := read(s); err != nil || !after.equal(m.contents()) {

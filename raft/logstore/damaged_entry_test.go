@@ -176,9 +176,9 @@ func TestOnlyVoterLogIsNotTruncatedAfterPowerFailure(t *testing.T) {
 	mustBeCorrupt(t, err, 6)
 }
 
-// A lazy marker lags behind the log. Before the log is truncated, the marker must record where it
-// ended. Otherwise the loss of acknowledged entries would go unnoticed.
-func TestLazyMarkerRecordsEndOfDamagedLog(t *testing.T) {
+// The slot that records the damage has no copy, but it must still name the last copied entry.
+// Otherwise the loss of acknowledged entries would go unnoticed.
+func TestMarkerRecordsEndOfDamagedLog(t *testing.T) {
 	fs := vfs.NewMem()
 	entries := append([]raft.Entry{configurationEntry(1, 1, 1, 2, 3)}, commands(1, 2, 20)...)
 	s := openForTest(t, fs)
@@ -188,7 +188,7 @@ func TestLazyMarkerRecordsEndOfDamagedLog(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	s, err := Open(testDir, Options{NodeID: 1, FS: fs, LazyMarker: true})
+	s, err := Open(testDir, Options{NodeID: 1, FS: fs})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,8 +6,7 @@
 //
 // # Guarantees
 //
-// After [Store.Save] and then [Store.SyncMarker] have returned nil, the writes that
-// were passed to Save survive a crash of the process or the system, and a power
+// After [Store.Save] has returned nil, its writes survive a crash of the process or the system, and a power
 // failure. A Save is atomic. After a crash, term and vote always match (thesis 3.8),
 // the log has no gap, and it is never found between two steps of one Save: after a
 // conflicting suffix was removed, but before the entries that replace it were written.
@@ -36,7 +35,8 @@
 // records the last entry, the term and the vote. If the log is older than its marker, it
 // has lost entries. The store reports this in [raft.LogState] and takes term and vote from
 // the marker. The core then recovers the lost entries from the leader
-// (raft/recovering.go). The marker holds no entries: each one is synced in the log.
+// (raft/recovering.go). If only the last write is missing, the store can usually repeat it by itself, because the
+// marker has a copy of its entries.
 //
 // A damaged entry is handled in the same way. Reading it returns an error, which stops
 // the node, and the marker records its index. When the store is opened again, it

@@ -31,7 +31,11 @@ func TestSavedStateSurvivesPowerFailure(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := read(openForTest(t, disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 0})))
+		reopened := openForTest(t, disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 0}))
+		if reopened.Stats().Entries > 0 {
+			t.Errorf("after write %d, only the tail marker has the entries", i)
+		}
+		got, err := read(reopened)
 		if err != nil || !got.equal(want) || got.HardState != w.HardState {
 			t.Errorf("after write %d the disk holds %s, %v; want %s", i, got, err, want)
 		}

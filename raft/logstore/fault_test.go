@@ -112,7 +112,7 @@ func failOneSync(t *testing.T, n int64, fatal func(message string)) bool {
 
 // saveRecovered converts a panic of Save to an error.
 func saveRecovered(s *Store, w raft.Write) (err error) {
-	if message := panicOf(func() { err = saveAndSyncMarker(s, w) }); message != "" {
+	if message := panicOf(func() { err = s.Save([]raft.Write{w}) }); message != "" {
 		return errors.New(message)
 	}
 	return err

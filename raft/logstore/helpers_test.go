@@ -34,17 +34,6 @@ func openForTest(t testing.TB, fs vfs.FS) *Store {
 	return s
 }
 
-// openWithMarker is like openForTest, with a lazy or a strict marker.
-func openWithMarker(t testing.TB, fs vfs.FS, lazy bool) *Store {
-	t.Helper()
-	s, err := Open(testDir, Options{NodeID: 1, FS: fs, LazyMarker: lazy, Fatal: func(message string) { panic(message) }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = s.Close() })
-	return s
-}
-
 // reopen closes the store and opens it again.
 func reopen(t testing.TB, s *Store, fs vfs.FS) *Store {
 	t.Helper()
@@ -102,8 +91,7 @@ func write(entries ...raft.Entry) raft.Write {
 
 func mustSave(t testing.TB, s *Store, writes ...raft.Write) {
 	t.Helper()
-	known, _ := s.marker.state()
-	last := known.last
+	last := s.marker.state().last
 	terms := map[raft.Index]raft.Term{}
 	for i := range writes {
 		w := &writes[i]
@@ -131,17 +119,9 @@ func mustSave(t testing.TB, s *Store, writes ...raft.Write) {
 			w.Marker = last
 		}
 	}
-	if err := saveAndSyncMarker(s, writes...); err != nil {
+	if err := s.Save(writes); err != nil {
 		t.Fatal(err)
 	}
-}
-
-// saveAndSyncMarker saves the writes and syncs the marker.
-func saveAndSyncMarker(s *Store, writes ...raft.Write) error {
-	if err := s.Save(writes); err != nil {
-		return err
-	}
-	return s.SyncMarker()
 }
 
 // contents is everything that can be read from a store.

@@ -109,5 +109,5 @@ func (s *Store) setIdentity(clusterID [16]byte, writes []raft.Write) error {
 		}
 		s.damagedFrom = 0
 	}
-	return s.failed(s.marker.sync())
+	return nil
 }

@@ -44,8 +44,8 @@ var (
 	termsKey     = []byte("m/terms")
 )
 
-// formatVersion is the version of this layout, including the tail marker. Raise it with every
-// change of the stored bytes, and teach upgrade.go the version before.
+// formatVersion is the version of this layout. Raise it with every change of the stored bytes, and teach upgrade.go
+// the version before. A change of the tail marker raises it, too, unless earlier releases can still read the marker.
 const formatVersion = 4
 
 // The lengths of an encoded hard state and identity.

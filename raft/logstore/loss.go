@@ -17,8 +17,7 @@ func (s *Store) createMarker(stored storedMarker, id Identity) error {
 	if err := s.checkUnused(stored); err != nil {
 		return err
 	}
-	s.marker.update(markerState{identity: id}, false)
-	return s.marker.sync()
+	return s.marker.write(markerState{identity: id})
 }
 
 // checkUnused checks a marker that has no log. It may be empty, if a crash has interrupted an
@@ -56,7 +55,7 @@ func (s *Store) verify(stored storedMarker, o Options) error {
 	if err := s.checkFirstEntry(); err != nil {
 		return err
 	}
-	return s.reconcileMarker(newest, o.ForRecovery)
+	return s.reconcileMarker(newest, stored.copied, o.ForRecovery)
 }
 
 // loadMarker checks the marker of an existing log, and takes over its state.
@@ -67,23 +66,24 @@ func (s *Store) loadMarker(stored storedMarker, o Options) (storedMarker, error)
 	case stored.problem != "":
 		s.log.Warn("the log's tail marker "+stored.problem+": it is unknown whether the log is complete", "file", stored.name)
 	case stored.flawed:
-		s.log.Warn("a slot of the log's tail marker is damaged: using another one; the marker holds no entries, so none are lost with it",
+		s.log.Warn("a part of the log's tail marker is damaged: using the rest; no entries are lost with it",
 			"file", stored.name)
 	}
 	if stored.newest.number == 0 {
 		stored.newest.state = markerState{identity: s.Identity()}
 	}
-	s.marker.durable, s.marker.unknown = stored.newest.state, stored.problem != ""
+	s.marker.known = stored.newest.state
+	s.marker.unknown = stored.problem != ""
 	return stored, nil
 }
 
 // removeDamaged truncates the log at the entry that the marker records as damaged, or at lostFrom,
 // whichever comes first. Either may be zero.
 func (s *Store) removeDamaged(lostFrom raft.Index, recovery bool) error {
-	known, _ := s.marker.state()
-	if known.damaged <= s.start.Load().Index { // the entry was compacted since
-		s.marker.durable.damaged, known.damaged = 0, 0
+	if s.marker.known.damaged <= s.start.Load().Index { // the entry was compacted since
+		s.marker.known.damaged = 0
 	}
+	known := s.marker.state()
 	switch {
 	case lostFrom != 0 && (known.damaged == 0 || lostFrom < known.damaged):
 		return s.truncate(lostFrom, errBatchesLost, recovery)
@@ -160,11 +160,17 @@ func (s *Store) newerState(marked markerState) (newest markerState, err error) {
 	return newest, err
 }
 
-// reconcileMarker updates log and marker with the result of newerState.
-func (s *Store) reconcileMarker(newest markerState, recovery bool) error {
+// reconcileMarker updates log and marker with the result of newerState, and with the marker's copy.
+func (s *Store) reconcileMarker(newest markerState, copied copiedEntries, recovery bool) error {
 	last, err := s.lastID()
 	if err != nil {
 		return s.recordDamage(err)
+	}
+	if len(copied.entries) > 0 && copied.previous == last && s.damagedFrom == 0 {
+		if err := s.appendCopied(copied.entries, newest.hard); err != nil {
+			return err
+		}
+		last = newest.last
 	}
 	if !older(last, newest.last) { // otherwise raft.New detects that the log is older
 		newest.last = last
@@ -172,8 +178,9 @@ func (s *Store) reconcileMarker(newest markerState, recovery bool) error {
 	logged := markerState{identity: s.Identity(), hard: s.hard}
 	s.identity.Store(&newest.identity)
 	s.hard, s.sequence.last = newest.hard, last
-	s.marker.update(newest, false)
 	if recovery {
+		newest.damaged = s.marker.known.damaged
+		s.marker.known = newest
 		return nil
 	}
 	if newest.identity != logged.identity || newest.hard != logged.hard {
@@ -188,7 +195,24 @@ func (s *Store) reconcileMarker(newest markerState, recovery bool) error {
 	}
 	// The core regards all stored entries as durable and may acknowledge them without
 	// another write. So the marker must include them now.
-	return s.marker.sync()
+	return s.marker.write(newest)
+}
+
+// appendCopied appends the entries of the marker's copy. Usually a crash has interrupted their write, so this is no
+// sign of damage. The marker keeps its copy until they are durable in the log.
+func (s *Store) appendCopied(entries []raft.Entry, hard raft.HardState) error {
+	s.log.Info("completing the last write to the log from the copy in its tail marker",
+		"file", s.dir, "first", uint64(entries[0].Index), "entries", len(entries))
+	after := batchState{last: raft.Index(s.last.Load())}
+	s.batch.Reset()
+	s.addEntries(entries, &after)
+	s.addRecord(hardStateKey, encodeHardState(hard)) // the log may also have lost the term of the entries
+	s.sequence.last = after.lastID
+	if err := s.writeBatch(pebble.Sync); err != nil {
+		return err
+	}
+	s.last.Store(uint64(after.last))
+	return s.flush() // after Open, Size expects all entries in table files
 }
 
 // newerIdentity returns the newer of two identities. The node and instance IDs never
@@ -256,7 +280,7 @@ func (s *Store) recordDamage(err error) error {
 	if others {
 		corrupt.remedy = remedyOthers
 	}
-	if known, _ := s.marker.state(); known.damaged == 0 || corrupt.Index < known.damaged {
+	if known := s.marker.state(); known.damaged == 0 || corrupt.Index < known.damaged {
 		if err := s.marker.setDamaged(corrupt.Index); err != nil {
 			return errors.Join(corrupt, err)
 		}

@@ -99,19 +99,16 @@ type lossyRun struct {
 	written map[raft.EntryID]string
 	// images are the files after each write, the last one after a power failure.
 	images []diskImage
-	// killed are the last ones after the process was killed instead.
-	killed diskImage
 }
 
-func newLossyRun(t testing.TB, lazy bool) *lossyRun {
+func newLossyRun(t testing.TB) *lossyRun {
 	t.Helper()
 	disk := vfs.NewCrashableMem()
-	s, err := Open(testDir, Options{NodeID: 1, FS: disk, LazyMarker: lazy, Fatal: func(message string) { panic(message) }})
+	s, err := Open(testDir, Options{NodeID: 1, FS: disk, Fatal: func(message string) { panic(message) }})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = s.Close() })
-	stopBackground(s) // the power fails before a lazy marker is synced
 	r := &lossyRun{written: map[raft.EntryID]string{}}
 	h := history{rng: rand.New(rand.NewPCG(5, 6)), small: true}
 	first := bootstrapped(t)
@@ -129,7 +126,7 @@ func newLossyRun(t testing.TB, lazy bool) *lossyRun {
 		mustSave(t, s, w)
 		r.images = append(r.images, imageOf(t, disk.CrashClone(vfs.CrashCloneCfg{})))
 	}
-	r.want, r.killed = h.contents(), imageOf(t, disk)
+	r.want = h.contents()
 	return r
 }
 
@@ -214,7 +211,7 @@ func everyNth() int {
 //
 // Fault 17.
 func TestDamagedNewestWALIsDetected(t *testing.T) {
-	r := newLossyRun(t, false)
+	r := newLossyRun(t)
 	last := r.images[len(r.images)-1]
 	path := last.newestLog()
 	data := last[path]
@@ -252,7 +249,7 @@ func TestDamagedNewestWALIsDetected(t *testing.T) {
 //
 // Fault 18.
 func TestOldCopyOfLogIsDetected(t *testing.T) {
-	r := newLossyRun(t, false)
+	r := newLossyRun(t)
 	last := r.images[len(r.images)-1]
 	marker := markerName(testDir)
 	outcomes := r.checkAll(t, len(r.images)-1, func(i int) diskImage { return r.images[i].with(marker, last[marker]) })
@@ -261,38 +258,10 @@ func TestOldCopyOfLogIsDetected(t *testing.T) {
 	}
 }
 
-// After a power failure, a lazy marker does not detect the loss of the last few entries. But it
-// never reports a loss that did not happen, and term and vote are as safe as with a strict one.
-// After the process was killed, it detects every loss.
-func TestLazyMarkerMissesOnlyEntries(t *testing.T) {
-	level.CI(t)
-	r := newLossyRun(t, true)
-	last := r.images[len(r.images)-1]
-	path := last.newestLog()
-	data, missed := last[path], 0
-	for i := 0; i < len(data); i += 11 {
-		_, err := r.check(last.with(path, data[:i]))
-		if err != nil && strings.Contains(err.Error(), "without an error") {
-			missed++
-		} else if err != nil && !strings.Contains(err.Error(), "the log had ended with") {
-			t.Errorf("cut at %d: %v", i, err)
-		}
-		if _, err := r.check(r.killed.with(path, data[:i])); err != nil {
-			t.Errorf("killed, cut at %d: %v", i, err)
-		}
-	}
-	if missed == 0 {
-		t.Error("a lazy marker detects every loss, so there is no reason for a strict one")
-	}
-	if outcome, err := r.check(last); outcome != "complete" {
-		t.Errorf("without any damage: %s, %v", outcome, err)
-	}
-}
-
 // Recover continues without the lost entries. If the log lacks even entries that were
 // applied, it continues after the applied state.
 func TestRecoveryContinuesWithoutLostEntries(t *testing.T) {
-	r := newLossyRun(t, false)
+	r := newLossyRun(t)
 	last := r.images[len(r.images)-1]
 	path := last.newestLog()
 	fs, err := last.with(path, last[path][:len(last[path])/2]).disk()

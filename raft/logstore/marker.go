@@ -2,6 +2,7 @@ package logstore
 
 import (
 	"errors"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,25 +16,22 @@ import (
 // The tail marker is a separate file next to the log's directory. It reveals when the
 // disk has lost the end of the log: Pebble opens a log with a damaged or missing end as
 // if the last crash had interrupted a write there, but then the marker is ahead of the
-// log. See raft/recovering.go for the consequences. The marker holds no entries, so damage
-// to the marker loses none.
+// log. See raft/recovering.go for the consequences.
 //
-// No crash may leave the marker ahead of its log. So it is written after the log is synced.
-// Only if the end of the log moves back is the marker synced first.
+// A crash must not look like such a loss. If both files were simply synced at the same time, and the power of all
+// servers failed, each could have entry 7 in its marker, and only entries up to 6 in its log. All servers would then
+// wait for one that has entry 7, and none could lead. Save has two ways to prevent that:
 //
-// Syncing both files at the same time would be faster. But if the power of all servers failed,
-// each could have entry 7 in its marker, and only entries up to 6 in its log. This looks the same
-// as if the disks had lost entry 7 after it was acknowledged. So all servers would wait for one
-// that has it, and none could lead.
+//   - If a batch does nothing but append entries of up to maxCopy bytes, the marker gets a copy of them. Then both
+//     files can be synced at the same time: if a crash leaves the log without the entries, the next start appends
+//     the copy.
+//   - Otherwise the marker is written after the log is synced. If the end of the log moves back, the marker is
+//     moved back first.
 //
-// If the log has only grown, a lazy marker is written at once but synced later. The operating
-// system keeps that write if the process is killed. Only a power failure can undo it.
+// Either way, Save returns only after the log is synced. So damage to the marker loses no acknowledged entry.
 //
 // If the log and the marker have different terms or votes, the newer ones are valid, whichever
 // file has them. slot.go describes the file.
-
-// lazyDelay is the time after which a lazy marker is synced.
-const lazyDelay = 50 * time.Millisecond
 
 // markerState is the content of a marker.
 type markerState struct {
@@ -46,47 +44,29 @@ type markerState struct {
 	damaged raft.Index
 }
 
-// continues reports whether s differs from before only by further entries of the same term.
-func (s markerState) continues(before markerState) bool {
-	before.last.Index = max(before.last.Index, s.last.Index)
-	return s == before
-}
-
 // older reports whether a log that ends with a is less up-to-date than one that
 // ends with b (§5.4.1).
 func older(a, b raft.EntryID) bool {
 	return a.Term < b.Term || a.Term == b.Term && a.Index < b.Index
 }
 
-// marker writes the tail marker. Its methods are safe for concurrent use. Its three locks
-// let the log be written while the marker is written, and both while the marker is synced.
-// They are taken in the order syncing, writing, mu.
+// marker writes the tail marker. Its methods are safe for concurrent use, because a reader of the log can find
+// damage at any time.
 type marker struct {
 	fs     vfs.FS
 	name   string
-	lazy   bool
 	syncs  atomic.Uint64
 	onSync syncObserver
-	// syncDue fires when a lazy marker must be synced.
-	syncDue *time.Timer
 
+	// mu guards the following fields, and is held until a write is synced.
 	mu sync.Mutex
-	// durable is the state that is durable in the log.
-	durable markerState
-	// inLog reports whether the log ends with the entry durable.last.
-	inLog bool
+	// known is what the file says. Before the first write, it is what the file is going to say.
+	known markerState
 	// unknown is set while the log has no readable marker, in a store opened with ForRecovery.
 	unknown bool
-
-	writing sync.Mutex
 	file    vfs.File // nil until the first write, which replaces the file
-	// written is the newest slot. It is overwritten until its sync begins.
-	written  slot
-	unsynced bool
-	// synced is the state of the newest slot that is on the disk.
-	synced markerState
-
-	syncing sync.Mutex
+	number  uint64   // of the newest slot
+	buffer  []byte   // reused
 }
 
 // markerName returns the file name of a log's marker. The file is next to the log's
@@ -94,99 +74,78 @@ type marker struct {
 func markerName(dir string) string { return dir + ".marker" }
 
 func newMarker(files vfs.FS, dir string, o Options) *marker {
-	m := &marker{fs: files, name: markerName(dir), lazy: o.LazyMarker, onSync: o.OnSync, syncDue: time.NewTimer(lazyDelay)}
-	m.syncDue.Stop()
-	return m
+	return &marker{fs: files, name: markerName(dir), onSync: o.OnSync}
 }
 
-// state returns the state that is durable in the log, even if the file does not have it
-// yet.
-func (m *marker) state() (known markerState, inLog bool) {
+func (m *marker) state() markerState {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.durable, m.inLog
+	return m.known
 }
 
-// update records the state that is now durable in the log. It keeps the damaged index.
-func (m *marker) update(s markerState, inLog bool) {
+// write makes s durable. It keeps the damaged index.
+func (m *marker) write(s markerState) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s.damaged = m.durable.damaged
-	m.durable, m.inLog = s, inLog
+	s.damaged = m.known.damaged
+	return m.replace(s)
 }
 
-// moveBack must be called before the end of the log moves back to last, so that the marker is
-// never ahead.
-func (m *marker) moveBack(last raft.EntryID) error {
-	m.mu.Lock()
-	m.durable.last, m.inLog = last, false
-	m.mu.Unlock()
-	return m.sync()
+// writeWithCopy moves the marker forward to the last of the entries, while syncLog appends them to the log.
+// It returns when both files are synced.
+func (m *marker) writeWithCopy(entries []raft.Entry, syncLog func() error) error {
+	m.mu.Lock() // also during syncLog: until that ends, no slot without the copy may name the entries
+	defer m.mu.Unlock()
+	var markerErr error
+	var marking sync.WaitGroup
+	marking.Go(func() { markerErr = m.syncSlot(m.known, entries) })
+	logErr := syncLog()
+	marking.Wait()
+	if err := errors.Join(logErr, markerErr); err != nil {
+		return err
+	}
+	m.known.last = entries[len(entries)-1].ID()
+	return nil
 }
 
 // setDamaged durably records the index of the first damaged entry; zero clears it.
 func (m *marker) setDamaged(i raft.Index) error {
 	m.mu.Lock()
-	m.durable.damaged = i
-	unknown := m.unknown
-	m.mu.Unlock()
-	if unknown {
-		return nil // with a new marker, the log would count as complete
+	defer m.mu.Unlock()
+	s := m.known
+	s.damaged = i
+	if m.unknown {
+		m.known = s
+		return nil // with a new file, the log would count as complete
 	}
-	return m.sync()
+	return m.replace(s)
 }
 
-// sync writes the state that is durable in the log to the file, and syncs the file. A lazy
-// marker leaves the sync to [Store.syncLazyMarker] if the log has only grown.
-func (m *marker) sync() error {
-	onlyGrown, err := m.writeSlot()
-	if err != nil || m.lazy && onlyGrown {
-		return err
-	}
-	return m.flush()
-}
-
-// writeSlot writes the state that is durable in the log to the file. It reports whether the log has
-// only grown since the last sync.
-func (m *marker) writeSlot() (onlyGrown bool, err error) {
-	m.writing.Lock()
-	defer m.writing.Unlock()
-	known, inLog := m.state()
+// replace makes s durable, unless it is already. The caller holds mu.
+func (m *marker) replace(s markerState) (err error) {
 	if m.file == nil {
-		return false, m.create(known)
+		err = m.create(s)
+	} else if s != m.known {
+		err = m.syncSlot(s, nil)
 	}
-	if known != m.written.state {
-		if !m.unsynced {
-			m.written.number++
-			m.unsynced = true
-			if m.lazy {
-				m.syncDue.Reset(lazyDelay)
-			}
-		}
-		m.written.state = known
-		_, err = m.file.WriteAt(m.written.encode(), m.written.offset())
+	if err == nil {
+		m.known = s
 	}
-	return inLog && known.continues(m.synced), err
+	return err
 }
 
-// flush makes all earlier writes durable. Later ones continue meanwhile, in the next slot.
-func (m *marker) flush() error {
-	m.syncing.Lock()
-	defer m.syncing.Unlock()
-	m.writing.Lock()
-	file, state, unsynced := m.file, m.written.state, m.unsynced
-	m.unsynced = false
-	m.writing.Unlock()
-	if !unsynced {
-		return nil
-	}
+// syncSlot overwrites the oldest slot, and syncs the file. The entries, if any, follow s.last.
+func (m *marker) syncSlot(s markerState, entries []raft.Entry) error {
 	began := time.Now()
-	if err := file.SyncData(); err != nil {
+	m.number++
+	x := slot{m.number, s}
+	m.buffer = x.appendCopy(append(m.buffer[:0], x.encode()...), entries)
+	if err := x.writeTo(m.file, m.buffer); err != nil {
 		return err
 	}
-	m.writing.Lock()
-	m.synced = state
-	m.writing.Unlock()
+	if err := m.file.SyncData(); err != nil {
+		return err
+	}
 	m.syncs.Add(1)
 	m.onSync.completed(began)
 	return nil
@@ -194,15 +153,16 @@ func (m *marker) flush() error {
 
 // create creates the file, or replaces it. Every process does that once, so it never builds on
 // a slot that is damaged, or that a killed process has not synced. After a
-// crash, there is either the old file or a complete new one. The caller holds writing.
+// crash, there is either the old file or a complete new one. The file gets its final size, so
+// that later writes need no free space.
 func (m *marker) create(s markerState) error {
-	content := make([]byte, slots*slotSize)
+	content := make([]byte, markerSize)
 	for number := uint64(1); number <= slots; number++ {
-		m.written = slot{number, s}
-		copy(content[m.written.offset():], m.written.encode())
+		x := slot{number, s}
+		copy(content[x.offset():], x.encode())
 	}
 	temporary := m.name + ".new"
-	file, err := m.fs.Create(temporary, vfs.WriteCategoryUnspecified)
+	file, err := createPrivate(m.fs, temporary)
 	if err != nil {
 		return err
 	}
@@ -221,12 +181,27 @@ func (m *marker) create(s markerState) error {
 	if m.file, err = m.fs.OpenReadWrite(m.name, vfs.WriteCategoryUnspecified); err != nil {
 		return err
 	}
-	m.synced = s
-	m.mu.Lock()
+	m.number = slots
 	m.unknown = false
-	m.mu.Unlock()
 	m.syncs.Add(1)
 	return nil
+}
+
+// createPrivate creates a file that other users can never open. Unlike the log, the marker has no directory that
+// protects its entries.
+func createPrivate(files vfs.FS, name string) (vfs.File, error) {
+	file, err := files.Create(name, vfs.WriteCategoryUnspecified) // unlike os, it can use a node's reserve of space
+	if err != nil || file.Fd() == vfs.InvalidFd {                 // a file in memory has no mode
+		return file, err
+	}
+	// Create leaves the mode to the umask. A chmod would not lock out a user who has opened the file meanwhile.
+	if err := errors.Join(file.Close(), files.Remove(name)); err != nil {
+		return nil, err
+	}
+	if err := os.WriteFile(name, nil, 0o600); err != nil {
+		return nil, err
+	}
+	return files.OpenReadWrite(name, vfs.WriteCategoryUnspecified)
 }
 
 // close closes the file. No other call may be in progress.
@@ -235,62 +210,4 @@ func (m *marker) close() error {
 		return nil
 	}
 	return m.file.Close()
-}
-
-// prepareMarker returns the marker's state for the time after the writes, and whether the log then ends with
-// its entry. If the end of the log moves back, it syncs the marker first.
-//
-// Only the last write's Marker is used. A batch is atomic, so the disk never holds a
-// state between two of the writes, and the marker need not match one.
-func (s *Store) prepareMarker(writes []raft.Write) (known markerState, inLog bool, err error) {
-	known, inLog = s.marker.state()
-	if len(writes) == 0 {
-		return known, inLog, nil
-	}
-	w := writes[len(writes)-1]
-	inLog = markerAfter(w, inLog && w.Marker == known.last)
-	if older(w.Marker, known.last) {
-		err = s.failed(s.marker.moveBack(w.Marker))
-	}
-	known.last = w.Marker
-	return known, inLog, err
-}
-
-// markerAfter reports whether, after write w, the log ends with the entry w.Marker. If
-// w does not change the log, the result is before.
-func markerAfter(w raft.Write, before bool) bool {
-	if n := len(w.Entries); n > 0 {
-		return w.Entries[n-1].ID() == w.Marker
-	}
-	return before && w.Reset == nil && w.TruncateFrom == 0
-}
-
-// SyncMarker updates and syncs the tail marker for all calls of Save that have
-// returned. One call can cover several of them. A lazy marker is always updated, but it may be
-// synced later; see [Options].
-func (s *Store) SyncMarker() error {
-	s.reading.RLock()
-	defer s.reading.RUnlock()
-	if s.closed {
-		return errClosed
-	}
-	if err := s.failure.err(); err != nil {
-		return err
-	}
-	return s.failed(s.marker.sync())
-}
-
-// syncLazyMarker syncs a lazy marker whenever that is due, until the store is closed or has failed.
-// It has its own goroutine and takes no lock of the store, so that it never waits for Pebble.
-func (s *Store) syncLazyMarker() {
-	for {
-		select {
-		case <-s.stop:
-			return
-		case <-s.marker.syncDue.C:
-			if s.failed(s.marker.flush()) != nil {
-				return
-			}
-		}
-	}
 }

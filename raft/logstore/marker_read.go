@@ -12,11 +12,13 @@ import (
 // storedMarker is what the file of a tail marker contains.
 type storedMarker struct {
 	name string
-	// newest is the newest readable slot. Its number is zero if there is none.
+	// newest is the newest readable slot. Its number is zero if there is none. If it has a copy, its state names
+	// the last copied entry.
 	newest slot
+	copied copiedEntries
 	// problem is the reason why the marker cannot show that the log is complete, or "".
 	problem string
-	// flawed is set if a slot is unreadable.
+	// flawed is set if a slot is unreadable, or the end of the file is missing.
 	flawed bool
 }
 
@@ -28,7 +30,7 @@ const (
 // readMarker reads the tail marker of the log in dir. It changes nothing.
 func readMarker(files vfs.FS, dir string) (storedMarker, error) {
 	m := storedMarker{name: markerName(dir)}
-	content, err := readMarkerFile(files, m.name, slots*slotSize)
+	content, err := readMarkerFile(files, m.name, markerSize)
 	if errors.Is(err, fs.ErrNotExist) {
 		m.problem = markerMissing
 		return m, nil
@@ -47,6 +49,7 @@ func readMarker(files vfs.FS, dir string) (storedMarker, error) {
 		}
 	}
 	if m.newest.number != 0 {
+		m.loadCopy(content)
 		return m, nil
 	}
 	// Damage would not give all slots the same new version.
@@ -55,6 +58,18 @@ func readMarker(files vfs.FS, dir string) (storedMarker, error) {
 	}
 	m.problem = markerUnreadable
 	return m, nil
+}
+
+// loadCopy moves the marker forward by the copy in its newest slot.
+func (m *storedMarker) loadCopy(content []byte) {
+	if len(content) < markerSize {
+		m.flawed = m.flawed || len(content) != slots*slotSize // a marker of version 3 ends after its slots
+		content = append(content, make([]byte, markerSize-len(content))...)
+	}
+	if entries := m.newest.readCopy(content); entries != nil {
+		m.copied = copiedEntries{previous: m.newest.state.last, entries: entries}
+		m.newest.state.last = entries[len(entries)-1].ID()
+	}
 }
 
 // readMarkerFile returns up to limit bytes of a marker's file. It does not fail if only some blocks

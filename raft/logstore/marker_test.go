@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
@@ -209,25 +208,23 @@ func TestMarkerContainsClusterAndVote(t *testing.T) {
 	}
 }
 
-// The marker holds no entries, so the log alone has all of them, however small they are.
+// The marker never has the only copy of an acknowledged entry.
 //
 // Rules: log.persist.
 func TestEntriesSurviveWithoutNewestMarker(t *testing.T) {
-	for _, lazy := range []bool{false, true} {
-		fs := vfs.NewCrashableMem()
-		s := openWithMarker(t, fs, lazy)
-		entries := append([]raft.Entry{configurationEntry(1, 1, 1, 2, 3)}, commands(1, 2, 9)...)
-		mustSave(t, s, write(entries[0]))
-		outdated := imageOf(t, fs)[testMarker]
-		for _, e := range entries[1:] {
-			mustSave(t, s, write(e))
-		}
-		after, err := imageOf(t, fs.CrashClone(vfs.CrashCloneCfg{})).with(testMarker, outdated).disk()
-		if err != nil {
-			t.Fatal(err)
-		}
-		mustContain(t, openForTest(t, after), inTerm(1), entries)
+	fs := vfs.NewCrashableMem()
+	s := openForTest(t, fs)
+	entries := append([]raft.Entry{configurationEntry(1, 1, 1, 2, 3)}, commands(1, 2, 9)...)
+	mustSave(t, s, write(entries[0]))
+	outdated := imageOf(t, fs)[testMarker]
+	for _, e := range entries[1:] {
+		mustSave(t, s, write(e))
 	}
+	after, err := imageOf(t, fs.CrashClone(vfs.CrashCloneCfg{})).with(testMarker, outdated).disk()
+	if err != nil {
+		t.Fatal(err)
+	}
+	mustContain(t, openForTest(t, after), inTerm(1), entries)
 }
 
 // The index of a damaged entry stays in the marker when the entry is compacted.
@@ -324,54 +321,31 @@ func markerAfterPowerFailure(t testing.TB, fs *vfs.MemFS) markerState {
 	return markerOnDisk(t, fs.CrashClone(vfs.CrashCloneCfg{}))
 }
 
-func TestMarkerSyncFrequency(t *testing.T) {
-	// These are the expected syncs of the marker for 300 single entries, while no time passes.
-	for lazy, syncs := range map[bool]uint64{false: 300, true: 0} {
-		synctest.Test(t, func(t *testing.T) {
-			fs := vfs.NewCrashableMem()
-			s := openWithMarker(t, fs, lazy)
-			wantMarker := func(want markerState) {
-				t.Helper()
-				want.identity = s.Identity()
-				if got := markerAfterPowerFailure(t, fs); got != want {
-					t.Fatalf("the marker has %+v, want %+v", got, want)
-				}
-			}
-			mustSave(t, s, write(commands(1, 1, 2700)...))
-			before := s.Stats()
-			for i := raft.Index(2701); i <= 3000; i++ {
-				mustSave(t, s, write(command(1, i, "")))
-				if got := markerOnDisk(t, fs).last; got.Index != i { // as after kill -9
-					t.Fatalf("entry %d is acknowledged, and the marker has %s", i, got)
-				}
-			}
-			after := s.Stats()
-			marker, log := after.MarkerSyncs-before.MarkerSyncs, after.Syncs-before.Syncs
-			if marker != syncs || log != 300 {
-				t.Fatalf("%d syncs of the marker and %d of the log", marker, log)
-			}
-			// Even a lazy marker is synced after a vote and after a truncation.
-			voted := raft.HardState{CurrentTerm: 2, VotedFor: 3}
-			mustSave(t, s, raft.Write{HardState: voted})
-			wantMarker(markerState{hard: voted, last: raft.EntryID{Term: 1, Index: 3000}})
-			mustSave(t, s, raft.Write{HardState: voted, TruncateFrom: 2900})
-			wantMarker(markerState{hard: voted, last: raft.EntryID{Term: 1, Index: 2899}})
-			// It is also synced when the server learns from the leader that it has lost
-			// entries.
-			lost := raft.EntryID{Term: 2, Index: 2950}
-			mustSave(t, s, raft.Write{HardState: voted, Marker: lost})
-			wantMarker(markerState{hard: voted, last: lost})
-			last := raft.EntryID{Term: 2, Index: 2901}
-			mustSave(t, s, raft.Write{HardState: voted, Marker: lost, Entries: commands(2, 2900, last.Index)})
-			wantMarker(markerState{hard: voted, last: lost})
-			// Close syncs it in any case.
-			mustSave(t, s, raft.Write{HardState: voted, Marker: raft.EntryID{Term: 2, Index: 2960}, Entries: commands(2, 2902, 2960)})
-			mustSave(t, s, raft.Write{HardState: voted, Entries: commands(2, 2961, 2961)})
-			if err := s.Close(); err != nil {
-				t.Fatal(err)
-			}
-			wantMarker(markerState{hard: voted, last: raft.EntryID{Term: 2, Index: 2961}})
-		})
+func TestEachSaveSyncsMarker(t *testing.T) {
+	fs := vfs.NewCrashableMem()
+	s := openForTest(t, fs)
+	voted := raft.HardState{CurrentTerm: 2, VotedFor: 3}
+	lost := raft.EntryID{Term: 2, Index: 25} // the server learns from the leader that it has lost entries
+	for _, w := range []raft.Write{
+		write(commands(1, 1, 27)...),
+		write(command(1, 28, "")),
+		write(command(1, 29, strings.Repeat("x", maxCopy))),
+		{HardState: voted, Marker: raft.EntryID{Term: 1, Index: 29}},
+		{HardState: voted, Marker: raft.EntryID{Term: 1, Index: 19}, TruncateFrom: 20},
+		{HardState: voted, Marker: lost},
+		{HardState: voted, Marker: lost, Entries: commands(2, 20, 21)},
+		{HardState: voted, Marker: raft.EntryID{Term: 2, Index: 26}, Entries: commands(2, 22, 26)},
+		{HardState: voted, Marker: raft.EntryID{Term: 2, Index: 27}, Entries: commands(2, 27, 27)},
+	} {
+		before := s.Stats()
+		mustSave(t, s, w)
+		want := markerState{identity: s.Identity(), hard: w.HardState, last: w.Marker}
+		if got := markerAfterPowerFailure(t, fs); got != want {
+			t.Fatalf("the marker has %+v, want %+v", got, want)
+		}
+		if after := s.Stats(); after.MarkerSyncs > before.MarkerSyncs+1 || after.Syncs > before.Syncs+1 {
+			t.Fatalf("up to %s, the counters went from %+v to %+v", w.Marker, before, after)
+		}
 	}
 }
 
@@ -395,20 +369,15 @@ func TestMergedWritesSyncMarkerOnce(t *testing.T) {
 	}
 }
 
-// The marker of a write may be synced after a later write has truncated the log. The
-// marker must not be ahead of the log then.
-func TestLateMarkerDoesNotPassLog(t *testing.T) {
+// A crash right after a truncation must not find the marker ahead of the log.
+func TestMarkerMovesBackBeforeLog(t *testing.T) {
 	disk := vfs.NewCrashableMem()
-	var s *Store
 	var armed atomic.Bool
 	synced := make(chan error, 1)
 	fs := errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		// The log is about to be truncated.
 		if op.Kind == errorfs.OpFileWrite && strings.HasSuffix(op.Path, ".log") && armed.CompareAndSwap(true, false) {
-			if err := s.marker.sync(); err != nil {
-				return err
-			}
-			if state := markerOnDisk(t, disk); state.last != (raft.EntryID{Term: 1, Index: 6}) {
+			if state := markerAfterPowerFailure(t, disk); state.last != (raft.EntryID{Term: 1, Index: 6}) {
 				synced <- errors.New("the marker is ahead of the truncated log")
 			} else {
 				synced <- nil
@@ -416,7 +385,7 @@ func TestLateMarkerDoesNotPassLog(t *testing.T) {
 		}
 		return nil
 	}))
-	s = openForTest(t, fs)
+	s := openForTest(t, fs)
 	mustSave(t, s, write(commands(1, 1, 9)...))
 	if err := s.Save([]raft.Write{write(command(1, 10, ""))}); err != nil {
 		t.Fatal(err)
@@ -454,7 +423,7 @@ func TestSavesFailAfterMarkerFailure(t *testing.T) {
 			stopBackground(s)
 			var failure error
 			for i := raft.Index(1); i <= 6; i++ {
-				err := saveAndSyncMarker(s, write(command(1, i, "")))
+				err := s.Save([]raft.Write{write(command(1, i, ""))})
 				if failure == nil && err != nil && i != raft.Index(n) {
 					t.Fatalf("%v %d failed at the entry %d", kind, n, i)
 				}
@@ -466,7 +435,7 @@ func TestSavesFailAfterMarkerFailure(t *testing.T) {
 			if !errors.Is(failure, syscall.EIO) || len(fatal) != 1 || !strings.Contains(fatal[0], testMarker) {
 				t.Fatalf("%v %d: %v, Fatal was called with %q", kind, n, failure, fatal)
 			}
-			if err := errors.Join(s.SyncMarker(), s.Join(clusterA)); !errors.Is(err, failure) {
+			if err := s.Join(clusterA); !errors.Is(err, failure) {
 				t.Fatalf("%v %d: %v", kind, n, err)
 			}
 		}
@@ -485,7 +454,7 @@ func TestInterruptedCreationIsRepeated(t *testing.T) {
 		if err != nil || !s.Empty() {
 			t.Fatalf("%s: %v", name, err)
 		}
-		if state := s.marker.written.state; state != (markerState{identity: s.Identity()}) {
+		if state := s.marker.known; state != (markerState{identity: s.Identity()}) {
 			t.Errorf("%s: the marker has %+v", name, state)
 		}
 		if err := s.Close(); err != nil {

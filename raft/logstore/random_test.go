@@ -1,7 +1,6 @@
 package logstore
 
 import (
-	"errors"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -76,9 +75,7 @@ func (r *randomRun) open() {
 		return nil
 	}))
 	var err error
-	r.s, err = Open(testDir, Options{
-		NodeID: 1, FS: fs, LazyMarker: r.h.rng.IntN(4) == 0, Fatal: func(message string) { panic(message) },
-	})
+	r.s, err = Open(testDir, Options{NodeID: 1, FS: fs, Fatal: func(message string) { panic(message) }})
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -129,7 +126,7 @@ func (r *randomRun) step() {
 	}
 }
 
-// save saves a few writes, while the tail marker may be synced for earlier ones.
+// save saves a few writes.
 func (r *randomRun) save() error {
 	var writes []raft.Write
 	for range 1 + r.h.rng.IntN(3) {
@@ -148,9 +145,7 @@ func (r *randomRun) save() error {
 		after = append(after, m)
 	}
 	r.setPossible(slices.Concat(r.possible, after))
-	synced := make(chan error, 1)
-	go func() { synced <- errors.Join(r.s.SyncMarker(), r.s.marker.flush()) }()
-	err := errors.Join(saveAndSyncMarker(r.s, writes...), <-synced)
+	err := r.s.Save(writes)
 	r.setPossible(after)
 	return err
 }

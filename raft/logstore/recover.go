@@ -95,7 +95,7 @@ func (s *Store) resetFor(state raft.Snapshot, installed bool) (*raft.Snapshot, e
 // if it has lost none.
 func (s *Store) lostEntry() (raft.EntryID, error) {
 	last, err := s.lastID()
-	if known, _ := s.marker.state(); err == nil && older(last, known.last) {
+	if known := s.marker.state(); err == nil && older(last, known.last) {
 		return known.last, nil
 	}
 	return raft.EntryID{}, err

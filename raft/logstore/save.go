@@ -11,12 +11,9 @@ import (
 	"balsa/raft/logstore/pebblefs"
 )
 
-// Save applies all the writes to the stored log, in order, as one atomic operation with
-// one sync of the log. If nothing would change, it does nothing. After an error the state of
+// Save applies all the writes to the stored log, in order, as one atomic operation. It returns when the log and
+// its tail marker are durable. If nothing would change, it does nothing. After an error the state of
 // the disk is unknown, so all later calls return the same error.
-//
-// The writes count as durable only after a later call of [Store.SyncMarker] has
-// returned. The next Save may begin before that.
 //
 // Save panics if the writes would break the log: a gap between entries, a truncation of
 // compacted entries, a snapshot that is older than the start of the log or has no
@@ -59,11 +56,14 @@ func (s *Store) checkUsable() error {
 	return s.failure.err()
 }
 
-// saveWithIdentity adds the writes to the batch, syncs it, and updates the marker's state. id is the
-// store's identity afterwards.
+// saveWithIdentity adds the writes to the batch, and syncs the log and the marker in the order that marker.go
+// explains. id is the store's identity afterwards.
 func (s *Store) saveWithIdentity(id Identity, writes []raft.Write) error {
 	before := batchState{hard: s.hard, start: *s.start.Load(), last: raft.Index(s.last.Load())}
+	before.lastID = s.sequence.last
 	after := before
+	marked := s.marker.state()
+	next := markerState{identity: id, last: marked.last}
 	kept := before.last // the last of the currently stored entries that stays
 	for i := range writes {
 		w := &writes[i]
@@ -77,22 +77,40 @@ func (s *Store) saveWithIdentity(id Identity, writes []raft.Write) error {
 		}
 		s.addEntries(w.Entries, &after)
 		s.addHardState(w.HardState, &after)
+		next.last = w.Marker // a batch is atomic, so the marker need not match a state between two writes
 	}
-	known, inLog, err := s.prepareMarker(writes)
-	if err != nil {
+	next.hard = after.hard
+	s.sequence.last = after.lastID
+	syncLog := func() error { return s.syncLog(before, after, kept) }
+
+	// A copy can complete the write if the entries lead from the old marker to the new one, and are its only change.
+	leads := marked.last == before.lastID && next.last == after.lastID
+	if entries := smallAppend(writes); len(entries) > 0 && leads && marked.identity == id && marked.hard == next.hard {
+		return s.failed(s.marker.writeWithCopy(entries, syncLog))
+	}
+	if older(next.last, marked.last) {
+		marked.last = next.last
+		if err := s.failed(s.marker.write(marked)); err != nil {
+			return err
+		}
+	}
+	if err := syncLog(); err != nil {
 		return err
 	}
-	if inLog {
-		s.sequence.last = known.last
-	} else if kept < before.last || after.last != before.last {
-		s.sequence.last = raft.EntryID{}
+	return s.failed(s.marker.write(next))
+}
+
+// smallAppend returns the entries of the writes, or nil if they do not fit into a copy, or if a write removes entries.
+func smallAppend(writes []raft.Write) (entries []raft.Entry) {
+	size := 0
+	for i := range writes {
+		w := &writes[i]
+		if size += encodedSize(w.Entries); size > maxCopy || w.Reset != nil || w.TruncateFrom != 0 {
+			return nil
+		}
+		entries = append(entries, w.Entries...)
 	}
-	known.identity, known.hard = id, after.hard
-	if err := s.syncLog(before, after, kept); err != nil {
-		return err
-	}
-	s.marker.update(known, inLog)
-	return nil
+	return entries
 }
 
 // failed records err, unless it is nil, as a failure of the disk. It returns the first failure of
@@ -136,6 +154,8 @@ type batchState struct {
 	hard  raft.HardState
 	start raft.EntryID
 	last  raft.Index
+	// lastID is the entry at last, or zero if its term is not known.
+	lastID raft.EntryID
 }
 
 // addReset removes all entries and configurations, and moves the start of the log to
@@ -158,6 +178,7 @@ func (s *Store) addReset(snapshot *raft.Snapshot, hs raft.HardState, x *batchSta
 	s.addRecord(termsKey, nil) // the snapshot may belong to another history
 	s.addRecord(indexKey(configurationPrefix, c.Index), c.Configuration.Encode())
 	x.start, x.last = start, start.Index
+	x.lastID = start
 }
 
 // addTruncation removes the entries with index from and above.
@@ -168,6 +189,7 @@ func (s *Store) addTruncation(from raft.Index, x *batchState) {
 	s.addRangeDeletion(entryPrefix, from, x.last+1)
 	s.addRangeDeletion(configurationPrefix, from, x.last+1)
 	x.last = from - 1
+	x.lastID = raft.EntryID{}
 }
 
 // addRangeDeletion removes the keys with a prefix and an index from first up to, but
@@ -191,6 +213,7 @@ func (s *Store) addEntries(entries []raft.Entry, x *batchState) {
 			s.addRecord(indexKey(configurationPrefix, e.Index), e.Data)
 		}
 		x.last = e.Index
+		x.lastID = e.ID()
 		s.counts.entries.Add(1)
 	}
 }

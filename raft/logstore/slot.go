@@ -10,8 +10,7 @@ import (
 )
 
 // The file of the tail marker has three slots, which are used in turn. The readable one with the
-// highest number is valid. A crash can damage the slot that is being synced and the one that is
-// being written meanwhile; the third one is intact.
+// highest number is valid. A crash can damage only the slot that is being written.
 //
 // A slot begins with these fields, integers little-endian:
 //
@@ -23,6 +22,8 @@ import (
 //	last       16  term and index
 //	damaged    8   an index, or zero
 //	checksum   4   CRC-32C of all of the above
+//
+// A copy of entries may follow: see slot_copy.go.
 const (
 	slots       = 3
 	slotSize    = 4 << 10 // so that no two slots share a block of the disk

@@ -18,9 +18,8 @@ func (s *Store) State() (raft.HardState, raft.LogState, error) {
 	if s.closed {
 		return raft.HardState{}, raft.LogState{}, errClosed
 	}
-	known, _ := s.marker.state()
 	log := raft.LogState{
-		Marker: known.last,
+		Marker: s.marker.state().last,
 		Start:  *s.start.Load(), Last: raft.Index(s.last.Load()),
 	}
 	var err error

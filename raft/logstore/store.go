@@ -33,11 +33,6 @@ type Options struct {
 	// It must not return, because the node must not continue. The default writes the
 	// message to standard error and to the Logger, and exits the process with status 1.
 	Fatal func(message string)
-	// LazyMarker saves one of the two syncs of a write that only appends entries: SyncMarker
-	// writes the tail marker, and the store syncs it about 50 ms later. The entries themselves are
-	// always synced. Their loss goes unnoticed only if the power fails within that time, and the
-	// same part of the log is damaged, too.
-	LazyMarker bool
 	// MemTableBytes is the size of one memtable. The store usually has two, and up to four if
 	// the disk is slow. Zero means [DefaultMemTableBytes].
 	MemTableBytes int
@@ -156,7 +151,6 @@ func Open(dir string, opts Options) (*Store, error) {
 		return nil, fmt.Errorf("cannot open the log store: %w", err)
 	}
 	s.background.Go(s.reclaimInBackground)
-	s.background.Go(s.syncLazyMarker)
 	s.triggerReclaim()
 	return s, nil
 }
@@ -384,7 +378,7 @@ func (s *Store) Close() error {
 	close(s.stop)
 	return s.failure.guard(func() error {
 		s.background.Wait()
-		return errors.Join(s.marker.flush(), s.marker.close(), s.batch.Close(), s.db.Close(), s.lock.Close(), s.fs.Close())
+		return errors.Join(s.marker.close(), s.batch.Close(), s.db.Close(), s.lock.Close(), s.fs.Close())
 	})
 }
 

@@ -57,8 +57,7 @@ func (s *Store) migrate(o Options) (storedMarker, error) {
 		return stored.storedMarker, err
 	}
 	replacement := newMarker(s.files, s.dir, o)
-	replacement.durable = stored.newest.state
-	if err := errors.Join(replacement.sync(), replacement.close()); err != nil {
+	if err := errors.Join(replacement.replace(stored.newest.state), replacement.close()); err != nil {
 		return storedMarker{}, err
 	}
 	return stored.storedMarker, s.removeOldMarker()
@@ -72,11 +71,11 @@ func (s *Store) upgradeLayout(format uint32, stored anyMarker, o Options) error 
 	}
 	last, err := s.lastID()
 	if _, damaged := errors.AsType[*CorruptError](err); damaged {
-		stored.copied = nil // the log will be truncated before them
+		stored.copies = nil // the log will be truncated before them
 	} else if err != nil {
 		return err
 	}
-	missing := missingAfter(last, stored.copied)
+	missing := missingAfter(last, stored.copies)
 	if len(missing) > 0 {
 		last = missing[len(missing)-1].ID()
 	}
@@ -129,8 +128,8 @@ func (s *Store) loadForUpgrade(format uint32, stored storedMarker, o Options) (n
 type anyMarker struct {
 	storedMarker
 	isVersion2 bool
-	// copied are the entries in a marker of version 2.
-	copied []copiedEntries
+	// copies are the entries in a marker of version 2.
+	copies []copiedEntries
 }
 
 func readAnyMarker(files vfs.FS, dir string) (anyMarker, error) {
@@ -203,13 +202,6 @@ const (
 	version2Fields   = slotFields + 8
 )
 
-// copiedEntries are the entries in a slot of version 2.
-type copiedEntries struct {
-	// previous is the entry before them.
-	previous raft.EntryID
-	entries  []raft.Entry
-}
-
 // decodeMarkerVersion2 decodes the tail marker of ce76c38. Damage to it can hide acknowledged
 // entries, so it is a problem even if some slots are readable.
 func decodeMarkerVersion2(name string, content []byte) anyMarker {
@@ -239,7 +231,7 @@ func decodeMarkerVersion2(name string, content []byte) anyMarker {
 	newest := m.newest.number
 	m.isVersion2 = newest != 0
 	for age := min(newest-firstCopy, version2Slots) + 1; age > 0; age-- {
-		m.copied = append(m.copied, copies[newest+1-age])
+		m.copies = append(m.copies, copies[newest+1-age])
 	}
 	switch {
 	case newest == 0:
@@ -263,11 +255,8 @@ func decodeCopied(b []byte) (copied copiedEntries, ok bool) {
 		return copiedEntries{}, false
 	}
 	var err error
-	copied.previous, err = decodeEntryID(b[:16])
-	for b = b[16:length]; len(b) > 0 && err == nil; {
-		var e raft.Entry
-		e, b, err = raft.DecodeEntry(b)
-		copied.entries = append(copied.entries, e)
+	if copied.previous, err = decodeEntryID(b[:16]); err == nil {
+		copied.entries, err = decodeEntries(b[16:length])
 	}
 	return copied, err == nil
 }

@@ -51,7 +51,7 @@ func mustBeUpgraded(t testing.TB, disk *vfs.MemFS) {
 	if err := errors.Join(err, s.Close()); err != nil || format != formatVersion || s.Identity().ClusterID != [16]byte{0xa} {
 		t.Fatalf("layout %d, %+v, %v", format, s.Identity(), err)
 	}
-	if m := imageOf(t, disk); m[oldMarkerName(testDir)] != nil || len(m[testMarker]) != slots*slotSize {
+	if m := imageOf(t, disk); m[oldMarkerName(testDir)] != nil || len(m[testMarker]) != markerSize {
 		t.Fatalf("the old marker has %d bytes, the new one %d", len(m[oldMarkerName(testDir)]), len(m[testMarker]))
 	}
 }
@@ -129,7 +129,7 @@ func TestLookAtReleasedStoreUsesReadableSlots(t *testing.T) {
 	}
 	defer s.Close()
 	want := decodeMarkerVersion2("", cut).newest.state.last
-	if got := s.marker.durable.last; got != want || want.Index == 0 {
+	if got := s.marker.known.last; got != want || want.Index == 0 {
 		t.Errorf("the marker ends with %v, want %v", got, want)
 	}
 }

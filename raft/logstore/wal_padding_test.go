@@ -132,9 +132,11 @@ func TestSaveFailsIfPaddingFindsNoSpace(t *testing.T) {
 	mustSave(t, s, write(entries[:9]...))
 	full.Store(true)
 	mustSave(t, s, write(entries[9])) // it fits into the same page
-	err = s.Save([]raft.Write{write(command(1, 11, strings.Repeat("x", walPage)))})
+	large := command(1, 11, strings.Repeat("x", walPage))
+	err = s.Save([]raft.Write{write(large)})
 	if !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "free some space") {
 		t.Errorf("Save on a full disk: %v", err)
 	}
-	mustContain(t, openForTest(t, disk.CrashClone(vfs.CrashCloneCfg{})), inTerm(1), entries)
+	// The next start completes the write from the marker's copy.
+	mustContain(t, openForTest(t, disk.CrashClone(vfs.CrashCloneCfg{})), inTerm(1), append(entries, large))
 }

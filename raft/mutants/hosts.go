@@ -8,8 +8,8 @@ var hostMutants = []Mutant{
 		File: "raft/node/pipeline.go",
 		Old: `	if len(writes) > 0 {
 		if err := n.cfg.Log.Save(writes); err != nil {`,
-		New: `	n.cfg.Transport.Send(saved.toPeers)
-	saved.toPeers = nil
+		New: `	n.cfg.Transport.Send(toPeers)
+	toPeers = nil
 	if len(writes) > 0 {
 		if err := n.cfg.Log.Save(writes); err != nil {`,
 		Why:      "The node sends votes and acknowledgements before the write that they depend on.",
@@ -17,14 +17,11 @@ var hostMutants = []Mutant{
 	},
 	{
 		Name: "durable-before-marker", Rule: "log.persist",
-		File: "raft/node/pipeline.go",
-		Old: `	n.markerWriter.add(saved)
-	return nil`,
-		New: `	n.inbox.written(saved.last, nil)
-	n.markerWriter.add(saved)
-	return nil`,
+		File:     "raft/logstore/marker.go",
+		Old:      `	marking.Wait()`,
+		New:      ``,
 		Why:      "An entry counts as durable before the marker covers it, so the node would not notice if the disk lost the entry.",
-		KilledBy: tested("raft/node", "TestAcknowledgementWaitsForMarker", "answers, durable"),
+		KilledBy: tested("raft/logstore", "TestAppendSyncsBothFilesAtOnce", "1 Saves have returned"),
 	},
 	{
 		Name: "write-without-sync", Rule: "log.persist",
@@ -44,27 +41,35 @@ var hostMutants = []Mutant{
 	},
 	{
 		Name: "marker-moves-back-after-log", Rule: "recover.complete",
-		File:     "raft/logstore/marker.go",
-		Old:      `if older(w.Marker, known.last) {`,
+		File:     "raft/logstore/save.go",
+		Old:      `if older(next.last, marked.last) {`,
 		New:      `if false {`,
 		Why:      "The log is truncated before the tail marker moves back. After a crash in between, the server regards the removed entries as lost and does not start elections.",
-		KilledBy: tested("raft/logstore", "TestLateMarkerDoesNotPassLog", "the marker is ahead of the truncated log"),
+		KilledBy: tested("raft/logstore", "TestMarkerMovesBackBeforeLog", "the marker is ahead of the truncated log"),
 	},
 	{
-		Name: "lazy-marker-delays-vote", Rule: "vote.persist",
-		File:     "raft/logstore/marker.go",
-		Old:      `m.lazy && onlyGrown {`,
-		New:      `m.lazy && (onlyGrown || true) {`,
-		Why:      "A lazy tail marker is not synced before a vote is sent, so damage to the log after a power failure can erase the vote.",
-		KilledBy: tested("raft/logstore", "TestMarkerSyncFrequency", "the marker has"),
+		Name: "marker-lacks-vote", Rule: "vote.persist",
+		File:     "raft/logstore/save.go",
+		Old:      `next.hard = after.hard`,
+		New:      `next.hard.CurrentTerm = after.hard.CurrentTerm`,
+		Why:      "The tail marker has the term but not the vote, so damage to the log can erase the vote.",
+		KilledBy: tested("raft/logstore", "TestEachSaveSyncsMarker", "the marker has"),
 	},
 	{
-		Name: "lazy-marker-never-synced", Rule: "recover.notice",
-		File:     "raft/logstore/marker.go",
-		Old:      `m.syncDue.Reset(lazyDelay)`,
-		New:      ``,
-		Why:      "A lazy tail marker is not synced in the background, so after a power failure it reveals no loss, however old the entries are.",
-		KilledBy: tested("raft/logstore", "TestLazyMarkerIsSyncedInTime", "the synced marker has entry"),
+		Name: "copy-not-appended", Rule: "recover.complete",
+		File:     "raft/logstore/loss.go",
+		Old:      `len(copied.entries) > 0 &&`,
+		New:      `false &&`,
+		Why:      "A start ignores the marker's copy, so after a crash all servers can wait for an unwritten entry.",
+		KilledBy: tested("raft/logstore", "TestLastWriteIsCompletedFromCopy", "the store holds"),
+	},
+	{
+		Name: "stale-copy-appended", Rule: "log.persist",
+		File:     "raft/logstore/slot_copy.go",
+		Old:      `number != x.number`,
+		New:      `number > x.number`,
+		Why:      "An older copy in the tail marker counts, so truncated entries come back after a restart.",
+		KilledBy: tested("raft/logstore", "TestStaleCopyIsNotAppended", "the store holds"),
 	},
 	{
 		Name: "lost-batches-ignored", Rule: "recover.notice",
@@ -77,7 +82,7 @@ var hostMutants = []Mutant{
 	{
 		Name: "upgrade-drops-entries", Rule: "log.persist",
 		File:     "raft/logstore/upgrade.go",
-		Old:      `missingAfter(last, stored.copied)`,
+		Old:      `missingAfter(last, stored.copies)`,
 		New:      `missingAfter(last, nil)`,
 		Why:      "The upgrade of a data directory ignores the entries that an earlier release has synced only in its tail marker.",
 		KilledBy: tested("raft/logstore", "TestReleasedStoreOpensForRecovery", "store holds"),

@@ -403,7 +403,7 @@ func TestCompactionIsOrderedWithWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := &Node{cfg: cfg, inbox: newInbox(cfg, nil)}
-	n.compactor, n.markerWriter = newCompactor(n, 1, 0), newWorker(n.syncMarkers)
+	n.compactor = newCompactor(n, 1, 0)
 	writes := raft.WriteID(0)
 	entries := func(first, last raft.Index) writeJob {
 		writes++
@@ -425,12 +425,6 @@ func TestCompactionIsOrderedWithWrites(t *testing.T) {
 	}
 	if log.first() != 29 || log.length() != 2 || len(log.saves) != 2 {
 		t.Errorf("entries %d and %d more, after %d saves; want entries 29 and 30 after 2", log.first(), log.length()-1, len(log.saves))
-	}
-	if got := n.inbox.take(inputs{}).written; got != 0 {
-		t.Errorf("write %d is reported before the marker was synced", got)
-	}
-	if err := n.syncMarkers(n.markerWriter.queue); err != nil {
-		t.Fatal(err)
 	}
 	if got := n.inbox.take(inputs{}).written; got != writes {
 		t.Errorf("write %d is reported, want %d", got, writes)

@@ -8,23 +8,17 @@ import (
 )
 
 // LogStore keeps the log, the hard state and the log's tail marker (see
-// raft/recovering.go) on stable storage. The log writer calls Save and Compact, the
-// marker writer calls SyncMarker, and any goroutine may call Entries, all at the same
-// time.
+// raft/recovering.go) on stable storage. The log writer calls Save and Compact, and
+// any goroutine may call Entries at the same time.
 type LogStore interface {
 	// State returns what is stored. It is called once, before the other methods, and
 	// must be fast even if the log is long.
 	State() (raft.HardState, raft.LogState, error)
-	// Save applies all the writes to the stored log, in order, as one atomic operation
-	// with one sync. After an error the state of the disk is unknown: a failed fsync
-	// may have dropped the data and cleared the error. The node then stops and never
-	// calls Save again.
+	// Save applies all the writes to the stored log, in order, as one atomic operation. It
+	// returns when they are durable, in the log and in the marker: see [raft.Write].
+	// After an error the state of the disk is unknown: a failed fsync may have dropped
+	// the data and cleared the error. The node then stops and never calls Save again.
 	Save(writes []raft.Write) error
-	// SyncMarker updates and syncs the tail marker for all calls of Save that have
-	// returned. Only then do those writes count as durable. The next Save may run at
-	// the same time. A store may sync later if the log has only grown: see [raft.Write].
-	// An error stops the node, like one of Save.
-	SyncMarker() error
 	// Entries returns stored entries, beginning with index first and not beyond last:
 	// at least one, and more as long as they fit into maxBytes of encoded size. It
 	// verifies the checksum of each entry and that the indexes are contiguous. If the

@@ -15,6 +15,7 @@ type memoryLog struct {
 	mu        sync.Mutex
 	hardState raft.HardState
 	start     raft.EntryID
+	marker    raft.EntryID
 	// inForce is the configuration in force at start.
 	inForce raft.IndexedConfiguration
 	entries []raft.Entry
@@ -25,10 +26,6 @@ type memoryLog struct {
 	err        error         // returned by Save
 	compactErr error         // returned by Compact
 
-	// saved is the marker of the last Save, marker the one that SyncMarker has stored.
-	saved, marker raft.EntryID
-	markerGate    chan struct{} // if set, each SyncMarker first receives from it
-	markerErr     error         // returned by SyncMarker
 }
 
 func (l *memoryLog) State() (raft.HardState, raft.LogState, error) {
@@ -86,23 +83,8 @@ func (l *memoryLog) Save(writes []raft.Write) error {
 		l.entries = append(slices.Clip(l.entries), w.Entries...)
 	}
 	l.saves = append(l.saves, slices.Clone(writes))
-	l.saved = writes[len(writes)-1].Marker
+	l.marker = writes[len(writes)-1].Marker
 	return nil
-}
-
-func (l *memoryLog) SyncMarker() error {
-	l.mu.Lock()
-	gate := l.markerGate
-	l.mu.Unlock()
-	if gate != nil {
-		<-gate
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.markerErr == nil {
-		l.marker = l.saved
-	}
-	return l.markerErr
 }
 
 func (l *memoryLog) Entries(first, last raft.Index, maxBytes int) ([]raft.Entry, error) {

@@ -14,7 +14,7 @@
 //
 //	clients, network ---> inbox ---> loop (owns the raft.Core)
 //	                        ^          |  Send ----------------------> Transport
-//	                        |          |  Write, SendAfterWrite -> log writer -> marker writer
+//	                        |          |  Write, SendAfterWrite -> log writer
 //	                        |          |  Apply, Install ------------> applier
 //	                        |          |  Load ----------------------> loader
 //	                        |          |  SendSnapshot --> one goroutine per snapshot
@@ -29,10 +29,6 @@
 // There is no batching timer that could delay a single request. Batches form by
 // themselves: while the log writer waits for one fsync, the next writes collect in its
 // queue.
-//
-// A message that must wait for the disk waits until the log and its tail marker (see
-// raft/recovering.go) are durable. The marker writer syncs the marker after the log, while the
-// log writer already saves the next batch.
 //
 // README.md lists the files in reading order.
 package node
@@ -57,7 +53,6 @@ type Node struct {
 	inbox          *inbox
 	loop           *loop
 	logWriter      *worker[writeJob]
-	markerWriter   *worker[markerJob]
 	apply          *worker[applyJob]
 	load           *worker[raft.Load]
 	comparer       *worker[indexRange]
@@ -161,7 +156,6 @@ func Start(cfg Config) (*Node, error) {
 	n.appliedIndex.Store(uint64(status.LastApplied))
 	n.view.Store(newView(core))
 	n.logWriter = newWorker(n.writeLog)
-	n.markerWriter = newWorker(n.syncMarkers)
 	n.apply = newWorker(n.applyJobs)
 	n.load = newWorker(n.loadEntries)
 	n.comparer = newWorker(n.readStored)
@@ -171,7 +165,9 @@ func Start(cfg Config) (*Node, error) {
 	n.loop = newLoop(n, core)
 	n.hideFirstEntry(core)
 
-	for _, run := range []func() error{n.loop.run, n.logWriter.run, n.markerWriter.run, n.apply.run, n.load.run, n.comparer.run, n.compactor.checks.run} {
+	for _, run := range []func() error{
+		n.loop.run, n.logWriter.run, n.apply.run, n.load.run, n.comparer.run, n.compactor.checks.run,
+	} {
 		n.goroutines.Go(func() {
 			if err := run(); err != nil {
 				n.stop(err)
@@ -313,7 +309,6 @@ func (n *Node) stop(err error) {
 		n.endRunning()
 		n.inbox.close()
 		n.logWriter.close()
-		n.markerWriter.close()
 		n.apply.close()
 		n.load.close()
 		n.comparer.close()

@@ -308,47 +308,43 @@ func TestProposalAfterDoneIsRefused(t *testing.T) {
 	})
 }
 
-// An entry counts as durable only after the marker is synced. Meanwhile the log writer
-// continues, and the next sync of the marker covers all the writes that it has saved.
-func TestAcknowledgementWaitsForMarker(t *testing.T) {
+// An entry counts as durable only after Save has returned. The writes that arrive meanwhile share the next Save.
+func TestAcknowledgementWaitsForSave(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 1).start(nil)
 		leader, log := c.leader(), c.logs[1]
+		synctest.Wait()
 		gate := make(chan struct{})
-		log.set(func() { log.markerGate, log.saves = gate, nil })
+		log.set(func() { log.gate, log.saves = gate, nil })
 		results := make(chan error, 3)
-		for i := range 3 {
+		for range 3 {
 			go func() {
 				_, err := leader.Propose(t.Context(), []byte("x"))
 				results <- err
 			}()
 			synctest.Wait()
-			if got := len(log.saves); got != i+1 {
-				t.Fatalf("%d writes are in the log while the marker is blocked, want %d", got, i+1)
-			}
 		}
 		status, err := leader.Status(t.Context())
 		if err != nil || len(results) != 0 || status.DurableIndex >= status.LastIndex-2 {
 			t.Fatalf("%d answers, durable %d of %d, %v", len(results), status.DurableIndex, status.LastIndex, err)
 		}
-		log.set(func() { log.markerGate = nil })
-		gate <- struct{}{} // for the first write; the other two share the next sync
+		close(gate)
 		for range 3 {
 			if err := <-results; err != nil {
 				t.Error(err)
 			}
 		}
-		if status, err := leader.Status(t.Context()); err != nil || log.marker.Index != status.LastIndex {
-			t.Errorf("the marker records %s, the log ends with %d, %v", log.marker, status.LastIndex, err)
+		if len(log.saves) != 2 {
+			t.Errorf("%d saves, want one for the first write, and one for the other two", len(log.saves))
 		}
 	})
 }
 
-func TestFailedMarkerSyncIsNotAcknowledged(t *testing.T) {
+func TestFailedWriteOfOnlyVoterIsNotAcknowledged(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 1).start(nil)
 		leader, log := c.leader(), c.logs[1]
-		log.set(func() { log.markerErr = errDisk })
+		log.set(func() { log.err = errDisk })
 		if _, err := leader.Propose(t.Context(), []byte("x")); !errors.Is(err, ErrOutcomeUnknown) {
 			t.Errorf("proposal: error %v, want ErrOutcomeUnknown", err)
 		}

@@ -73,16 +73,8 @@ type writeJob struct {
 	compact raft.EntryID
 }
 
-// markerJob is a batch that the log writer has saved: the ID of its last write, or zero
-// if there was none, and the messages that wait for the batch.
-type markerJob struct {
-	last            raft.WriteID
-	toPeers, toSelf []raft.Message
-}
-
-// writeLog is the log writer. It saves all queued writes with one sync and passes them on
-// to the marker writer. A compaction keeps its place among the writes, so that it
-// applies to the same log that the core saw when it requested it.
+// writeLog is the log writer. It saves all queued writes as one batch. A compaction keeps its place among the
+// writes, so that it applies to the same log that the core saw when it requested it.
 func (n *Node) writeLog(jobs []writeJob) error {
 	for len(jobs) > 0 {
 		compaction := slices.IndexFunc(jobs, func(job writeJob) bool { return job.compact.Index != 0 })
@@ -100,61 +92,38 @@ func (n *Node) writeLog(jobs []writeJob) error {
 	return nil
 }
 
-// save writes one batch to the log, with one sync.
+// save makes one batch durable. Then it sends the messages that have waited for the batch, and tells the loop.
 func (n *Node) save(jobs []writeJob) error {
 	if len(jobs) == 0 {
 		return nil
 	}
 	var writes []raft.Write
-	var saved markerJob
+	var toPeers, toSelf []raft.Message
 	for _, job := range jobs {
 		if job.write != nil {
 			writes = append(writes, *job.write)
 		}
 		for _, m := range job.after {
 			if m.To == n.cfg.ID {
-				saved.toSelf = append(saved.toSelf, m)
+				toSelf = append(toSelf, m)
 			} else {
-				saved.toPeers = append(saved.toPeers, m)
+				toPeers = append(toPeers, m)
 			}
 		}
 	}
+	var last raft.WriteID
 	if len(writes) > 0 {
 		if err := n.cfg.Log.Save(writes); err != nil {
 			return fmt.Errorf("writing the log failed: %w", err)
 		}
-		saved.last = writes[len(writes)-1].ID
+		last = writes[len(writes)-1].ID
 		n.compactor.wrote(writes)
 	}
-	n.markerWriter.add(saved)
+	if len(toPeers) > 0 {
+		n.cfg.Transport.Send(toPeers)
+	}
+	n.inbox.written(last, toSelf)
 	return nil
-}
-
-// syncMarkers is the marker writer. It syncs the log's tail marker for the saved
-// batches and then releases the messages that wait for them. Meanwhile the log writer
-// saves the next batch.
-func (n *Node) syncMarkers(jobs []markerJob) error {
-	all := jobs[0]
-	for _, job := range jobs[1:] {
-		all.last = max(all.last, job.last)
-		all.toPeers = append(all.toPeers, job.toPeers...)
-		all.toSelf = append(all.toSelf, job.toSelf...)
-	}
-	if all.last != 0 {
-		if err := n.cfg.Log.SyncMarker(); err != nil {
-			return fmt.Errorf("writing the log's tail marker failed: %w", err)
-		}
-	}
-	n.reportDurable(all)
-	return nil
-}
-
-// reportDurable sends the messages that have waited for a batch, and tells the loop that the batch is durable.
-func (n *Node) reportDurable(saved markerJob) {
-	if len(saved.toPeers) > 0 {
-		n.cfg.Transport.Send(saved.toPeers)
-	}
-	n.inbox.written(saved.last, saved.toSelf)
 }
 
 // applyJob is a range of committed entries. If install is set, the job instead installs a

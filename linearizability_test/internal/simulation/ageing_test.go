@@ -94,7 +94,7 @@ func (a *ageing) live(rounds int) map[string]int {
 
 func (a *ageing) start() {
 	a.voter = onlyVoter{tick: 100 * time.Millisecond, memTable: ageingMemTable}
-	a.check(a.voter.start(a.disk, false, func(err error) { panic(err) }))
+	a.check(a.voter.start(a.disk, func(err error) { panic(err) }))
 	a.check(a.voter.store.ReadBarrier(a.t.Context(), 1))
 	if a.rounds == 0 {
 		configuration, _ := a.voter.node.Configuration()
@@ -206,7 +206,7 @@ func (a *ageing) measure() map[string]int {
 	a.check(err)
 	runtime.ReadMemStats(&before)
 	restarted := onlyVoter{tick: a.voter.tick, memTable: ageingMemTable}
-	a.check(restarted.start(copied, false, func(err error) { panic(err) }))
+	a.check(restarted.start(copied, func(err error) { panic(err) }))
 	synctest.Wait()
 	runtime.ReadMemStats(&after)
 	figures["bytes allocated by a start"] = int(after.TotalAlloc - before.TotalAlloc)

@@ -56,8 +56,8 @@ func (w *world) needsAudit(saved *savedBatch) bool {
 // audit checks that a batch which the log store has reported as durable would survive a power failure.
 func (p *process) audit(saved *savedBatch) {
 	remains := p.disk.clone(0)
-	if p.saved.Load() != saved || p.stopped.Load() {
-		return // a later batch may have replaced it
+	if p.stopped.Load() {
+		return
 	}
 	p.w.audited.Store(saved.kind, true)
 	if err := saved.findIn(remains, p.id); err != nil {
@@ -79,6 +79,8 @@ func (saved *savedBatch) findIn(disk *vfs.MemFS, id raft.NodeID) error {
 	switch {
 	case err != nil:
 		return err
+	case store.Stats().Entries > 0:
+		return fmt.Errorf("only the tail marker has entry %s", last)
 	case hard != saved.hard:
 		return fmt.Errorf("the disk has the term and vote %v instead of %v", hard, saved.hard)
 	case saved.last.Index != 0 && last != saved.last:

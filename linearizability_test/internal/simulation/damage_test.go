@@ -33,57 +33,50 @@ import (
 var testCluster = [16]byte{0xba, 0x15, 0xa}
 
 // This test damages each file of a data directory in each way. The node is the only voter, so no
-// other one can hide a loss. It must serve every acknowledged write, or report what it lacks. The
-// only exception is the gap of a lazy marker: the power fails before it is synced, and the same
-// part of the log is damaged.
+// other one can hide a loss. It must serve every acknowledged write, or report what it lacks.
 //
 // Faults 16, 17 and 22.
 func TestDamagedFileIsNeverSilent(t *testing.T) {
 	level.CI(t)
-	for _, mode := range []string{"strict", "lazy"} {
-		var run writtenDirectory
-		synctest.Test(t, func(t *testing.T) { run = writeDirectory(t, mode == "lazy") })
-		for end, files := range run.ends {
-			if name := mode + ", " + end; level.Pick(true, true, false) && name != "strict, killed" && name != "lazy, power failure" {
-				continue
+	var run writtenDirectory
+	synctest.Test(t, func(t *testing.T) { run = writeDirectory(t) })
+	for end, files := range run.ends {
+		t.Run(end, func(t *testing.T) {
+			t.Parallel()
+			if got := serveDirectory(files, ""); got.report != nil || !maps.Equal(got.keys, run.keys) {
+				t.Fatalf("without damage: %d keys, %v", len(got.keys), got.report)
 			}
-			t.Run(mode+", "+end, func(t *testing.T) {
-				t.Parallel()
-				hasGap := mode == "lazy" && end == "power failure"
-				if got := serveDirectory(files, ""); got.report != nil || !maps.Equal(got.keys, run.keys) {
-					t.Fatalf("without damage: %d keys, %v", len(got.keys), got.report)
-				}
-				outcomes, kinds := map[string]int{}, map[string]bool{}
-				for name := range files {
-					kinds[fileNumbers.ReplaceAllString(name, "N")] = true
-					for _, d := range run.damages(files, name) {
-						switch got := serveDirectory(d.files, d.unreadable); {
-						case got.report != nil && !namesLoss.MatchString(got.report.Error()):
-							t.Errorf("%s, %s: the node does not say what it lacks: %v", name, d.how, got.report)
-						case got.report != nil && d.unreadable == "" && !namesDamage(got.report):
-							t.Errorf("%s, %s: the error has no remedy: %v", name, d.how, got.report)
-						case got.report != nil:
-							outcomes["reported"]++
-						case maps.Equal(got.keys, run.keys):
-							outcomes["served"]++
-						case hasGap && strings.HasSuffix(name, ".log") && slices.ContainsFunc(run.lastStates, func(keys map[string]string) bool { return maps.Equal(got.keys, keys) }):
-							outcomes["gap"]++
-						default:
-							t.Errorf("%s, %s: the node serves wrong values without an error", name, d.how)
-						}
+			outcomes, kinds := map[string]int{}, map[string]bool{}
+			for name := range files {
+				kinds[fileNumbers.ReplaceAllString(name, "N")] = true
+				for _, d := range run.damages(files, name) {
+					switch got := serveDirectory(d.files, d.unreadable); {
+					case got.report != nil && !namesLoss.MatchString(got.report.Error()):
+						t.Errorf("%s, %s: the node does not say what it lacks: %v", name, d.how, got.report)
+					case got.report != nil && d.unreadable == "" && !namesDamage(got.report):
+						t.Errorf("%s, %s: the error has no remedy: %v", name, d.how, got.report)
+					case got.report != nil:
+						outcomes["reported"]++
+					case maps.Equal(got.keys, run.keys):
+						outcomes["served"]++
+					default:
+						t.Errorf("%s, %s: the node serves wrong values without an error", name, d.how)
 					}
 				}
-				t.Log(outcomes)
-				if outcomes["reported"] == 0 || outcomes["served"] == 0 || hasGap && outcomes["gap"] == 0 {
-					t.Errorf("outcomes: %v", outcomes)
+			}
+			t.Log(outcomes)
+			if outcomes["reported"] == 0 || outcomes["served"] == 0 {
+				t.Errorf("outcomes: %v", outcomes)
+			}
+			for _, kind := range []string{
+				"log.marker", "log/N.log", "log/N.sst", "log/MANIFEST-N", "log/OPTIONS-N",
+				"state/N.sst", "state/N.blob", "state/MANIFEST-N",
+			} {
+				if !kinds["data/"+kind] {
+					t.Errorf("the directory has no file %s", kind)
 				}
-				for _, kind := range []string{"log.marker", "log/N.log", "log/N.sst", "log/MANIFEST-N", "log/OPTIONS-N", "state/N.sst", "state/N.blob", "state/MANIFEST-N"} {
-					if !kinds["data/"+kind] {
-						t.Errorf("the directory has no file %s", kind)
-					}
-				}
-			})
-		}
+			}
+		})
 	}
 }
 
@@ -105,16 +98,15 @@ type directory map[string][]byte
 
 // writtenDirectory is the result of writeDirectory.
 type writtenDirectory struct {
-	// keys are the acknowledged values. lastStates are those before each write of the last 50 ms.
-	keys       map[string]string
-	lastStates []map[string]string
+	// keys are the acknowledged values.
+	keys map[string]string
 	// earlier are old versions of the files, and ends what each way of stopping has left.
 	earlier []directory
 	ends    map[string]directory
 }
 
 // writeDirectory runs a node twice, so that both stores have tables, and the log is compacted.
-func writeDirectory(t *testing.T, lazy bool) writtenDirectory {
+func writeDirectory(t *testing.T) writtenDirectory {
 	disk, rng := vfs.NewCrashableMem(), rand.New(rand.NewPCG(1, 2))
 	run := writtenDirectory{keys: map[string]string{}}
 	after := func(unsyncedPercent int) directory {
@@ -137,7 +129,7 @@ func writeDirectory(t *testing.T, lazy bool) writtenDirectory {
 	}
 	for life := range 2 {
 		only = onlyVoter{}
-		if err := only.start(disk, lazy, func(err error) { panic(err) }); err != nil {
+		if err := only.start(disk, func(err error) { panic(err) }); err != nil {
 			t.Fatal(err)
 		}
 		put(12, 8000)
@@ -146,13 +138,9 @@ func writeDirectory(t *testing.T, lazy bool) writtenDirectory {
 		if life == 1 {
 			time.Sleep(time.Second)
 			for range 5 {
-				run.lastStates = append(run.lastStates, maps.Clone(run.keys))
 				put(1, 20)
 			}
 			run.ends = map[string]directory{"killed": after(100), "power failure": after(0)}
-			if time.Sleep(50 * time.Millisecond); lazy {
-				run.ends["power failure 50 ms later"] = after(0)
-			}
 			if _, log, err := only.log.State(); err != nil || log.Start.Index == 0 {
 				t.Errorf("the log was not compacted: %v", err)
 			}
@@ -265,7 +253,7 @@ func serveDirectory(files directory, unreadable string) served {
 	go func() { // like a process: after a fatal error, it may never continue
 		// This runs in real time, and even the only voter waits for an election timeout.
 		only := onlyVoter{tick: time.Millisecond}
-		err := only.start(faulty, false, func(err error) { end(served{report: err}) })
+		err := only.start(faulty, func(err error) { end(served{report: err}) })
 		var keys map[string]string
 		if err == nil {
 			keys, err = only.readAll()
@@ -299,9 +287,9 @@ func (noPeers) Send([]raft.Message) {}
 
 func (noPeers) RoundTrip() time.Duration { return 0 }
 
-func (v *onlyVoter) start(disk vfs.FS, lazy bool, fatal func(error)) (err error) {
+func (v *onlyVoter) start(disk vfs.FS, fatal func(error)) (err error) {
 	v.log, err = logstore.Open("data/log", logstore.Options{
-		NodeID: 1, FS: disk, LazyMarker: lazy, Fatal: func(message string) { fatal(errors.New(message)) },
+		NodeID: 1, FS: disk, Fatal: func(message string) { fatal(errors.New(message)) },
 		MemTableBytes: v.memTable,
 	})
 	if err != nil {

@@ -60,8 +60,6 @@ type process struct {
 	slow     atomic.Int64 // maximum duration of a write, in nanoseconds
 	// stalledUntil is the time, in Unix nanoseconds, before which the state machine applies nothing.
 	stalledUntil atomic.Int64
-	// saved is the latest batch of the log, or nil while the next one is being saved.
-	saved atomic.Pointer[savedBatch]
 	// paused stops the Raft loop when it sends its next message.
 	paused atomic.Bool
 	// lastBatch is the number of entries in the latest call of Apply.
@@ -90,7 +88,7 @@ func (w *world) startProcess(id raft.NodeID, d *disk) (*process, error) {
 	logger := slog.New(&handler{p: p})
 	var err error
 	p.log, err = logstore.Open("data/log", logstore.Options{
-		NodeID: id, Logger: logger, FS: d.fs, LazyMarker: id%2 == 0, // both modes in each cluster
+		NodeID: id, Logger: logger, FS: d.fs,
 		Fatal: func(message string) { p.fatal(message) },
 	})
 	if err != nil {

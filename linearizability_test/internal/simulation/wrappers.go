@@ -31,6 +31,8 @@ type logOf struct {
 	p *process
 }
 
+// Save can make the disk hang right after it. The server must then not acknowledge any later write, so a copy of the
+// disk from that moment must contain everything that the server acknowledges.
 func (l logOf) Save(writes []raft.Write) error {
 	l.p.saving.Add(1)
 	defer l.p.saving.Add(-1)
@@ -38,36 +40,26 @@ func (l logOf) Save(writes []raft.Write) error {
 		l.p.w.happens(l.p, storesEntries)
 	}
 	l.p.wait()
+	l.p.waitWhileHung()
 	// A buggy log store might return while its sync still runs in the background. If the disk is about to be copied, slow
 	// down the sync and skip the wait after Save, so that such a sync does not finish first.
 	batch := newSavedBatch(writes)
-	isCopied := l.p.hangs.Load() || l.p.w.needsAudit(batch)
-	l.p.disk.yields.Store(isCopied)
-	l.p.saved.Store(nil)
+	hangs, isAudited := l.p.hangs.Load(), l.p.w.needsAudit(batch)
+	l.p.disk.yields.Store(hangs || isAudited)
 	err := l.Store.Save(writes)
-	l.p.saved.Store(batch)
+	if isAudited && err == nil {
+		l.p.audit(batch)
+	}
+	if hangs {
+		l.p.hungAt.Store(l.p.disk.clone(0))
+		l.p.hangs.Store(false)
+	}
 	for _, write := range writes {
 		l.p.w.checker.onDisks.stored(l.p.id, write.Entries)
 		l.p.w.stored(l.p, write)
 	}
-	if !isCopied {
+	if !hangs && !isAudited {
 		l.p.wait()
-	}
-	l.p.waitWhileHung()
-	return err
-}
-
-// SyncMarker is the last step of a write. If the disk hangs right after this step, the server must not acknowledge any
-// later write. So a copy of the disk from this moment must contain everything that the server acknowledges.
-func (l logOf) SyncMarker() error {
-	l.p.waitWhileHung()
-	saved := l.p.saved.Load()
-	err := l.Store.SyncMarker()
-	if saved != nil && l.p.w.needsAudit(saved) {
-		l.p.audit(saved)
-	}
-	if l.p.hangs.CompareAndSwap(true, false) {
-		l.p.hungAt.Store(l.p.disk.clone(0))
 	}
 	return err
 }

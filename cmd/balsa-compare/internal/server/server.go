@@ -31,8 +31,6 @@ type Node struct {
 	ID        int // from 1
 	Directory string
 	Addresses
-	// Lazy makes balsa sync once for each write.
-	Lazy bool
 }
 
 // Main runs the node whose settings are the only argument of the program, as JSON.

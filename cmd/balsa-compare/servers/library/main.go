@@ -24,7 +24,6 @@ func run(n server.Node) error {
 		RPCAddr: n.Peer[n.ID-1], GossipAddr: n.Gossip[n.ID-1], Seeds: n.Gossip[:],
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	}
-	cfg.Log.LazyMarker = n.Lazy
 	state := new(server.State)
 	replica, err := cluster.Replicate(context.Background(), cfg, state)
 	if err != nil {

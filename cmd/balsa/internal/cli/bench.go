@@ -54,8 +54,8 @@ The latency of a request includes its retries.
 The benchmark writes to keys that begin with "bench-" and does not delete them.
 
 The columns fsyncs and fsyncs/write show how often the leader synced its log or the log's tail
-marker to disk. A write by a single client needs two fsyncs, or about one with --log-loss-detection
-lazy. Concurrent writes share fsyncs.`,
+marker to disk. It syncs both at the same time, unless the entries are large.
+Concurrent writes share fsyncs.`,
 		Example: `  balsa bench --connections 1,16,64
   balsa bench --connections 64 --read-ratio 0.9 --target any --output json`,
 		Args: noArguments,

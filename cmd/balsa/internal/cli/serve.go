@@ -10,16 +10,9 @@ import (
 
 	"balsa/cmd/balsa/internal/server"
 	"balsa/cmd/internal/child"
-	"balsa/cmd/internal/flagvalue"
 	"balsa/kv"
 	"balsa/raft"
 	"balsa/rpc/certs"
-)
-
-// The values of --log-loss-detection.
-const (
-	lossDetectionStrict = "strict"
-	lossDetectionLazy   = "lazy"
 )
 
 // StateVersion is the highest state version that this program knows. Tests change it, to act as
@@ -45,7 +38,6 @@ func newServe() *cobra.Command {
 		memory    byteSize
 		watched   byteSize
 		quota     byteSize
-		detection string
 		autopilot bool
 		failover  bool
 		log       logSettings
@@ -103,7 +95,6 @@ The examples keep their data in ./balsa-data, so start each new cluster in a new
 			}
 			cfg.WatchHistory, cfg.StorageQuota = int(watched), uint64(quota)
 			cfg.Memory, cfg.AvailableMemory, cfg.OwnsProcess = int(memory), availableMemory(), true
-			cfg.Log.LazyMarker = detection == lossDetectionLazy
 			log := log.open(cmd.ErrOrStderr())
 			defer log.lines.Close()
 			cfg.Logger = log.Logger
@@ -167,7 +158,6 @@ The examples keep their data in ./balsa-data, so start each new cluster in a new
 	flags.IntVar(&cfg.Node.TailEntries, "log-retention", cfg.Node.TailEntries,
 		"log `entries` to keep for slow followers, at most 64 MiB; "+
 			"a follower that is further behind receives a snapshot")
-	flagvalue.AddChoice(flags, &detection, "log-loss-detection", "how often to sync log.marker, which reveals log entries lost by the disk: strict before each acknowledgement, lazy within about 50 ms", lossDetectionStrict, lossDetectionLazy)
 	flags.Var(&quota, "storage-quota", "size of the store above which the cluster accepts only deletions, as it does when disks are full; 0 means unlimited")
 	flags.Var(&rate, "snapshot-rate", "maximum amount of snapshot data to send per second; 0 means unlimited")
 	flags.DurationVar(&cfg.RequestTimeout, "request-timeout", cfg.RequestTimeout, "how long a request may wait for the cluster before it fails")

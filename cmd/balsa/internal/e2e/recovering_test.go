@@ -51,9 +51,8 @@ func (n *node) waitForMessage(t *testing.T, text string) {
 	})
 }
 
-// valueOf returns the value of a key in these tests. The tail marker has room for a copy of the
-// last twelve entries with such values. It must not have those that the disk loses.
-func valueOf(i int) string { return fmt.Sprintf("value-%d %s", i, strings.Repeat("x", 300)) }
+// valueOf returns the value of a key in these tests.
+func valueOf(i int) string { return fmt.Sprintf("value-%d", i) }
 
 // writeKeys writes the keys with the numbers from (included) to to (excluded).
 func writeKeys(t *testing.T, from, to int, nodes ...*node) {

@@ -54,8 +54,9 @@ func newMetrics(s *server) *metrics {
 			Buckets: latencyBuckets,
 		}, []string{"operation", "code"}),
 		syncs: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name:    "balsa_log_sync_duration_seconds",
-			Help:    "Duration of the synced writes to the log and to log.marker. Each write of a client waits for them on a majority of the voters; with lazy loss detection, only for that to the log.",
+			Name: "balsa_log_sync_duration_seconds",
+			Help: "Duration of the synced writes to the log and to log.marker. " +
+				"Each write of a client waits for them on a majority of the voters.",
 			Buckets: latencyBuckets,
 		}),
 		leaderChanges: prometheus.NewCounter(prometheus.CounterOpts{

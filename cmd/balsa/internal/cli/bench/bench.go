@@ -137,8 +137,7 @@ func randomLetters(n int) []byte {
 	return letters
 }
 
-// syncsMetrics count the fsyncs of a node's log and of its tail marker. A write waits for one of
-// the marker, and, unless it is small, for one of the log before that.
+// syncsMetrics count the fsyncs of a node's log and of its tail marker.
 var syncsMetrics = []string{"balsa_log_syncs_total", "balsa_log_marker_syncs_total"}
 
 // readSyncs returns the sum of syncsMetrics of a node.
