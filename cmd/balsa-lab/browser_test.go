@@ -281,6 +281,14 @@ func followDamagedLinks(t *testing.T, page *browser.Page) {
 		page.WaitFor(fmt.Sprintf("document.getElementById('above').textContent.includes(%q)", want))
 		page.WaitFor("document.querySelector('#diagram .server')")
 	}
+	// A link is followed while another run loads, which then puts its own address into the bar.
+	browser.Evaluate[bool](page, `(() => {
+		location.hash = 'figure-8/3'
+		location.hash = 'no-later-run'
+		history.replaceState(null, '', '#figure-8/3')
+		return true
+	})()`)
+	page.WaitFor("document.getElementById('above').textContent.includes('no-later-run')")
 }
 
 // checkStates checks the accessibility of the page in each state that looks different.

@@ -35,14 +35,18 @@ function soon(action) {
   last = last.then(action).catch(error => run && show(error)).finally(() => document.body.classList.toggle('busy', --waiting))
 }
 
-// follow opens the run that the address names.
-async function follow() {
-  try {
-    await open(await readLink(index))
-  } catch (error) {
-    await open({run: course[0].name})
-    await show(Error(`${error.message} This is the first lesson.`))
-  }
+// follow opens the run that the address names. It reads the address at once, because an earlier action may change it.
+function follow() {
+  const link = readLink(index)
+  link.catch(() => {}) // handled below, when its turn comes
+  soon(async () => {
+    try {
+      await open(await link)
+    } catch (error) {
+      await open({run: course[0].name})
+      await show(Error(`${error.message} This is the first lesson.`))
+    }
+  })
 }
 
 async function open(link) {
@@ -288,6 +292,6 @@ $('share').onclick = async () => {
 }
 $('source').onchange = event => soon(() => switchOff(event.target.checked ? '' : event.target.value))
 addEventListener('resize', () => run && drawDiagram())
-addEventListener('popstate', () => soon(follow))
-soon(follow)
+addEventListener('popstate', follow)
+follow()
 soon(() => document.body.dataset.ready = 'yes')
