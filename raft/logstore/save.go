@@ -83,9 +83,9 @@ func (s *Store) saveWithIdentity(id Identity, writes []raft.Write) error {
 	s.sequence.last = after.lastID
 	syncLog := func() error { return s.syncLog(before, after, kept) }
 
-	// A copy can complete the write if the entries lead from the old marker to the new one, and are its only change.
-	leads := marked.last == before.lastID && next.last == after.lastID
-	if entries := smallAppend(writes); len(entries) > 0 && leads && marked.identity == id && marked.hard == next.hard {
+	// A copy holds only entries. So the marker must name the log's end, before and after, and change in no other way.
+	atEnd := marked.last == before.lastID && next.last == after.lastID
+	if entries := smallAppend(writes); len(entries) > 0 && atEnd && marked.identity == id && marked.hard == next.hard {
 		return s.failed(s.marker.writeWithCopy(entries, syncLog))
 	}
 	if older(next.last, marked.last) {

@@ -29,7 +29,8 @@ const (
 
 	overflowSize = 256 << 10
 	markerSize   = slots * (slotSize + overflowSize)
-	// maxCopy limits the encoded size of the entries in a copy.
+	// maxCopy limits the encoded size of the entries in a copy. With values of 4 KiB, a lower limit was slower, and a
+	// higher one no faster.
 	maxCopy = overflowSize
 )
 
