@@ -152,7 +152,7 @@ var exercises = []exercise{
 		Rule: "term.persist", Mutant: "term-sent-before-durable",
 		Read: []string{
 			"docs/book/04-crashes.md#store-first-then-speak",
-			"docs/book/11-one-write.md#waiting-without-standing-still",
+			"docs/book/13-real-server.md#waiting-without-standing-still",
 		},
 		Title: "After a power failure, a server is in an earlier term",
 		Report: "A server sent messages in term 2. Then the power failed, and now it believes that it is in term 1. " +
@@ -164,7 +164,7 @@ var exercises = []exercise{
 		Rule: "vote.persist", Mutant: "vote-sent-before-durable",
 		Read: []string{
 			"docs/book/04-crashes.md#store-first-then-speak",
-			"docs/book/11-one-write.md#waiting-without-standing-still",
+			"docs/book/13-real-server.md#waiting-without-standing-still",
 		},
 		Title:   "After a power failure, a server votes again",
 		Report:  "A server gives its vote to a candidate. Then the power fails. After the restart, the server remembers the term but not the vote, and votes for another candidate.",
@@ -228,8 +228,8 @@ var exercises = []exercise{
 		Rule: "log.persist", Mutant: "entries-acknowledged-before-durable",
 		Read: []string{
 			"docs/book/04-crashes.md#store-first-then-speak",
-			"docs/book/11-one-write.md#waiting-without-standing-still",
-			"docs/book/11-one-write.md#the-heartbeat-that-overtakes-a-write",
+			"docs/book/13-real-server.md#waiting-without-standing-still",
+			"docs/book/13-real-server.md#the-heartbeat-that-overtakes-a-write",
 		},
 		Title: "After a power failure, an acknowledged entry is gone",
 		Report: "The leader counts the servers that have stored an entry. One of them loses power, and after the restart the entry is missing. " +
@@ -268,7 +268,7 @@ var exercises = []exercise{
 		Rule: "apply.order", Mutant: "applies-before-commit",
 		Read: []string{
 			"docs/book/03-replication.md#committing",
-			"docs/book/11-one-write.md#waiting-without-standing-still",
+			"docs/book/13-real-server.md#waiting-without-standing-still",
 		},
 		Title: "A client reads a value that was never written",
 		Report: "A server executes a command, and a moment later another leader replaces this entry in the log. The command cannot be taken back. " +

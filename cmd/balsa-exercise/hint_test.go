@@ -59,9 +59,9 @@ func TestNamesInHintsExist(t *testing.T) {
 	for _, stage := range slices.Concat(judge.Stages, judge.StoreStages) {
 		checkNames(t, strings.Join(stage.Hints, " "), "Receive", "cmd/internal/course/yourraft", "raft/course", "raft")
 	}
-	hints := strings.Split(readFile(t, filepath.Join(root, "docs/book/11-one-write.md")), "<summary>Hint</summary>")[1:]
+	hints := strings.Split(readFile(t, filepath.Join(root, "docs/book/13-real-server.md")), "<summary>Hint</summary>")[1:]
 	if len(hints) == 0 {
-		t.Error("found no hints in chapter 11")
+		t.Error("found no hints in chapter 13")
 	}
 	for _, rest := range hints {
 		hint, _, _ := strings.Cut(rest, "</details>")

@@ -113,8 +113,6 @@ func testBookLinks(t *testing.T, dir string) {
 	}
 }
 
-var nextInMarkdown = regexp.MustCompile(`\nNext: \[.+\]\((.+)\.md\)`)
-
 // testBookInBrowser reads the book from the first page to the last, and follows a figure
 // into the lab.
 func testBookInBrowser(t *testing.T, dir string) {
@@ -122,10 +120,11 @@ func testBookInBrowser(t *testing.T, dir string) {
 	t.Cleanup(server.Close)
 	page := browser.Open(t, server.URL+"/site/book/")
 	var read []string
-	for next := server.URL + "/site/book/"; next != ""; {
-		page.Do(chromedp.Navigate(next))
+	contents := browser.Evaluate[[]string](page, "[...document.querySelectorAll('#chapters a')].map(a => a.href)")
+	for _, address := range append(contents, server.URL+"/site/book/") {
+		page.Do(chromedp.Navigate(address))
 		page.WaitFor("document.body.dataset.ready")
-		name := strings.TrimSuffix(path.Base(next), ".html")
+		name := strings.TrimSuffix(path.Base(address), ".html")
 		read = append(read, name)
 		for _, fault := range browser.Evaluate[[]string](page, illegibleTexts) {
 			t.Errorf("%s: in a figure, %s", name, fault)
@@ -155,11 +154,6 @@ func testBookInBrowser(t *testing.T, dir string) {
 			moveFigure8(t, page)
 			openFold(t, page)
 		}
-		next = browser.Evaluate[string](page, "document.querySelector('[rel=next]')?.href ?? ''")
-		markdown, _ := os.ReadFile("../../docs/book/" + name + ".md") // some pages are not chapters
-		if m := nextInMarkdown.FindSubmatch(markdown); m != nil && path.Base(next) != string(m[1])+".html" {
-			t.Errorf("%s is followed by %s in Markdown, but by %s on the site", name, m[1], next)
-		}
 		if browser.Evaluate[bool](page, "[...document.querySelectorAll('main > p')].some(p => p.textContent.startsWith('Next: '))") {
 			t.Errorf("%s has two links to the next page", name)
 		}
@@ -167,12 +161,8 @@ func testBookInBrowser(t *testing.T, dir string) {
 	pages, _ := fs.Glob(os.DirFS("../../docs/book"), "[^.]*.md")
 	for _, file := range pages {
 		if file != "README.md" && !slices.Contains(read, strings.TrimSuffix(file, ".md")) {
-			t.Errorf("the links to the next page lead through %q, and miss %s", read, file)
+			t.Errorf("the contents list %q, and miss %s", read, file)
 		}
-	}
-	// Chapter 11 belongs to a step, so it comes before the chapters that are read as needed.
-	if numbered := slices.DeleteFunc(read, func(name string) bool { return name[0] > '9' || name == "11-one-write" }); !slices.IsSorted(numbered) {
-		t.Errorf("the numbered chapters are out of order: %q", numbered)
 	}
 	// The figures get their buttons, and the drawings their size, after the browser has found the anchor.
 	page.Do(chromedp.Navigate(server.URL + "/site/book/whole.html#05-safety/the-argument"))
@@ -192,7 +182,7 @@ func testBookInBrowser(t *testing.T, dir string) {
 func followName(t *testing.T, page *browser.Page, book string) {
 	for _, width := range []int64{390, 1280} {
 		page.Show(width, width == 390)
-		address := book + "in-one-piece.html"
+		address := book + "11-core.html"
 		for i, step := range []struct{ shows, click string }{
 			{"", "handleRequestVote"},
 			{"func (c *Core) handleRequestVote(", ":vote.once"},

@@ -33,7 +33,7 @@ func sourceFiles(t *testing.T, folder string) (files []string) {
 		}
 	}
 	if len(files) == 0 {
-		t.Fatalf("there is no Go source in %s: make a copy as docs/book/11-one-write.md describes", folder)
+		t.Fatalf("there is no Go source in %s: make a copy as docs/book/13-real-server.md describes", folder)
 	}
 	return files
 }

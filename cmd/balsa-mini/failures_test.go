@@ -60,7 +60,7 @@ func TestTwoClustersDoNotMix(t *testing.T) {
 	}
 }
 
-// The tests below are experiments of chapter 11.
+// The tests below are experiments of chapter 13.
 
 func TestReplacedDiskNeedsANewID(t *testing.T) {
 	level.CI(t)

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// This file has what the tests of chapter 11's three repairs share. Each begins with one server, which
+// This file has what the tests of chapter 13's three repairs share. Each begins with one server, which
 // stays the leader however long its disk is held.
 
 const groupCommit, overload, retries = 0, 1, 2

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2119,SC2120 # the reader passes the arguments
-# Shortcuts for the book's experiments with the small server: see docs/book/small-server.md.
+# Shortcuts for the book's experiments with the small server: see docs/book/12-small-server.md.
 # They work in bash and zsh, in the top folder of balsa's source code:
 #
 #   source cmd/balsa-mini/shortcuts.sh

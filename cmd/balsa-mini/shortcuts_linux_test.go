@@ -38,7 +38,7 @@ func checkTranscript(t *testing.T, shell, transcript string) {
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "mini_host="+testcluster.Loopback(), "ZDOTDIR="+dir)
 	err := cmd.Run()
 	want := varying.ReplaceAllString(regexp.QuoteMeta(prompted.ReplaceAllString(transcript, "")), ".*")
-	want = strings.Replace(want, ".* 504\n", "(.* 503\n)?.* 504\n", 1) // chapter 11 says that overload can depose the leader
+	want = strings.Replace(want, ".* 504\n", "(.* 503\n)?.* 504\n", 1) // chapter 13 says that overload can depose the leader
 	if got := readText(t, filepath.Join(dir, "output")); err != nil || !regexp.MustCompile("^"+want+"$").MatchString(got) {
 		t.Errorf("want:\n%s\ngot (%v):\n%s", transcript, err, got)
 	}
@@ -89,7 +89,7 @@ n2 has exited...
 func TestExperimentsMatchTheirTranscripts(t *testing.T) {
 	level.Night(t)
 	level.Alone(t)
-	for _, page := range []string{"small-server.md", "11-one-write.md"} {
+	for _, page := range []string{"12-small-server.md", "13-real-server.md"} {
 		experiments := regexp.MustCompile("(?ms)^```console\n(\\$ fresh.*?)^```").FindAllStringSubmatch(readText(t, root+"/docs/book/"+page), -1)
 		if len(experiments) < 6 {
 			t.Errorf("%s has only %d experiments that begin with fresh", page, len(experiments))

@@ -12,7 +12,7 @@ import (
 	"balsa/linearizability_test/testcluster"
 )
 
-// These tests do what a reader of chapter 11 does: they change a copy, and run the repairs' tests on it.
+// These tests do what a reader of chapter 13 does: they change a copy, and run the repairs' tests on it.
 
 // repairs has the names of the tests, in the order of the chapter's solutions.
 var repairs = []string{"GroupCommit", "Overload", "Retries"}
@@ -47,7 +47,7 @@ func releasedCopy(t *testing.T, commit string) string {
 // solve applies some of the chapter's diffs to a copy.
 func solve(t *testing.T, dir string, solutions ...int) {
 	need(t, "patch")
-	diffs := regexp.MustCompile("(?ms)^```diff\n(.*?)^```").FindAllStringSubmatch(readText(t, root+"/docs/book/11-one-write.md"), -1)
+	diffs := regexp.MustCompile("(?ms)^```diff\n(.*?)^```").FindAllStringSubmatch(readText(t, root+"/docs/book/13-real-server.md"), -1)
 	if len(diffs) != len(repairs) {
 		t.Fatalf("the chapter has %d diffs", len(diffs))
 	}
@@ -55,7 +55,7 @@ func solve(t *testing.T, dir string, solutions ...int) {
 		patch := exec.Command("patch", "-F0", "-d", dir)
 		patch.Stdin = strings.NewReader(diffs[i][1])
 		if out, err := patch.CombinedOutput(); err != nil {
-			t.Fatalf("update the diff for %s in chapter 11: %v\n%s", repairs[i], err, out)
+			t.Fatalf("update the diff for %s in chapter 13: %v\n%s", repairs[i], err, out)
 		}
 	}
 }

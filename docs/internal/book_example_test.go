@@ -6,7 +6,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// Chapter 12 of the book quotes this file.
+// Chapter 15 of the book quotes this file.
 
 type (
 	write struct{ value int }

@@ -1,10 +1,9 @@
 package docs_test
 
 import (
-	"path"
+	"fmt"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -29,44 +28,22 @@ func TestReadmeHasTheOnlyReadingOrder(t *testing.T) {
 	}
 }
 
-// contentsRow matches the link with which a row of the book's contents begins.
-var contentsRow = regexp.MustCompile(`(?m)^\| (\[.+?\]\((.+?)\))`)
-
-func TestEachChapterLinksToTheNext(t *testing.T) {
-	contents, _, _ := strings.Cut(readText(t, "book/README.md"), "## For looking things up")
-	rows := contentsRow.FindAllStringSubmatch(contents, -1)
-	for i, next := range rows[1:] {
-		page := path.Join("book", rows[i][2])
-		text := strings.TrimSpace(readText(t, page))
-		if path.Dir(page) == "book" { // the course's page goes on with material for instructors
-			text = text[strings.LastIndex(text, "\n\n"):]
-		}
-		if !strings.Contains(text, next[2]+")") {
-			t.Errorf("docs/%s does not lead to the next page of the contents: end it with the line\nNext: %s", page, next[1])
-		}
+func TestChaptersAreNumberedAsTheyAreRead(t *testing.T) {
+	chapter := regexp.MustCompile(`(?m)^\| (\[(\d+\. .+?)\]\((.+?)\))`)
+	rows := chapter.FindAllStringSubmatch(readText(t, "book/README.md"), -1)
+	if files, _ := filepath.Glob("book/[0-9][0-9]-*.md"); len(files) != len(rows) || len(rows) == 0 {
+		t.Fatalf("the contents list %d chapters, but there are these files: %q", len(rows), files)
 	}
-}
-
-func TestReadmeAndBookHaveTheSameSteps(t *testing.T) {
-	readme := regexp.MustCompile(`(?m)^(\d)\. \*\*(.+?)\.\*\*(.+)`).FindAllStringSubmatch(readText(t, "../README.md"), -1)
-	book := strings.Split(readText(t, "book/README.md"), "\n## Step ")[1:]
-	if len(readme) != len(book) || len(book) == 0 {
-		t.Fatalf("the README has %d steps, and the book has %d", len(readme), len(book))
-	}
-	link := regexp.MustCompile(`\]\((.+?)\)`)
-	for i, step := range readme {
-		section, _, _ := strings.Cut(book[i], "\n## ")
-		got := []string{step[1] + ": " + step[2]}
-		for _, m := range link.FindAllStringSubmatch(step[3], -1) {
-			got = append(got, m[1])
+	for i, row := range rows {
+		title, file := row[2], row[3]
+		text := strings.TrimSpace(readText(t, "book/"+file))
+		if !strings.HasPrefix(title, fmt.Sprintf("%d. ", i)) || !strings.HasPrefix(file, fmt.Sprintf("%02d-", i)) ||
+			!strings.HasPrefix(text, "# "+title+"\n") {
+			t.Errorf("%s is chapter %d: give it that number in its name, its heading and the contents", file, i)
 		}
-		title, _, _ := strings.Cut(section, "\n")
-		want := []string{title}
-		for _, row := range contentsRow.FindAllStringSubmatch(section, -1) {
-			want = append(want, path.Join("docs/book", row[2]))
-		}
-		if !slices.Equal(got, want[:min(len(got), len(want))]) { // the README may name only a step's first pages
-			t.Errorf("the README has the step %q, but the book has %q", got, want)
+		end := text[strings.LastIndex(text, "\n\n"):]
+		if i+1 < len(rows) && !strings.Contains(end, "("+rows[i+1][3]+")") {
+			t.Errorf("%s does not lead to the next chapter: end it with the line\nNext: %s", file, rows[i+1][1])
 		}
 	}
 }

@@ -18,9 +18,9 @@ var functionLink = regexp.MustCompile("\\[`([\\w.]+)`\\]\\(\\.\\./\\.\\./(\\S+?\
 // stepsOfRequests returns the matches of functionLink in the page, in their order.
 func stepsOfRequests(t *testing.T) [][]string {
 	t.Helper()
-	steps := functionLink.FindAllStringSubmatch(readText(t, "book/requests.md"), -1)
+	steps := functionLink.FindAllStringSubmatch(readText(t, "book/14-requests.md"), -1)
 	if len(steps) < 50 {
-		t.Fatalf("found only %d functions in requests.md; has the form of its links changed?", len(steps))
+		t.Fatalf("found only %d functions in 14-requests.md; has the form of its links changed?", len(steps))
 	}
 	return steps
 }
@@ -28,7 +28,7 @@ func stepsOfRequests(t *testing.T) [][]string {
 func TestStepsOfRequestsAreInTheirFiles(t *testing.T) {
 	for _, step := range stepsOfRequests(t) {
 		if name, file := step[1], step[2]; !slices.Contains(functionsIn(t, "../"+file), name) {
-			t.Errorf("%s has no function %s: update its step in docs/book/requests.md", file, name)
+			t.Errorf("%s has no function %s: update its step in docs/book/14-requests.md", file, name)
 		}
 	}
 }
@@ -40,12 +40,13 @@ func TestReadingOrdersFollowTheRequests(t *testing.T) {
 			visited[dir] = append(visited[dir], name)
 		}
 	}
+	firstLink := regexp.MustCompile(`(?m)^\| (\[.+?\]\((.+?)\))`) // of a table's row
 	optional := regexp.MustCompile(`Read the other files|The extensions can be read`)
 	for dir, files := range visited {
 		_, order, _ := strings.Cut(readText(t, "../"+dir+"README.md"), "## Reading order")
 		order = optional.Split(order, 2)[0]
 		var listed []string
-		for _, row := range contentsRow.FindAllStringSubmatch(order, -1) {
+		for _, row := range firstLink.FindAllStringSubmatch(order, -1) {
 			if slices.Contains(files, row[2]) {
 				listed = append(listed, row[2])
 			}
@@ -55,7 +56,7 @@ func TestReadingOrdersFollowTheRequests(t *testing.T) {
 			slices.Sort(listed)
 		}
 		if !slices.Equal(listed, files) {
-			t.Errorf("docs/book/requests.md visits %s, but the reading order of %s has %s", files, dir, listed)
+			t.Errorf("docs/book/14-requests.md visits %s, but the reading order of %s has %s", files, dir, listed)
 		}
 	}
 }

@@ -10,7 +10,8 @@ import (
 var smallBook = fstest.MapFS{
 	addressFile: {Data: []byte("https://example.com/balsa/\n")},
 	contents: {Data: []byte("# Contents\n\n" +
-		"## Step 1: Begin\n\n| Page |\n|---|\n| [1. One](01-one.md) |\n| [2. Two](02-two.md) |\n\n## Later\n\n| Page |\n|---|\n| [A](more.md) |\n")},
+		"## Begin\n\n| Page |\n|---|\n| [1. One](01-one.md) |\n| [2. Two](02-two.md) |\n\n" +
+		"## Later\n\n| Page |\n|---|\n| [A](more.md) |\n")},
 	folder + "01-one.md": {Data: []byte("# 1. One\n\n## First\n\nSee chapter\n2, chapters 1 and 2, chapter 7, `chapter 2` and [all of chapter 2](02-two.md#summary).\n\n" +
 		"### Detail\n\n![A drawing.](drawings/a.svg)\n\n*Its caption.*\n\n## Summary\n\n" +
 		"[A run](../../raft/testdata/scripts/election), [a step](https://example.com/balsa/#election/3), [a file](../../.ci/run).\n")},
@@ -37,10 +38,8 @@ func TestPagesHaveNumbersAndLinks(t *testing.T) {
 			`, chapter 7, <code>chapter 2</code> and <a href="../book/02-two.html#summary">all of chapter 2</a>`,
 			`<a href="../#election">A run</a>, <a href="../#election/3">a step</a>, <a href="../book/files/dot-ci/run.html">`,
 		},
-		"book/more.html": {
-			`<span class="number">A.1</span> Only`, `<a rel="prev" href="../book/02-two.html">`,
-			`<a href="../book/index.html#step-1-begin"><b>1</b> Begin</a>`, `<details open><summary>Later</summary>`,
-		},
+		"book/02-two.html": {`<a rel="prev" href="../book/01-one.html">`},
+		"book/more.html":   {`<span class="number">A.1</span> Only`, `<details open><summary>Later</summary>`},
 		"book/whole.html": {
 			`<section id="02-two">`, `<h2 id="01-one/summary"><a href="#01-one/summary">`, `<h2 id="02-two/summary">`,
 			`<a href="#02-two/summary">all of chapter 2</a>`, `<a href="#02-two">2. Two</a>`, `<a href="../#election">`,

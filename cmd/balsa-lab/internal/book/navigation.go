@@ -4,18 +4,17 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
 // contentsLine matches a heading of the contents, or the link with which a row of its tables begins.
-var contentsLine = regexp.MustCompile(`(?m)^## (Step (\d): )?(.+)|^\| \[(.+?)\]\((.+?)\)`)
+var contentsLine = regexp.MustCompile(`(?m)^## (.+)|^\| \[(.+?)\]\((.+?)\)`)
 
 // part is a section of the contents that lists pages.
 type part struct {
-	// Step is the number of one of the reader's steps, and "" for the parts after them.
-	Step          string
-	Title, Anchor string
-	Entries       []entry
+	Title   string
+	Entries []entry
 }
 
 // entry is a page, with the title that it has in the contents.
@@ -28,11 +27,11 @@ type entry struct {
 func partsOfContents(text string, pages map[string]*page) []part {
 	parts := []part{{}}
 	for _, m := range contentsLine.FindAllStringSubmatch(text, -1) {
-		if m[3] != "" {
-			parts = append(parts, part{Step: m[2], Title: m[3], Anchor: headingAnchor(m[1] + m[3])})
-		} else if p := pages[path.Join(folder, m[5])]; p != nil {
+		if m[1] != "" {
+			parts = append(parts, part{Title: m[1]})
+		} else if p := pages[path.Join(folder, m[3])]; p != nil {
 			last := &parts[len(parts)-1]
-			last.Entries = append(last.Entries, entry{m[4], p})
+			last.Entries = append(last.Entries, entry{m[2], p})
 		}
 	}
 	return slices.DeleteFunc(parts, func(p part) bool { return len(p.Entries) == 0 })
@@ -43,6 +42,12 @@ func entriesOf(parts []part) (all []entry) {
 		all = append(all, p.Entries...)
 	}
 	return all
+}
+
+// IsChapter reports whether the page has a place in the reading order. An appendix has none.
+func (p *page) IsChapter() bool {
+	_, err := strconv.Atoi(p.number())
+	return err == nil
 }
 
 func (p *page) isInBook() bool { return strings.HasPrefix(p.file, folder) }
@@ -71,12 +76,12 @@ func (f frame) IsIn(p part) bool {
 	})
 }
 
-// Neighbour returns the entry before (-1) or after (1) this page, or nil.
+// Neighbour returns the chapter before (-1) or after (1) this one, or nil.
 func (f frame) Neighbour(distance int) *entry {
-	entries := entriesOf(f.Parts)
-	i := slices.IndexFunc(entries, f.Is) // -1 for the contents page, which comes before entry 0
-	if i < 0 && f.file != contents || i+distance < 0 || i+distance >= len(entries) {
+	chapters := slices.DeleteFunc(entriesOf(f.Parts), func(e entry) bool { return !e.page.IsChapter() })
+	i := slices.IndexFunc(chapters, f.Is) + distance
+	if i < 0 || i >= len(chapters) {
 		return nil
 	}
-	return &entries[i+distance]
+	return &chapters[i]
 }

@@ -10,7 +10,7 @@ import (
 
 var (
 	// numberedTitle matches the title of a chapter or an appendix.
-	numberedTitle = regexp.MustCompile(`^(?:(C?\d+)\.|Appendix ([A-Z]):) `)
+	numberedTitle = regexp.MustCompile(`^(?:(\d+)\.|Appendix ([A-Z]):) `)
 	subheading    = regexp.MustCompile(`<h([23]) id="([^"]*)">(.*)</h[23]>`)
 	caption       = regexp.MustCompile(`<figcaption>\n<p>`)
 	// chapterMention matches "chapters 2 and 3", and also the elements that must not contain a link.
@@ -19,7 +19,7 @@ var (
 	mentionedChapter = regexp.MustCompile(`(?:[Cc]hapter\s)?(\d+)`)
 )
 
-// number returns "3" for chapter 3, "C2" for the second chapter on the code, "A" for appendix A, and "" for any other page.
+// number returns "3" for chapter 3, "A" for appendix A, and "" for any other page.
 func (p *page) number() string {
 	if m := numberedTitle.FindStringSubmatch(p.Title); m != nil {
 		return m[1] + m[2]

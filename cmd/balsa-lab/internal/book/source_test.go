@@ -147,11 +147,24 @@ func TestRulesOfOneFileRaftLeadToFirstSixChapters(t *testing.T) {
 	}
 }
 
-func TestChaptersOnCodeHaveNumbers(t *testing.T) {
-	for file, want := range map[string]string{"one-file.md": ">C1.1<", "in-one-piece.md": "Figure C2.1", "small-server.md": "Figure C3.2"} {
-		if !strings.Contains(string(realSite(t)[address(folder+file)]), want) {
-			t.Errorf("%s lacks %s", file, want)
+func TestEachChapterHasOneNextChapter(t *testing.T) {
+	chapters, _ := fs.Glob(os.DirFS("../../../../"+folder), "[0-9][0-9]-*.md")
+	want := map[string]string{}
+	for i, next := range chapters[1:] {
+		want[address(folder+chapters[i])] = path.Base(address(folder + next))
+	}
+	nextLink := regexp.MustCompile(`<a rel="next" href="([^"]*)"`)
+	for file, content := range realSite(t) {
+		got := ""
+		for _, m := range nextLink.FindAllSubmatch(content, -1) {
+			got += path.Base(string(m[1]))
 		}
+		if got != want[file] {
+			t.Errorf("%s is followed by %q, want %q", file, got, want[file])
+		}
+	}
+	if page := string(realSite(t)[address(folder+"12-small-server.md")]); !strings.Contains(page, "Figure 12.2") {
+		t.Error("the figures of chapter 12 do not have its number")
 	}
 }
 
