@@ -64,16 +64,17 @@ func newNodeOf(t *testing.T, cluster string) (node http.Handler, put func(key, v
 	}
 }
 
-// TestEventSourceOfManualInBrowser runs the example of api.md through an outage behind a proxy, and
+// TestEventSourceOfManualInBrowser runs the example of languages.md through an outage behind a proxy, and
 // then puts another cluster at the address for a while.
 func TestEventSourceOfManualInBrowser(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
-	manual, err := os.ReadFile("../docs/use/api.md")
+	manual, err := os.ReadFile("../docs/use/languages.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, example, _ := strings.Cut(string(manual), "```js")
+	_, example, _ := strings.Cut(string(manual), "### Follow keys with EventSource")
+	_, example, _ = strings.Cut(example, "```js")
 	example, _, _ = strings.Cut(example, "```")
 
 	node, put := newNodeOf(t, "old")

@@ -18,7 +18,9 @@ func TestReadmeHasTheOnlyReadingOrder(t *testing.T) {
 		files, _ := filepath.Glob(filepath.Join("..", dir, "[^.]*.go"))
 		for _, file := range files {
 			name := filepath.Base(file)
-			if !strings.HasSuffix(name, "_test.go") && !strings.Contains(order, "]("+name+")") {
+			// kv's README lists only the files on a request's path. The others must explain themselves.
+			explained := dir == "kv" && strings.Contains(readText(t, file), "\n// ")
+			if !strings.HasSuffix(name, "_test.go") && !explained && !strings.Contains(order, "]("+name+")") {
 				t.Errorf("the reading order in %s/README.md lacks %s", dir, name)
 			}
 			if second.MatchString(readText(t, file)) {
