@@ -193,7 +193,7 @@ var (
 	kvKeys     = desc("kv_keys", "Number of keys. With ten million keys, it can be 20 minutes old.")
 	kvSessions = desc("kv_sessions", "Open sessions, which make retries of writes safe and own the keys that expire. Each key with a ttl has one.")
 
-	kvExpiringSessions = desc("kv_expiring_sessions", "Keys and sessions with a ttl. At 180,000, new such keys fail.")
+	kvExpiringSessions = desc("kv_expiring_sessions", "Keys and sessions with a ttl. At the limit, new such keys fail.")
 
 	certificateExpiry = desc("certificate_expiry_timestamp_seconds", "Time at which the certificate of this node "+
 		"or of one of its CAs expires, in seconds since 1970; +Inf if it has none.")
