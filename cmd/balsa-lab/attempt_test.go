@@ -111,7 +111,7 @@ func TestStudentSeesMistakeInBrowser(t *testing.T) {
 	expectText(page, "#source .hit", `Mistake == "figure-8"`) // the step and the line that the check has named
 	page.Screenshot("figure-8-mistake")
 	page.Press(kb.End)
-	expectText(page, "#heading.bad", "Committed entries are never lost")
+	expectText(page, "#heading.bad", "Leaders have all committed entries")
 	expectText(page, "#text", "which the leader of term 4 has committed")
 	page.Screenshot("figure-8")
 	browser.Evaluate[bool](page, "document.querySelector('#guarantees .bad button:last-child').click(), true")
@@ -121,7 +121,7 @@ func TestStudentSeesMistakeInBrowser(t *testing.T) {
 		t.Error("the page offers to switch a rule off")
 	}
 	page.Press(kb.End)
-	expectText(page, "#heading.bad", "never lost")
+	expectText(page, "#heading.bad", "all committed entries")
 	if choices := browser.Evaluate[int](page, "document.querySelectorAll('#next [data-action^=deliver]').length"); choices > 2 {
 		t.Errorf("%d messages are in flight, want only those of the last step", choices)
 	}

@@ -116,7 +116,7 @@ func showWhatMatters(t *testing.T, page *browser.Page) {
 	}
 	follow(page, "07-figure-8/40/figure-8", 40)
 	expectDetails(t, page, "guarantees")
-	expectText(page, "#guarantees", "Committed entries are never lost")
+	expectText(page, "#guarantees", "Leaders have all committed entries")
 	expectText(page, "#above", "This rule is switched off: “The leader counts copies")
 	checkLegible(t, page, "calm violation")
 }

@@ -14,7 +14,7 @@ import (
 //
 // The imitation is not exact. For example, a busy server handles several messages at once
 // and replies to the last one, while a Hand delivers one message at a time. So an imitation
-// counts only if it violates the same rule.
+// counts only if it violates the same rule, and shows the harm if the random run does.
 
 // moved records something that happens to a server, if the run is to be imitated. It is an
 // action of a Hand, except that the Text of Deliver describes the message.
@@ -36,18 +36,18 @@ const maxByHand = 500
 func ByHand(s Scenario, stop func() bool) (Scenario, error) {
 	const maxReplays = 20_000
 	for replays := 30; replays < maxReplays && !stop(); replays *= 2 {
-		moves, rule := s.moves()
-		if rule == liveness {
+		moves, want := s.moves()
+		if want.Rule == liveness {
 			break // a cluster that is moved by hand need not recover
 		}
 		for _, slowDisks := range []bool{false, true} {
 			model := s
 			model.ByHand, model.Actions = true, withDisks(moves, slowDisks, s.Servers)
 			model, err := shrink(model, maxReplays, stop, func(s Scenario) (Result, error) {
-				_, err := s.imitate(rule)
+				_, err := s.imitate(want)
 				return Result{}, err
 			})
-			if run, _ := model.imitate(rule); err == nil && len(run.Actions) <= maxByHand {
+			if run, _ := model.imitate(want); err == nil && len(run.Actions) <= maxByHand {
 				return run, nil
 			}
 		}
@@ -60,15 +60,15 @@ func ByHand(s Scenario, stop func() bool) (Scenario, error) {
 	return Scenario{}, ErrNotByHand
 }
 
-// moves returns everything that happens to the servers of a timed scenario, and the rule
-// that is violated.
-func (s Scenario) moves() (moves []Action, rule string) {
+// moves returns everything that happens to the servers of a timed scenario, and its
+// violation.
+func (s Scenario) moves() (moves []Action, v Violation) {
 	w := s.world(nil)
 	w.moves = &moves
 	if _, err := w.result(); err != nil {
-		rule = w.failure.Rule
+		v = *w.failure
 	}
-	return moves, rule
+	return moves, v
 }
 
 // withDisks returns the moves for slow disks, whose writes take time, so that a crash can
@@ -87,7 +87,7 @@ func withDisks(moves []Action, slow bool, servers int) []Action {
 // imitator does to the servers of a Hand what has happened to others.
 type imitator struct {
 	hand *Hand
-	rule string
+	want Violation
 	// actions are those of the Hand, up to the violation of the rule.
 	actions   []Action
 	violation *Violation
@@ -100,14 +100,14 @@ type imitator struct {
 // imitate does by hand what the actions of the scenario describe. It returns the actions of
 // the Hand up to the violation of the rule, and the violation, with the time of the action
 // that has led to it.
-func (s Scenario) imitate(rule string) (Scenario, error) {
+func (s Scenario) imitate(want Violation) (Scenario, error) {
 	moves := s.Actions
 	s.Actions, s.Ending, s.Ticks, s.Settle = nil, nil, maxScenarioTicks, 0
 	hand, err := Explore(s)
 	if err != nil {
 		return s, err
 	}
-	i := &imitator{hand: hand, rule: rule, ticks: map[raft.NodeID]int{}, texts: map[int]string{}}
+	i := &imitator{hand: hand, want: want, ticks: map[raft.NodeID]int{}, texts: map[int]string{}}
 	type message struct {
 		from, to raft.NodeID
 		text     string
@@ -153,7 +153,7 @@ func (i *imitator) do(a Action) {
 	}
 	i.actions = append(i.actions, a)
 	for _, v := range i.hand.w.violations {
-		if v.Rule == i.rule {
+		if v.Rule == i.want.Rule && (v.Harm != "" || i.want.Harm == "") {
 			i.violation = &v
 		}
 	}

@@ -341,9 +341,10 @@ func (n *node) forgetCovered(last raft.Index) {
 
 // readResults processes the core's answers to reads.
 func (n *node) readResults(results []raft.ReadResult) {
-	for _, result := range results {
+	reads := make([]*read, len(results))
+	for i, result := range results {
 		r := n.asked[result.ID]
-		n.w.oracle.checkReadAnswer(n, result, r)
+		reads[i] = r
 		if r == nil {
 			continue
 		}
@@ -358,6 +359,10 @@ func (n *node) readResults(results []raft.ReadResult) {
 		n.confirmed = append(n.confirmed, r)
 	}
 	n.serveReads()
+	// A run may end at its first violation, and an old value tells more than a low index.
+	for i, result := range results {
+		n.w.oracle.checkReadAnswer(n, result, reads[i])
+	}
 }
 
 // serveReads answers the confirmed reads whose index the state machine has reached.
@@ -373,6 +378,9 @@ func (n *node) serveReads() {
 			continue
 		}
 		found := n.machine.items[r.request.key]
+		if r.request.open {
+			n.w.oracle.checkReadValue(n, r, found)
+		}
 		n.answer(r.request, reply{outcome: Done, value: found.value, revision: found.revision()})
 	}
 	n.confirmed = waiting

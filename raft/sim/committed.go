@@ -2,7 +2,6 @@ package sim
 
 import (
 	"slices"
-	"sort"
 
 	"balsa/raft"
 	"balsa/raft/internal/check"
@@ -33,12 +32,6 @@ type committedLog struct {
 
 func newCommittedLog(keys int) *committedLog {
 	return &committedLog{replay: newMachine(keys).state, effects: map[uint64]effect{}, newest: map[int]uint64{}}
-}
-
-// common returns the index up to which a server's log is equal to the committed log.
-func (l *committedLog) common(log *check.Log) raft.Index {
-	differs := func(i int) bool { return !log.Holds(raft.Index(i)+1, l.history.ChainAt(raft.Index(i)+1)) }
-	return raft.Index(sort.Search(int(l.history.Last()), differs))
 }
 
 // committedAt returns the action that committed entry i, or zero.
@@ -111,7 +104,7 @@ func (o *oracle) followedBy(log *check.Log) *committedLog {
 	best := o.committedLog
 	if len(o.logs) > 1 {
 		for _, l := range o.logs {
-			if l.common(log) > best.common(log) {
+			if l.history.Common(log) > best.history.Common(log) {
 				best = l
 			}
 		}
@@ -122,7 +115,7 @@ func (o *oracle) followedBy(log *check.Log) *committedLog {
 // fork returns a committed log to which the entries of a server's log can be added: l, or
 // a copy of its beginning if the server's log differs from it.
 func (o *oracle) fork(l *committedLog, log *check.Log) *committedLog {
-	common := l.common(log)
+	common := l.history.Common(log)
 	if common == l.history.Last() {
 		return l
 	}

@@ -2,7 +2,7 @@
 // Raft must tolerate, and checks Raft's guarantees after every step. It is public because cmd imports it. A
 // test needs only a few calls:
 //
-//   - [Run] simulates one seed, and returns a [*Violation] if a guarantee is violated.
+//   - [Run] simulates one seed, and returns a [*Violation] if a check fails.
 //   - [Record] also returns the run as a [Scenario], which [Shrink] shortens and [Replay] repeats.
 //
 // The cores are those of package raft, the same code that a server runs. The simulator

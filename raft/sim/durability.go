@@ -11,7 +11,8 @@ import (
 // checkSent checks that the sender could not forget the contents of a message if it crashed
 // now (thesis 3.8), and that the contents are true.
 func (o *oracle) checkSent(n *node, m raft.Message) {
-	check.Sent(o.about(subject{server: n.id, term: m.Term}, 0), m, n.disk.hardState, n.durableState().log.Last())
+	last := n.durableState().log.Last()
+	check.Sent(o.harms(unstoredHarm(m, last), subject{server: n.id, term: m.Term}, 0), m, n.disk.hardState, last)
 	switch body := m.Body.(type) {
 	case *raft.RequestVote:
 		if body.Transfer && !o.orders[order{n.id, m.Term - 1}] {
@@ -42,6 +43,24 @@ func (o *oracle) checkSent(n *node, m raft.Message) {
 	case *raft.TimeoutNow:
 		o.checkTimeoutNow(n, m)
 	}
+}
+
+const unstoredEntry = "A server confirms an entry that is not on its disk."
+
+// unstoredHarm returns the harm of a message that was sent before a write, if it confirms a vote or an
+// entry. The sender's disk has the log up to last.
+func unstoredHarm(m raft.Message, last raft.Index) string {
+	switch body := m.Body.(type) {
+	case *raft.RequestVoteReply:
+		if body.Granted && !body.PreVote {
+			return "A server grants a vote that is not on its disk."
+		}
+	case *raft.AppendEntriesReply:
+		if body.Success && body.MatchIndex > last {
+			return unstoredEntry
+		}
+	}
+	return ""
 }
 
 // checkVote checks that a server votes for only one candidate in a term, even across

@@ -45,10 +45,17 @@ func (o *oracle) checkExactlyOnce(n *node, e raft.Entry) {
 	effect := l.effects[c.serial]
 	changed := n.machine.items[c.key].written == e.Index
 	switch first := effect.entry == e.Index; {
+	case changed && effect.entry == 0:
+		o.violated("Exactly Once", "%s executes request %d of client %d at %s, after a newer request of that client",
+			n.id, c.serial, c.client, e.ID())
 	case changed && !first:
-		o.about(subject{}, l.committedAt(effect.entry))("Exactly Once", "%s executes request %d of client %d at %s, but it already took effect at entry %d", n.id, c.serial, c.client, e.ID(), effect.entry)
+		report := o.harms("A request takes effect twice.", subject{}, l.committedAt(effect.entry))
+		report("Exactly Once", "%s executes request %d of client %d at %s, but it already took effect at entry %d",
+			n.id, c.serial, c.client, e.ID(), effect.entry)
 	case !changed && first && effect.reply.outcome == Done:
-		o.violated("Exactly Once", "%s does not execute request %d of client %d at %s, and no earlier entry did", n.id, c.serial, c.client, e.ID())
+		report := o.harms("A committed request has no effect.", subject{}, 0)
+		report("Exactly Once", "%s does not execute request %d of client %d at %s, and no earlier entry did",
+			n.id, c.serial, c.client, e.ID())
 	}
 }
 

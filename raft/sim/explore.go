@@ -22,6 +22,8 @@ const liveness = "Liveness"
 // incident identifies a violation, so that it is reported once and not after every step.
 type incident struct {
 	rule string
+	// harm tells a broken guarantee from the risk that may precede it.
+	harm bool
 	subject
 }
 
@@ -50,7 +52,7 @@ func (w *world) record(v Violation, about subject) {
 	if about == (subject{}) {
 		about.detail = v.Detail
 	}
-	if x := (incident{v.Rule, about}); !w.incidents[x] {
+	if x := (incident{v.Rule, v.Harm != "", about}); !w.incidents[x] {
 		w.incidents[x] = true
 		v.At, v.Action = w.now, w.action
 		w.violations = append(w.violations, v)

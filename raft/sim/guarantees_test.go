@@ -4,14 +4,15 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"testing"
+
+	"balsa/raft"
 )
 
 func TestRulesProtectOneGuarantee(t *testing.T) {
 	mapped := map[string]int{}
 	for _, g := range Guarantees {
-		for _, rule := range slices.Concat(g.rules, g.precautions) {
+		for _, rule := range g.rules {
 			mapped[rule]++
 		}
 	}
@@ -33,13 +34,18 @@ func TestRulesProtectOneGuarantee(t *testing.T) {
 }
 
 func TestConsequenceUsesTitlesOfGuarantees(t *testing.T) {
-	for rule, want := range map[string]string{
-		"One Vote":        `breaks the guarantee "Servers store what they confirm"`,
-		"Election Quorum": `puts the guarantee "At most one leader per term" at risk`,
-		liveness:          "harms no data, but the cluster does not work normally",
+	for _, test := range []struct {
+		rule string
+		harm bool
+		want string
+	}{
+		{"Election Safety", true, `breaks the guarantee "At most one leader per term"`},
+		{"Election Safety", false, `puts the guarantee "At most one leader per term" at risk`},
+		{"One Vote", false, `puts the guarantee "At most one leader per term" at risk`},
+		{liveness, false, "harms no data, but the cluster does not work normally"},
 	} {
-		if got := Consequence(rule); got != want {
-			t.Errorf("a violation of %s %s, want: %s", rule, got, want)
+		if got := Consequence(test.rule, test.harm); got != test.want {
+			t.Errorf("a violation of %s %s, want: %s", test.rule, got, test.want)
 		}
 	}
 }
@@ -68,4 +74,39 @@ func reportedRules(t *testing.T) []string {
 		}
 	}
 	return rules
+}
+
+// A learner is told that a guarantee is broken only if the run shows it. The lab's tests check the other cases
+// against its pictures.
+func TestOnlyHarmBreaksGuarantee(t *testing.T) {
+	elect := func(s fixture, n *node) {
+		s.oracle.onEvent(n, raft.Event{Kind: raft.EventRole, Role: raft.Leader, Term: s.term()})
+	}
+	send := func(s fixture, body raft.Body) {
+		s.oracle.checkSent(s.follower, s.message(s.follower, s.third, s.term(), body))
+	}
+	forget := func(s fixture) { s.follower.disk.hardState.VotedFor = raft.None }
+	for what, test := range map[string]struct {
+		harm bool
+		take func(fixture)
+	}{
+		"a second leader":                    {true, func(s fixture) { elect(s, s.follower) }},
+		"the same leader again":              {false, func(s fixture) { elect(s, s.leader) }},
+		"a follower sends AppendEntries":     {false, func(s fixture) { send(s, &raft.AppendEntries{}) }},
+		"a vote that is not on disk":         {true, func(s fixture) { forget(s); send(s, &raft.RequestVoteReply{Granted: true}) }},
+		"a request for votes before a write": {false, func(s fixture) { forget(s); send(s, &raft.RequestVote{}) }},
+		"a follower commits first": {false, func(s fixture) {
+			s.oracle.checkCommit(s.follower, raft.Event{Role: raft.Follower, Last: s.appends(s.follower, "new")})
+		}},
+		"two logs differ at an entry": {true, func(s fixture) { s.appends(s.follower, "one"); s.appends(s.third, "other") }},
+		"a log differs from one that is gone": {false, func(s fixture) {
+			s.follower.view.log.Truncate(s.appends(s.follower, "one") - 1)
+			s.appends(s.third, "other")
+		}},
+	} {
+		s := newFixture(t)
+		if test.take(s); s.failure == nil || (s.failure.Harm != "") != test.harm {
+			t.Errorf("%s: the violation is %#v, want harm: %t", what, s.failure, test.harm)
+		}
+	}
 }

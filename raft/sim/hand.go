@@ -301,6 +301,9 @@ func (n *node) startWith(terms []raft.Term, current raft.Term) {
 	if err := n.disk.log.Write(w, nil); err != nil {
 		n.w.violated("Storage", err.Error())
 	}
+	for _, r := range n.disk.log.Stored() { // for the check of Log Matching
+		n.w.oracle.chains[r.Entry.ID()] = r.Chain
+	}
 	n.disk.hardState = raft.HardState{CurrentTerm: current}
 	n.start()
 }

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"fmt"
+
 	"balsa/raft"
 	"balsa/raft/internal/check"
 )
@@ -41,12 +43,29 @@ func (o *oracle) checkSubmitted(n *node, w *raft.Write) {
 }
 
 // checkMismatch reports an entry that two logs contain although they differ up to it. The
-// same is then true of the entries that follow it, and is not reported again.
+// same is then true of the entries that follow it, and is not reported again. If the other
+// log has lost the entry since, the guarantee is only at risk.
 func (o *oracle) checkMismatch(n *node, id raft.EntryID) {
-	if before := n.view.log.ID(id.Index - 1); !o.mismatched[before] {
-		o.about(subject{term: id.Term, number: uint64(id.Index)}, 0)("Log Matching", "the log of %s contains %s like another log, but the logs differ up to that entry", n.id, id)
+	log, what := &n.view.log, subject{term: id.Term, number: uint64(id.Index)}
+	if o.mismatched[log.ID(id.Index-1)] {
+		o.mismatched[id] = true
+		return
 	}
-	o.mismatched[id] = true
+	for _, other := range o.w.nodes {
+		theirs := other.logNow()
+		if theirs.Last() < id.Index || theirs.ID(id.Index) != id || theirs.Holds(id.Index, log.At(id.Index).Chain) {
+			continue
+		}
+		first := raft.Index(1)
+		for theirs.Holds(first, log.At(first).Chain) {
+			first++
+		}
+		report := o.harms("Two logs share an entry's index and term, but differ up to it.", what, 0)
+		report("Log Matching", "the logs of %s and %s both contain %s, but differ at index %d", n.id, other.id, id, first)
+		o.mismatched[id] = true
+		return
+	}
+	o.about(what, 0)("Log Matching", "the log of %s contains %s like an earlier log, but differs from it", n.id, id)
 }
 
 // checkCommit checks an advance of a server's commitIndex. Every server must commit the same
@@ -58,8 +77,12 @@ func (o *oracle) checkCommit(n *node, e raft.Event) {
 	if i < v.log.Start.Index {
 		return // since then, the server has installed a later snapshot
 	}
-	report := func(rule, format string, args ...any) { // l.common is too slow for every commit
-		o.about(subject{}, l.committedAt(l.common(&v.log)+1))(rule, format, args...)
+	report := func(rule, format string, args ...any) { // Common is too slow for every commit
+		first, harm := l.history.Common(&v.log)+1, ""
+		if first <= min(i, l.history.Last()) && i <= v.log.Last() {
+			harm = fmt.Sprintf("Two different entries are committed at index %d.", first)
+		}
+		o.harms(harm, subject{}, l.committedAt(first))(rule, format, args...)
 	}
 	if !l.history.Commit(report, n.id, o.roleOf(e, &v.log), &v.log, i) {
 		o.recordRepeated(l, n, e)
@@ -80,8 +103,13 @@ func (o *oracle) checkCommit(n *node, e raft.Event) {
 // terms (Leader Completeness).
 func (o *oracle) checkCompleteness(leader *node, term raft.Term) {
 	for _, l := range o.logs {
-		i := l.history.RequiredIn(term)
-		l.history.LeaderCompleteness(o.about(subject{number: l.history.ChainAt(i)}, l.committedAt(i)), leader.id, &leader.view.log, term)
+		log := &leader.view.log
+		report := func(rule, format string, args ...any) {
+			missing := l.history.Common(log) + 1
+			what := subject{number: l.history.ChainAt(missing)}
+			o.harms("A leader lacks a committed entry.", what, l.committedAt(missing))(rule, format, args...)
+		}
+		l.history.LeaderCompleteness(report, leader.id, log, term)
 	}
 }
 
@@ -101,7 +129,9 @@ func (o *oracle) recordRepeated(l *committedLog, n *node, e raft.Event) {
 		}
 		o.committedLog = o.fork(l, log)
 		o.recordUpTo(log, e.Last, term)
-		o.w.checkWrites()
+		if e.Role == raft.Leader { // a follower that is wrong loses no write
+			o.w.checkWrites()
+		}
 	}
 }
 
@@ -147,11 +177,19 @@ func (o *oracle) checkMatchIndexes(n *node) {
 		}
 		chain, ok := v.log.ChainAt(p.MatchIndex)
 		if !ok || !o.mayBeTrusted(m, p.MatchIndex, chain) {
-			o.about(what, 0)("Match Index", "%s believes that the disk of %s holds its log up to %d, but that disk ends with %s",
-				n.id, p.ID, p.MatchIndex, remains.log.LastID())
+			o.about(what, 0)("Match Index", "%s believes that the disk of %s holds its log up to %d, but %s",
+				n.id, p.ID, p.MatchIndex, describeLack(remains.log, p.MatchIndex))
 		}
 	}
 	v.match = match
+}
+
+// describeLack tells why a disk's log is not equal to the leader's up to index i.
+func describeLack(disk *check.Log, i raft.Index) string {
+	if disk.Last() < i {
+		return fmt.Sprintf("that disk ends with %s", disk.LastID())
+	}
+	return "that disk holds different entries"
 }
 
 // checkWholeLog compares a core's whole log with the oracle's copy and with the disk. It is

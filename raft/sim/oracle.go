@@ -107,9 +107,13 @@ func (o *oracle) violated(rule, format string, args ...any) {
 
 // about returns a function that reports violations with a certain subject and cause: see
 // [world.report].
-func (o *oracle) about(what subject, cause int) check.Report {
+func (o *oracle) about(what subject, cause int) check.Report { return o.harms("", what, cause) }
+
+// harms is like about, for violations that break their guarantee: see [Violation].Harm. Learners
+// read the sentence next to a picture of the run, so the caller must have checked what it claims.
+func (o *oracle) harms(harm string, what subject, cause int) check.Report {
 	return func(rule, format string, args ...any) {
-		o.w.report(Violation{Rule: rule, Detail: fmt.Sprintf(format, args...), CausedAt: cause}, what)
+		o.w.report(Violation{Rule: rule, Detail: fmt.Sprintf(format, args...), Harm: harm, CausedAt: cause}, what)
 	}
 }
 
@@ -181,9 +185,7 @@ func (o *oracle) onReceive(n *node, m raft.Message) {
 	}
 }
 
-// checkRole checks Election Safety: at most one leader is elected in a term. Electing the
-// same server twice in a term is a violation, too: it must have crashed and forgotten its
-// term in between.
+// checkRole records a change of role, and checks an election.
 func (o *oracle) checkRole(n *node, e raft.Event) {
 	v := &n.view
 	v.leads = 0
@@ -200,15 +202,25 @@ func (o *oracle) checkRole(n *node, e raft.Event) {
 			o.w.stats.FirstLeader = o.w.now
 		}
 		o.w.stats.Leaders++
-		if others := o.leaders[e.Term]; len(others) > 0 {
-			o.about(subject{}, others[0].action)("Election Safety", "%s is elected in term %d, in which %s was elected before", n.id, e.Term, others[0].id)
-		}
+		o.checkOnlyLeader(n, e.Term)
 		o.leaders[e.Term] = append(o.leaders[e.Term], chosen{n.id, o.w.action})
 		v.leads, v.electedIn, v.elected = e.Term, e.Term, true
 		v.match = [maxNodes]matchIndex{}
 		v.confirmations = newConfirmations()
 		o.countTransfer(n, e.Term)
 		o.w.elected(n)
+	}
+}
+
+// checkOnlyLeader checks Election Safety: at most one leader is elected in a term. Electing the
+// same server twice in a term is a risk: it may have forgotten the entries that it has sent.
+func (o *oracle) checkOnlyLeader(n *node, term raft.Term) {
+	leaders := o.leaders[term]
+	if i := slices.IndexFunc(leaders, func(c chosen) bool { return c.id != n.id }); i >= 0 {
+		report := o.harms("One term has two leaders.", subject{}, leaders[i].action)
+		report("Election Safety", "%s is elected in term %d, in which %s was elected before", n.id, term, leaders[i].id)
+	} else if len(leaders) > 0 {
+		o.about(subject{}, leaders[0].action)("Election Safety", "%s is elected in term %d a second time", n.id, term)
 	}
 }
 

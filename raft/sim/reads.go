@@ -87,7 +87,7 @@ func (o *oracle) recordRead(n *node, id uint64) {
 
 // checkReadAnswer checks that a read is answered once, and sees everything that any
 // server knew to be committed when it was requested. This is stronger than linearizability,
-// which only requires it to see the writes that were acknowledged or read.
+// which only requires it to see the writes that were acknowledged or read: see checkReadValue.
 func (o *oracle) checkReadAnswer(n *node, result raft.ReadResult, r *read) {
 	switch {
 	case r == nil:
@@ -97,5 +97,29 @@ func (o *oracle) checkReadAnswer(n *node, result raft.ReadResult, r *read) {
 		o.about(subject{number: result.ID}, o.committedAt(r.floor))("Linearizable Reads", "%s gives a read the index %d, but entry %d was known to be committed when the read began", n.id, result.Index, r.floor)
 	case r.asLeader && n.full != nil: // a student may confirm a read without rounds
 		o.checkConfirmation(n, result.ID, result.Index)
+	}
+}
+
+// checkReadValue checks that a read does not return an old value: one that a client had seen replaced
+// before the read began.
+func (o *oracle) checkReadValue(n *node, r *read, found item) {
+	if n.machine.applied.Index >= r.floor && len(o.logs) == 1 {
+		return // the state has all committed writes, and the search is too slow for every read
+	}
+	history, key := o.w.history, keyName(r.request.key)
+	// If servers have committed different logs, a higher revision need not be a later one. So the
+	// times must show, too, which write came first.
+	var written Time
+	if 0 < found.value && found.value <= uint64(len(history)) {
+		written = history[found.value-1].Return
+	}
+	for _, op := range history {
+		replaced := op.Key == key && op.Outcome == Done && op.Revision > found.written && op.Return >= written
+		if replaced && op.Return < history[r.request.place].Call {
+			report := o.harms("A read returns an old value.", subject{number: r.request.serial()}, o.committedAt(op.Revision))
+			report("Linearizable Reads", "%s answers a read without the write of entry %d, "+
+				"which a client had seen completed before the read began", n.id, op.Revision)
+			return
+		}
 	}
 }

@@ -184,13 +184,16 @@ func (s Statistics) operations() string {
 	return strings.Join(words, ", ") + " (unknown/done/failed/conflict)"
 }
 
-// Violation is the error of a run in which a guarantee was violated.
+// Violation is the error of a run in which a rule was violated.
 type Violation struct {
 	seed uint64
-	// Rule is the name of the violated guarantee.
+	// Rule is the name of the violated rule.
 	Rule   string
 	Detail string
-	At     Time
+	// Harm is a sentence that tells how the run breaks the rule's [Guarantee]. It is empty if the
+	// guarantee is only at risk.
+	Harm string
+	At   Time
 	// Action is the number of the action in which a violation was found in a world that is
 	// moved by hand, counted from 1. CausedAt is that of an earlier action without which it
 	// would not have happened, if known: for example, the one in which an entry was
@@ -205,6 +208,7 @@ type Violation struct {
 func (v *Violation) Error() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "sim: seed %d violates %s at tick %s: %s\n", v.seed, v.Rule, v.At, v.Detail)
+	fmt.Fprintf(&b, "This run %s.\n", Consequence(v.Rule, v.Harm != ""))
 	fmt.Fprintf(&b, "To see the whole run: %s\n", v.repeat)
 	b.WriteString(v.Trace)
 	return b.String()

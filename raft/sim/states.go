@@ -27,14 +27,23 @@ func (o *oracle) checkApply(n *node, a raft.Apply) {
 func (o *oracle) checkApplied(n *node, e raft.Entry) {
 	l := o.holding(e.Index, n.machine.chain)
 	if !l.history.Holds(e.Index, n.machine.chain) {
-		o.about(subject{}, l.committedAt(e.Index))("State Machine Safety", "%s has applied %s, but no leader has committed that entry", n.id, e.ID())
+		if e.Index > l.history.Last() {
+			o.violated("State Machine Safety", "%s has applied %s, but no leader has committed that entry", n.id, e.ID())
+		} else {
+			report := o.harms("A server applies the wrong entries.", subject{}, l.committedAt(e.Index))
+			report("State Machine Safety", "the entries that %s has applied, up to %s, are not the committed ones", n.id, e.ID())
+		}
 		o.recordApplied(n, e)
 		return
 	}
 	o.checkExactlyOnce(n, e)
 	if n.machine.digest != l.digests[e.Index-1] {
-		o.about(subject{server: n.id}, 0)("State Machine Safety", "the state of %s after %s is not the result of the committed log", n.id, e.ID())
+		o.wrongState(n)("State Machine Safety", "the state of %s after %s is not the result of the committed log", n.id, e.ID())
 	}
+}
+
+func (o *oracle) wrongState(n *node) check.Report {
+	return o.harms("A server's state is not the result of the committed entries.", subject{server: n.id}, 0)
 }
 
 // checkWholeState recomputes the digest of a state, which execute and write update
@@ -49,7 +58,7 @@ func (o *oracle) checkWholeState(n *node) {
 	}
 	i := n.machine.applied.Index
 	if l := o.holding(i, n.machine.chain); digest != n.machine.digest || i > 0 && i <= l.history.Last() && digest != l.digests[i-1] {
-		o.about(subject{server: n.id}, 0)("State Machine Safety", "the state of %s is not the result of the committed log up to %d", n.id, i)
+		o.wrongState(n)("State Machine Safety", "the state of %s is not the result of the committed log up to %d", n.id, i)
 	}
 }
 
@@ -105,7 +114,7 @@ func (o *oracle) checkInstallRequest(n *node, s raft.Snapshot) {
 func (o *oracle) checkInstalled(n *node) {
 	i := n.machine.applied.Index
 	if l := o.holding(i, n.machine.chain); !l.history.Holds(i, n.machine.chain) || l.digests[i-1] != n.machine.digest {
-		o.violated("State Machine Safety", "%s has installed a state that is not the one after %s", n.id, n.machine.applied)
+		o.wrongState(n)("State Machine Safety", "%s has installed a state that is not the one after %s", n.id, n.machine.applied)
 	}
 	if n.applying {
 		o.violated("Snapshots", "%s has installed a snapshot while applying entries", n.id)

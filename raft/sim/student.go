@@ -209,7 +209,7 @@ func (s *student) reportWrite() {
 }
 
 func (s *student) reportCommit() {
-	if i := s.state.CommitIndex; i > s.commit && s.checkSaved("commits", i) {
+	if i := s.state.CommitIndex; i > s.commit && s.checkSaved("commits", i, "") {
 		s.commit = i
 		s.trace(raft.Event{Kind: raft.EventCommitted, Last: i})
 	}
@@ -220,7 +220,7 @@ func (s *student) reportMessages(received raft.Message) {
 	slices.SortStableFunc(s.sent, func(a, b raft.Message) int { return int(a.To) - int(b.To) })
 	for _, m := range s.sent {
 		if reply, ok := m.Body.(*raft.AppendEntriesReply); ok && reply.Success {
-			s.checkSaved("acknowledges", reply.MatchIndex)
+			s.checkSaved("acknowledges", reply.MatchIndex, unstoredEntry)
 		}
 		if request, ok := m.Body.(*raft.RequestVote); ok && s.n.w.options.stage < safetyStage {
 			request.LastLog = s.state.Log[len(s.state.Log)-1].ID()
@@ -244,7 +244,7 @@ func isRejection(m raft.Message) bool {
 }
 
 // checkSaved checks that the server has saved those entries up to an index that it has.
-func (s *student) checkSaved(does string, i raft.Index) bool {
+func (s *student) checkSaved(does string, i raft.Index, harm string) bool {
 	saved := commonEntries(s.state.Log, s.saved.log)
 	if min(i, raft.Index(len(s.state.Log)-1)) <= saved {
 		return true
@@ -252,7 +252,7 @@ func (s *student) checkSaved(does string, i raft.Index) bool {
 	if len(s.n.w.violations) == 0 { // the judge explains only the first
 		s.misuse.UnsavedEntry = saved + 1
 	}
-	s.n.w.oracle.violated("Durability", "%s %s entry %d, but has not saved it", s.n.id, does, saved+1)
+	s.n.w.oracle.harms(harm, subject{}, 0)("Durability", "%s %s entry %d, but has not saved it", s.n.id, does, saved+1)
 	return false
 }
 

@@ -231,11 +231,13 @@ func (w *world) checkWrites() {
 			continue
 		}
 		detail := fmt.Sprintf("request %d, a %s of %s, has the outcome %s; committed: %t", serial, op.Kind, op.Key, op.Outcome, committed)
-		cause := w.oracle.requestCommittedAt(serial)
+		cause, harm := w.oracle.requestCommittedAt(serial), ""
 		if cause > 0 && !committed {
 			detail = fmt.Sprintf("request %d, a %s of %s, was acknowledged, but other entries were committed in its place", serial, op.Kind, op.Key)
+			harm = "A leader commits a log without an acknowledged write."
 		}
-		w.report(Violation{Rule: "Acknowledged Writes", Detail: detail, CausedAt: cause}, subject{number: serial})
+		w.report(Violation{Rule: "Acknowledged Writes", Detail: detail, Harm: harm, CausedAt: cause},
+			subject{number: serial})
 	}
 }
 

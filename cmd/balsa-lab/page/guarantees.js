@@ -14,9 +14,11 @@ export function guarantees(all, step) {
   return innerWidth < 640 ? `✓ All ${all.length} guarantees hold` : all.map(g => `<span title="${escape(g.text)}">✓ ${escape(g.title)}</span>`).join('')
 }
 
-// firstTrouble returns a lesson's guarantee row: the first violated guarantee, or else the first one at risk.
+// firstTrouble returns a lesson's guarantee row: a violated guarantee, or else one at risk. It takes the first of
+// the latest step that has any, because the heading and the text of that step describe the same one.
 export function firstTrouble(all, {violations = [], risks = []}) {
-  const first = violations[0] ?? risks[0], guarantee = all.find(g => g.name === first?.guarantee)
+  const troubles = violations.length ? violations : risks
+  const first = troubles.find(v => v.found === troubles.at(-1).found), guarantee = all.find(g => g.name === first?.guarantee)
   if (!guarantee) return ''
   const named = {title: `Guarantee “${guarantee.title}”`}
   return violations.length ? violated(named, first) : endangered(named, first)

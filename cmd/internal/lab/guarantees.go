@@ -21,8 +21,8 @@ func Guarantees() []Guarantee {
 
 // Violation is the violation of a guarantee, or a risk to it.
 type Violation struct {
-	// Guarantee is the name of the guarantee. Title is a sentence about the violation, and
-	// Text has the details.
+	// Guarantee is the name of the guarantee. Title is a sentence about the violation; a risk has
+	// none. Text has the details.
 	Guarantee string `json:"guarantee"`
 	Title     string `json:"title"`
 	Text      string `json:"text"`
@@ -33,18 +33,18 @@ type Violation struct {
 }
 
 // violations returns the violations so far, oldest first. A risk is the violation of a rule
-// that only prevents violations of a guarantee: the guarantee itself still holds.
+// that has done no harm yet: the guarantee itself still holds.
 func (l *lab) violations() (violations, risks []Violation) {
 	for _, v := range l.hand.Violations() {
-		g, violated := sim.GuaranteeOf(v.Rule)
+		g := sim.GuaranteeOf(v.Rule)
 		if g == nil {
 			continue // a server has stopped, which the diagram shows
 		}
-		found := Violation{Guarantee: g.Name, Title: g.Violated, Text: v.Detail + ".", Found: v.Action}
+		found := Violation{Guarantee: g.Name, Title: v.Harm, Text: v.Detail + ".", Found: v.Action}
 		if v.CausedAt < v.Action {
 			found.Caused = v.CausedAt
 		}
-		if violated {
+		if v.Harm != "" {
 			violations = append(violations, found)
 		} else {
 			risks = append(risks, found)

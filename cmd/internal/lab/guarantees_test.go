@@ -38,10 +38,10 @@ func TestRunContinuesAfterViolation(t *testing.T) {
 	if n := len(run.Steps); n != 18 {
 		t.Fatalf("the run has %d steps, want 18", n)
 	}
-	if v := run.Steps[13].Violations; len(v) != 1 || v[0].Guarantee != "Durability" || v[0].Found != 13 || v[0].Caused != 5 {
+	if v := run.Steps[13].Risks; len(v) != 1 || v[0].Guarantee != "Election Safety" || v[0].Found != 13 || v[0].Caused != 5 {
 		t.Errorf("after the second vote: %+v", v)
 	}
-	if v := run.Steps[14].Violations; len(v) != 2 || v[1].Guarantee != "Election Safety" || v[1].Found != 14 || v[1].Caused != 6 {
+	if v := run.Steps[14].Violations; len(v) != 1 || v[0].Guarantee != "Election Safety" || v[0].Found != 14 || v[0].Caused != 6 {
 		t.Errorf("after the second election: %+v", v)
 	}
 	if last := run.Steps[17].View.Step.Heading; !strings.HasPrefix(last, "n3 stops itself: ") {
@@ -57,12 +57,11 @@ func TestScriptsKeepGuarantees(t *testing.T) {
 	}
 }
 
-// The leader's disk contains the entry. The disks of the others lack it.
-func TestMutantThatCommitsEarlyHasOtherHeadline(t *testing.T) {
+// The leader's disk contains the entry, and nothing is lost yet. The disks of the others lack it.
+func TestMutantThatCommitsEarlyIsOnlyRisk(t *testing.T) {
 	instrumented(t)
 	run := readRun(t, "lessons/01-one-copy")
-	v := replay(t, run, run.Mutant).Steps[run.Start].Violations
-	if len(v) == 0 || strings.Contains(v[0].Title, "its disk") {
-		t.Errorf("the violations are %+v", v)
+	if s := replay(t, run, run.Mutant).Steps[run.Start]; len(s.Violations) > 0 || len(s.Risks) == 0 {
+		t.Errorf("the violations are %+v, and the risks %+v", s.Violations, s.Risks)
 	}
 }

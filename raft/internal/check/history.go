@@ -1,6 +1,10 @@
 package check
 
-import "balsa/raft"
+import (
+	"sort"
+
+	"balsa/raft"
+)
 
 // History is the sequence of entries that any server has committed, beginning with
 // index 1.
@@ -31,6 +35,12 @@ func (h *History) HoldsID(id raft.EntryID) bool {
 	return id == raft.EntryID{} || id.Index > 0 && id.Index <= h.Last() && h.Records[id.Index-1].Entry.Term == id.Term
 }
 
+// Common returns the index up to which a server's log is equal to the committed log.
+func (h *History) Common(log *Log) raft.Index {
+	differs := func(i int) bool { return !log.Holds(raft.Index(i)+1, h.ChainAt(raft.Index(i)+1)) }
+	return raft.Index(sort.Search(int(h.Last()), differs))
+}
+
 // Commit checks that a server may set its commitIndex to i. All servers must commit the
 // same entry at an index (State Machine Safety), and the first one must be a leader.
 // Commit reports whether this server is the first one; the caller must then add the new
@@ -39,13 +49,13 @@ func (h *History) Commit(report Report, id raft.NodeID, role raft.Role, log *Log
 	switch committed := h.Last(); {
 	case i > log.Last():
 		report("State Machine Safety", "%s commits index %d, its log ends at %d", id, i, log.Last())
-	case i <= committed && !log.Holds(i, h.ChainAt(i)):
-		report("State Machine Safety", "%s commits %s, but a leader has committed another entry at that index", id, log.ID(i))
+	case !log.Holds(min(i, committed), h.ChainAt(min(i, committed))):
+		other := log.ID(h.Common(log) + 1)
+		report("State Machine Safety", "%s commits %s, but another entry was committed at index %d before",
+			id, other, other.Index)
 	case i <= committed:
 	case role != raft.Leader:
 		report("State Machine Safety", "%s, a %s, commits index %d before any leader", id, role, i)
-	case !log.Holds(committed, h.ChainAt(committed)):
-		report("State Machine Safety", "%s commits up to %s, but its log lacks the entry that a leader has committed at %d", id, log.ID(i), committed)
 	default:
 		return true
 	}
@@ -81,7 +91,8 @@ func (h *History) RequiredIn(term raft.Term) raft.Index {
 // in earlier terms.
 func (h *History) LeaderCompleteness(report Report, id raft.NodeID, log *Log, term raft.Term) {
 	if i := h.RequiredIn(term); !log.Holds(i, h.ChainAt(i)) {
+		missing := h.Records[h.Common(log)].Entry
 		report("Leader Completeness", "%s leads term %d without the entry %s, which the leader of term %d has committed",
-			id, term, h.Records[i-1].Entry.ID(), h.Leaders[i-1])
+			id, term, missing.ID(), min(h.Leaders[missing.Index-1], h.Leaders[i-1]))
 	}
 }

@@ -67,12 +67,12 @@ func explain(c *cluster, stage int, source string, replay func(func())) *Failure
 	if stage != c.stage {
 		f.Run += fmt.Sprint(", from stage ", c.stage)
 	}
-	if g, _ := sim.GuaranteeOf(r.protects); g != nil {
+	if g := sim.GuaranteeOf(r.protects); g != nil {
 		f.Summary, f.Guarantee = fmt.Sprintf("Your server puts the guarantee %q at risk.", g.Title), g.Name
 	}
 	if v := c.failure.violation; v != nil && !c.failure.harmless {
-		if g, _ := sim.GuaranteeOf(v.Rule); g != nil {
-			f.Summary, f.Guarantee = "Your server "+sim.Consequence(v.Rule)+".", g.Name
+		if g := sim.GuaranteeOf(v.Rule); g != nil {
+			f.Summary, f.Guarantee = "Your server "+sim.Consequence(v.Rule, v.Harm != "")+".", g.Name
 		}
 	}
 	switch {

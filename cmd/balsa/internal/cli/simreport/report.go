@@ -44,6 +44,8 @@ type simReport struct {
 
 	statistics sim.Statistics
 	traceEnd   string
+	// harm is set if the run breaks a guarantee, and does not only put it at risk.
+	harm bool
 }
 
 // outcome is the result of a run.
@@ -67,7 +69,7 @@ func (r *simReport) fill(result sim.Result, violation *sim.Violation) {
 	if violation != nil {
 		err = violation
 		r.Outcome, r.Rule, r.Detail, r.At = outcomeViolation, violation.Rule, violation.Detail, violation.At.String()
-		r.traceEnd = violation.Trace
+		r.traceEnd, r.harm = violation.Trace, violation.Harm != ""
 	}
 	r.Ending = sim.EndingOf(result, err).String()
 }
@@ -104,7 +106,8 @@ func (s *Simulation) text(r simReport) string {
 		if !s.Trace {
 			b.WriteString(r.traceEnd)
 		}
-		fmt.Fprintf(&b, "This run %s.\n%s is violated at tick %s: %s\n", sim.Consequence(r.Rule), r.Rule, r.At, r.Detail)
+		fmt.Fprintf(&b, "This run %s.\n", sim.Consequence(r.Rule, r.harm))
+		fmt.Fprintf(&b, "The check %q fails at tick %s: %s\n", r.Rule, r.At, r.Detail)
 	}
 	what := "the scenario " + r.Scenario
 	switch {
