@@ -15,7 +15,7 @@ func TestDashboardShowsOutageInBrowser(t *testing.T) {
 	nodes := startCluster(t)
 	leader, others := splitByLeader(t, nodes)
 	last := others[0]
-	page := browser.Open(t, "http://"+last.api+"/ui")
+	page := browser.Open(t, "http://"+last.api+"/ui/")
 	heading := func(want string) {
 		t.Helper()
 		page.WaitFor(fmt.Sprintf("document.getElementById('heading').textContent === %q", want))
@@ -37,6 +37,19 @@ func TestDashboardShowsOutageInBrowser(t *testing.T) {
 			page.Screenshot(fmt.Sprintf("dashboard-%d-%v", width, dark))
 		}
 	}
+	// The events outlast the outage, whichever node wins the election.
+	leader.restart(t)
+	others[1].restart(t)
+	heading(allHealthy)
+	for _, event := range []string{
+		fmt.Sprintf("Node %d stopped responding.", leader.id), fmt.Sprintf("Node %d responded again.", leader.id),
+		fmt.Sprintf("Node %d stopped responding.", others[1].id),
+	} {
+		page.WaitFor(fmt.Sprintf("document.getElementById('events').textContent.includes(%q)", event))
+	}
+	page.WaitFor(`[...document.querySelectorAll('#events li')].find(li => li.textContent.includes('became the leader'))
+		.textContent.includes('without a leader')`)
+	page.Screenshot("recovered")
 	last.kill()
 	page.WaitFor("document.getElementById('heading').textContent.endsWith('does not answer.')")
 }

@@ -29,6 +29,7 @@
 //	ttl_limit.go advice for too many keys with a ttl
 //	reload.go    advice for certificates, keys and tokens that a node has refused to reload
 //	events.go    the important events of all nodes, in one order
+//	absences.go  the events of members that stopped responding
 //	members.go   the table of the members
 //	lanes.go     the data of the diagram
 //	english.go   lists, numbers and times in sentences

@@ -16,26 +16,20 @@ const sameEvent = 10_000 // milliseconds
 
 // events returns the events of all nodes, newest first.
 func (c *cluster) events() []wire.Event {
-	var all []wire.Event
-	for _, r := range append(c.currentReports(), c.oldReports()...) {
-		all = append(all, r.Events...)
-	}
-	all = append(all, c.elections()...)
-	for _, n := range c.nodes {
-		if n.condition == unreachable && n.isMember() && n.since != 0 {
-			all = append(all, wire.Event{Time: n.since, Node: n.ID, Text: Sentence(name(n.ID) + " stopped responding")})
-		}
-	}
-	slices.SortStableFunc(all, func(a, b wire.Event) int { return cmp.Compare(a.Time, b.Time) })
 	var events []wire.Event
-	for _, e := range all {
-		repeated := slices.ContainsFunc(events, func(other wire.Event) bool {
-			return other.Text == e.Text && e.Time-other.Time < sameEvent
-		})
-		if !repeated {
-			events = append(events, e)
+	for _, r := range c.allReports() {
+		ofOthers := events // equal events on one node, such as two starts, are separate
+		for _, e := range r.Events {
+			repeated := slices.ContainsFunc(ofOthers, func(other wire.Event) bool {
+				return other.Text == e.Text && max(e.Time-other.Time, other.Time-e.Time) < sameEvent
+			})
+			if !repeated {
+				events = append(events, e)
+			}
 		}
 	}
+	events = slices.Concat(events, c.elections(), c.absenceEvents())
+	slices.SortStableFunc(events, func(a, b wire.Event) int { return cmp.Compare(a.Time, b.Time) })
 	slices.Reverse(events)
 	return events[:min(len(events), maxEvents)]
 }
@@ -43,23 +37,32 @@ func (c *cluster) events() []wire.Event {
 // election is a change of leader, as one node has seen it.
 type election struct {
 	leader, term uint64
+	// previousTerm is that of the node's previous leader, or 0 if it has had none since its start.
+	previousTerm uint64
 	// lost is when the node lost the previous leader, or 0, and won when it followed the new one.
 	lost, won int64
 }
 
 // elections returns an event for each change of leader. Several nodes have seen it, and the first
-// one, usually the new leader, knows best how long there was none.
+// one, usually the new leader, knows best how long there was none, unless it has just started.
 func (c *cluster) elections() []wire.Event {
-	first := map[uint64]election{} // by term
-	for _, r := range append(c.currentReports(), c.oldReports()...) {
-		for _, e := range r.elections() {
-			if known, ok := first[e.term]; !ok || e.won < known.won {
-				first[e.term] = e
-			}
-		}
+	var seen []election
+	for _, r := range c.allReports() {
+		seen = append(seen, r.elections()...)
 	}
+	slices.SortFunc(seen, func(a, b election) int {
+		return cmp.Or(cmp.Compare(a.term, b.term), cmp.Compare(a.won, b.won))
+	})
 	var events []wire.Event
-	for _, e := range first {
+	for i, e := range seen {
+		if i > 0 && seen[i-1].term == e.term {
+			continue
+		}
+		witness := slices.IndexFunc(seen, func(w election) bool { return w.term == e.term && w.previousTerm != 0 })
+		// A node that was cut off may have missed a whole term with a leader.
+		if witness >= 0 && (i == 0 || seen[witness].previousTerm >= seen[i-1].term) {
+			e.lost = seen[witness].lost
+		}
 		text := fmt.Sprintf("%s became the leader of term %d", name(e.leader), e.term)
 		if gap := e.won - e.lost; e.lost != 0 && gap >= 100 {
 			text += fmt.Sprintf(", after %.1f s without a leader", float64(gap)/1000)
@@ -79,7 +82,7 @@ func (r *Report) elections() []election {
 			lost = p.Since
 		case p.Leader == 0 || p.Leader == last.Leader && p.Term == last.Term:
 		case last.Leader != 0 || p.Role == wire.RoleLeader: // a node that starts may follow an old leader
-			all = append(all, election{leader: p.Leader, term: p.Term, lost: lost, won: p.Since})
+			all = append(all, election{leader: p.Leader, term: p.Term, previousTerm: last.Term, lost: lost, won: p.Since})
 		}
 		if p.Leader != 0 {
 			last, lost = p, 0

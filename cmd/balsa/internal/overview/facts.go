@@ -96,7 +96,7 @@ func (c *cluster) writes() []float64 {
 	for i := range all {
 		all[i] = -1
 	}
-	for _, r := range append(c.currentReports(), c.oldReports()...) {
+	for _, r := range c.allReports() {
 		end := len(all) - int((c.now-r.Time)/WriteInterval.Milliseconds())
 		for i, rate := range slices.Backward(r.Writes) {
 			if at := end - len(r.Writes) + i; at >= 0 && at < len(all) {
@@ -107,13 +107,13 @@ func (c *cluster) writes() []float64 {
 	return all
 }
 
-// oldReports returns the last reports of the nodes that do not respond.
-func (c *cluster) oldReports() []*Report {
-	var old []*Report
+// allReports returns the current reports, and then the last ones of the nodes that do not respond.
+func (c *cluster) allReports() []*Report {
+	all := c.currentReports()
 	for _, a := range c.Others {
 		if a.Report != nil && !a.current(c.now) {
-			old = append(old, a.Report)
+			all = append(all, a.Report)
 		}
 	}
-	return old
+	return all
 }

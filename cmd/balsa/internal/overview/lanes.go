@@ -27,7 +27,7 @@ func (c *cluster) view() view.View {
 // node started later. It is a whole number of minutes.
 func (c *cluster) shownPast() time.Duration {
 	began := c.now
-	for _, r := range append(c.currentReports(), c.oldReports()...) {
+	for _, r := range c.allReports() {
 		began = min(began, r.Started)
 	}
 	minutes := time.Duration(c.now-began)*time.Millisecond/time.Minute + 1

@@ -75,6 +75,8 @@ type Report struct {
 	Writes []float64 `json:"writes,omitempty"`
 	// Events are important events on this node.
 	Events []wire.Event `json:"events,omitempty"`
+	// Absences are the latest times in which other members did not respond to this node.
+	Absences []Absence `json:"absences,omitempty"`
 }
 
 // Refusal is the reason why one of two nodes refuses a connection between them.
@@ -112,6 +114,10 @@ func (r *Report) AdjustClock(received time.Time) {
 	}
 	for i := range r.Events {
 		r.Events[i].Time += offset
+	}
+	for i := range r.Absences {
+		r.Absences[i].Since += offset
+		r.Absences[i].Until += offset
 	}
 	for i := range r.Members {
 		if r.Members[i].StatusSince != 0 {

@@ -42,6 +42,7 @@
 //	overview.go    the overview for operators, from the reports of all members
 //	leader_ready.go checking for the overview that the leader is ready
 //	history.go     the recent past of this node, for its report; refusals.go adds refused connections
+//	absences.go    records when other members did not respond
 //	metrics.go     Prometheus metrics
 //	health.go      the port for health checks and profiles
 //	usage.go       disk space and number of keys, for the metrics

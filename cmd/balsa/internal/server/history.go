@@ -16,6 +16,8 @@ const (
 	// maxPast and maxEvents limit the memory of a history.
 	maxPast   = 1000
 	maxEvents = 100
+	// minPast periods are kept however old they are, because the overview finds the elections in them.
+	minPast = 200
 )
 
 // history records the recent past of this node for its reports. The watch goroutine fills it, so
@@ -28,6 +30,9 @@ type history struct {
 	past   []overview.Period
 	events []wire.Event
 	writes []float64
+	// absences are those of other members, and contacts has their current state.
+	absences []*overview.Absence
+	contacts map[raft.NodeID]*contact
 	// last is the status at the end of the last interval in writes.
 	last measurement
 	// configuration is the last committed one that was observed.
@@ -42,7 +47,7 @@ type measurement struct {
 }
 
 func newHistory(id raft.NodeID, now time.Time) *history {
-	h := &history{id: id, started: now}
+	h := &history{id: id, started: now, contacts: map[raft.NodeID]*contact{}}
 	h.past = []overview.Period{{Period: view.Period{Since: now.UnixMilli(), Up: true}}}
 	h.addEvent(now, id, "node %d started", id)
 	return h
@@ -61,7 +66,7 @@ func (h *history) observe(now time.Time, status raft.Status) {
 		h.past = append(h.past, p)
 		// Keep the period that lasted when the visible past began.
 		start := now.Add(-overview.PastTime).UnixMilli()
-		for len(h.past) > maxPast || len(h.past) > 1 && h.past[1].Since < start {
+		for len(h.past) > maxPast || len(h.past) > minPast && h.past[1].Since < start {
 			h.past = slices.Delete(h.past, 0, 1)
 		}
 	}
@@ -174,4 +179,7 @@ func (h *history) addTo(r *overview.Report) {
 	defer h.mu.Unlock()
 	r.Started = h.started.UnixMilli()
 	r.Past, r.Events, r.Writes = slices.Clone(h.past), slices.Clone(h.events), slices.Clone(h.writes)
+	for _, a := range h.absences {
+		r.Absences = append(r.Absences, *a)
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"balsa/cmd/balsa/internal/overview"
 	"balsa/gossip"
 	"balsa/raft"
+	"balsa/rpc"
 )
 
 // texts returns the events of a history, without the start of the node.
@@ -21,17 +22,71 @@ func texts(h *history) []string {
 	return all
 }
 
-// The first period is the one that lasted when the visible past began.
+// The first period is the one that lasted when the visible past began, unless that leaves too few for the events.
 func TestHistoryKeepsVisiblePast(t *testing.T) {
-	start := time.Now()
-	h := newHistory(1, start)
-	status := raft.Status{ID: 1, Leader: 2, Configuration: threeVoters()}
-	for minute := range 60 {
-		status.CurrentTerm = raft.Term(minute/2 + 1)
-		h.observe(start.Add(time.Duration(minute)*time.Minute), status)
+	for interval, want := range map[time.Duration]int{time.Hour: minPast, 2 * time.Second: 452} {
+		start := time.Now()
+		h := newHistory(1, start)
+		status := raft.Status{ID: 1, Leader: 2, Configuration: threeVoters()}
+		for i := range 2000 {
+			status.CurrentTerm++
+			h.observe(start.Add(time.Duration(i)*interval), status)
+		}
+		if len(h.past) != want || h.past[want-1].Term != 2000 {
+			t.Errorf("with an election every %v: %d periods, want the last %d", interval, len(h.past), want)
+		}
 	}
-	if len(h.past) != 9 || h.past[0].Term != 22 || h.past[8].Term != 30 {
-		t.Errorf("%d periods: %+v", len(h.past), h.past)
+}
+
+func TestHistoryRecordsAbsences(t *testing.T) {
+	// step is what node 1 knows of node 2 in one second. Only a leader has a silence and a match index.
+	type step struct {
+		leader  raft.NodeID
+		link    rpc.PeerStats
+		silence int
+		match   raft.Index
+	}
+	first, second := rpc.PeerStats{Connections: 1}, rpc.PeerStats{Connections: 2}
+	down := rpc.PeerStats{Connections: 1, Unreachable: true}
+	for name, tt := range map[string]struct {
+		steps []step
+		want  []overview.Absence
+	}{
+		"it starts later": {steps: []step{{link: rpc.PeerStats{Unreachable: true}}, {link: first}, {link: first}}},
+		"it replies to the leader, although a new connection fails": {
+			steps: []step{{1, first, 0, 5}, {1, down, 0, 5}, {1, first, 0, 5}},
+		},
+		"a crash during an outage": {
+			[]step{{link: first}, {link: down}, {link: down}, {link: second}, {link: second}},
+			[]overview.Absence{{ID: 2, Since: 0, Until: 3000, Ended: true}},
+		},
+		"a quick restart": {
+			[]step{{leader: 3, link: first}, {leader: 3, link: second}, {leader: 3, link: second}},
+			[]overview.Absence{{ID: 2, Since: 0, Until: 1000, Ended: true}},
+		},
+		"the leader crashes, and this node takes over": {
+			[]step{{leader: 2, link: first}, {1, down, 0, 0}, {1, down, 1, 0}, {1, second, 0, 5}},
+			[]overview.Absence{{ID: 2, Since: 1000, Until: 3000, Ended: true}},
+		},
+		"it freezes, and this node stops leading": {
+			[]step{{1, first, 0, 5}, {1, first, 1, 5}, {1, first, 2, 5}, {link: first}},
+			[]overview.Absence{{ID: 2, Since: 0, Until: 2000}},
+		},
+	} {
+		h := newHistory(1, time.UnixMilli(0))
+		for i, s := range tt.steps {
+			now := time.Unix(int64(i), 0)
+			status := raft.Status{ID: 1, Leader: s.leader, Configuration: threeVoters()}
+			if s.leader == 1 {
+				status.Peers = []raft.PeerStatus{{ID: 2, TicksSinceReply: s.silence, MatchIndex: s.match}}
+			}
+			h.observe(now, status)
+			h.observeContacts(now, status, map[raft.NodeID]rpc.PeerStats{2: s.link}, time.Second, time.Second)
+		}
+		var r overview.Report
+		if h.addTo(&r); !slices.Equal(r.Absences, tt.want) {
+			t.Errorf("%s: %+v, want %+v", name, r.Absences, tt.want)
+		}
 	}
 }
 

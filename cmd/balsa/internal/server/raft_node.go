@@ -111,8 +111,10 @@ func (s *server) watch(ctx context.Context, n *node.Node, state *kv.State) {
 		s.heardFromLeader()
 		if status, err := n.Status(ctx); err == nil {
 			s.lastStatus.Store(&status)
-			s.history.observe(time.Now(), status)
-			s.history.measureWrites(time.Now(), status, state.Writes())
+			now := time.Now()
+			s.history.observe(now, status)
+			s.history.observeContacts(now, status, s.transport.Stats().Peers, n.TickInterval(), s.cfg.Node.Election)
+			s.history.measureWrites(now, status, state.Writes())
 			s.metrics.observeLeader(status)
 		}
 		ttl.observe(s.log, time.Now(), ttlUsage(state))
