@@ -261,9 +261,13 @@ func TestTokenInBrowser(t *testing.T) {
 		page.WaitFor("document.documentElement.scrollWidth <= innerWidth")
 		page.Screenshot(fmt.Sprintf("token-%d", width))
 	}
-	page.Press(k.write + "\r")
+	page.Press(" " + k.write + " \r")
 	page.WaitFor(isLive)
-	page.Do(chromedp.Navigate(server.URL + "/ui")) // the tab keeps the token
+	page.Do(chromedp.Click(chromedp.CSS("#change-token")))
+	page.WaitFor(asks)
+	page.Press(kb.Escape)
+	page.WaitFor("!" + asks + " && " + isLive)
+	page.Do(chromedp.Navigate(server.URL + "/ui/")) // the tab keeps the token
 	page.WaitFor(isLive)
 
 	page.Do(

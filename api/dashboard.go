@@ -26,6 +26,11 @@ func mountDashboard(routes fileRoutes) {
 		w.Header().Set("Content-Security-Policy", dashboardPolicy)
 		http.ServeFileFS(w, r, files, "index.html")
 	})
+	routes.open("/ui/", func(w http.ResponseWriter, _ *http.Request) {
+		// The page's links are relative to /ui. http.Redirect would drop a path that a proxy has put before it.
+		w.Header().Set("Location", "../ui")
+		w.WriteHeader(http.StatusFound)
+	})
 	for _, folder := range []fs.FS{files, view.Files} {
 		names, _ := fs.Glob(folder, "*.*s") // scripts and style sheets
 		for _, name := range names {

@@ -64,6 +64,15 @@ func TestDataInBrowser(t *testing.T) {
 		}
 	}
 	visit := func(fragment string) { browser.Evaluate[string](page, fmt.Sprintf("location.hash = %q", fragment)) }
+	filter := func(text string) {
+		browser.Evaluate[bool](page, fmt.Sprintf(`document.getElementById('prefix').value = %q
+			document.getElementById('search').requestSubmit(), true`, text))
+	}
+	lists := func(names ...string) {
+		t.Helper()
+		page.WaitFor(fmt.Sprintf(`document.getElementById('data-status').textContent === 'Live.' &&
+			[...document.querySelectorAll('#rows button')].map(b => b.textContent).join() === %q`, strings.Join(names, ",")))
+	}
 	look := func(name string) {
 		t.Helper()
 		for _, width := range []int64{390, 1280} {
@@ -100,14 +109,50 @@ func TestDataInBrowser(t *testing.T) {
 	lacks("services/web")
 	look("locks")
 
+	// A lock that is named like an instance is no service, and filters match the names in the tables.
+	const instance = `{"address":"10.0.0.6:80"}`
+	put(op("shop/services/web/leader", "4711", session), op("services/web/1", instance, session),
+		op("services/db/1", instance, 0), op(`shop/C:\temp`, "", session), op("shop/C:\temp", "", 0),
+		op("shop/C:\\temp\\caf\xe9", "", 0))
+	lists(`shop/C:\temp`, "shop/nightly", "shop/services/web/leader")
+	filter(`shop/C:\temp`)
+	lists(`shop/C:\temp`)
+	visit("keys?prefix=shop/C")
+	lists(`shop/C:\temp`, `shop/C:\temp`, `shop/C:\temp\caf\xe9`)
+	filter(`shop/C:\temp\caf\xe9`)
+	lists(`shop/C:\temp\caf\xe9`)
+	filter(`shop/C:\t`)
+	lists(`shop/C:\temp`, `shop/C:\temp`, `shop/C:\temp\caf\xe9`)
+	filter(`shop/D:\new`)
+	shows("extent", `There are no keys with the prefix shop/D:\new.`)
+	put(op("shop/D:other", "", 0), op(`shop/D:\new`, "", 0))
+	lists(`shop/D:\new`)
+	lacks("D:other")
+	visit("services?prefix=sho")
+	lists("shop/web")
+	shows("extent", "Your rights do not cover all services")
+	filter("web")
+	shows("data-status", "shop may not read")
+	lacks("There are no services")
+
+	page.Do(chromedp.Click(chromedp.CSS("#change-token")))
+	page.Press(s.write + "\r")
+	lists("web")
+	lacks("Your rights")
+	for _, tt := range [][]string{{"s", "shop/web"}, {"services/", "db", "web"}, {"shop/w", "shop/web"}, {"d", "db"}} {
+		filter(tt[0])
+		lists(tt[1:]...)
+	}
+
 	// Many keys precede the service, and more waiters than the page reads precede those for the lock.
 	putMany("bulk/", 0)
 	putMany(wire.WaitersPrefix("bulk/2699")+"/hash/", session)
-	browser.Evaluate[bool](page, fmt.Sprintf("sessionStorage.setItem('token', %q), true", s.write))
+	put(op("bulk/last", "1", session))
 	visit("services")
 	shows("rows", "shop/web 10.0.0.5:8080 1 1h")
-	shows("extent", "bulk/")
+	lacks("There may be")
 	visit("locks")
+	shows("rows", "bulk/last 1")
 	shows("rows", "v at least 2000")
 	shows("rows", "4711 unknown")
 	put(op("borrowed", "1", session))
@@ -146,6 +191,9 @@ func TestDataInBrowser(t *testing.T) {
 	if n := browser.Evaluate[int](page, "document.querySelectorAll('#data *').length"); n > 1000 {
 		t.Errorf("the page has %d elements", n)
 	}
+	visit("services") // there are now more keys than a search reads
+	shows("extent", "There may be services among the many keys")
+	shows("rows", "shop/web")
 }
 
 func TestCommandIsCopiedInBrowser(t *testing.T) {

@@ -15,6 +15,8 @@ import (
 	"balsa/kv"
 	"balsa/linearizability_test/browser"
 	"balsa/linearizability_test/level"
+
+	"github.com/chromedp/chromedp"
 )
 
 // gateway is an address at which a test replaces the node, or responds as a proxy without a node does.
@@ -120,12 +122,15 @@ func TestPagesRecognizeProxyInBrowser(t *testing.T) {
 	t.Parallel()
 	node, put := newNodeOf(t, "cluster")
 	put("hello", "1")
-	g := startGateway(t, node)
-	page := browser.Open(t, g.URL+"/ui#keys")
+	g := startGateway(t, http.StripPrefix("/balsa", node))
+	page := browser.Open(t, g.URL+"/balsa/ui/#keys")
 	shows := func(id, text string) {
 		t.Helper()
 		page.WaitFor(fmt.Sprintf(`document.getElementById(%q).innerText.replace(/\s+/g, ' ').includes(%q)`, id, text))
 	}
+	shows("rows", "hello 1")
+	g.use(node)
+	page.Do(chromedp.Navigate(g.URL + "/ui#keys"))
 	shows("rows", "hello 1")
 
 	// From a node, these would mean a missing key, a token without the right, and a value.

@@ -57,16 +57,18 @@ function escapeSequence(c, isByte) {
 }
 
 /**
- * quote returns text for an input field, which unquote turns into the same bytes.
+ * shownText returns the text that a table shows for bytes.
  * @param {Bytes} bytes
  */
-export const quote = bytes => runs(bytes).map(run => run.escaped ? run.text : run.text.replaceAll('\\', '\\\\')).join('')
+export const shownText = bytes => runs(bytes).map(run => run.text).join('')
+
+export const escapeSequences = /\\(?:x(\p{AHex}{2})|(u\p{AHex}{4}|U00(?:0\p{AHex}|10)\p{AHex}{4})|([abfnrtv\\"]))/gu
 
 /**
- * unquote replaces escape sequences. Any other backslash stands for itself.
- * @type {(text: string) => Bytes}
+ * unescape replaces escape sequences. Any other backslash stands for itself.
+ * @type {(bytes: Bytes) => Bytes}
  */
-export const unquote = text => fromText(text).replace(/\\(?:x(\p{AHex}{2})|(u\p{AHex}{4}|U00(?:0\p{AHex}|10)\p{AHex}{4})|([abfnrtv\\"]))/gu,
+export const unescape = bytes => bytes.replace(escapeSequences,
   (_, byte, code, letter) => byte ? String.fromCharCode(parseInt(byte, 16)) : code ? fromText(String.fromCodePoint(parseInt(code.slice(1), 16))) : letters[letter])
 
 /**

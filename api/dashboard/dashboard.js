@@ -1,12 +1,13 @@
 // The dashboard asks the node that serves it for /api/view, once a second. That node asks
 // the others. All sentences come from there; this page only arranges them.
 
-import {pauseData} from './data.js'
+import {forgetData, pauseData} from './data.js'
 import {describe, diagram} from './diagram.js'
 import {ProxyError, requireNode} from './reader.js'
 import {escape} from './svg.js'
 
 const interval = 1000, timeout = 5000
+const needsToken = 'needs a token'
 
 const $ = id => document.getElementById(id)
 
@@ -23,7 +24,10 @@ async function load() {
     const response = await fetch('api/view', {headers, signal: AbortSignal.timeout(timeout), cache: 'no-store'})
     requireNode(response)
     const body = await response.json()
-    if (response.status === 401 || response.status === 403) return askForToken(token || response.status === 403 ? body.detail : '')
+    if (response.status === 401 || response.status === 403) {
+      error = needsToken
+      return askForToken(token || response.status === 403 ? body.detail : '')
+    }
     if (!response.ok) throw new Error(body.detail ?? response.statusText)
     overview = body
     arrived = Date.now()
@@ -44,17 +48,18 @@ async function refresh() {
 
 // askForToken opens the dialog. rejection explains why the last token is not enough.
 function askForToken(rejection) {
-  error = 'needs a token'
+  $('login-title').textContent = error === needsToken ? 'This cluster needs a token' : 'Change the token'
   $('login-text').textContent = rejection ? rejection[0].toUpperCase() + rejection.slice(1) + '.' : 'An administrator creates one with the command "balsa token NAME read".'
   $('token').value = ''
   $('login').showModal()
 }
 
 function show() {
-  pauseData(paused || $('login').open)
+  pauseData(paused || error === needsToken)
   $('source').className = error || paused ? 'soft' : 'live'
   $('source').textContent = paused ? 'paused' : error ? 'not live' : 'live'
   $('node').textContent = overview ? `as seen by node ${overview.node_id}` : ''
+  $('change-token').hidden = !token
   document.body.dataset.ready = 'yes'
   if (error) return unreachable()
   document.title = `${{ok: '', attention: '! ', outage: '✕ '}[overview.severity]}${overview.cluster_name}`
@@ -67,7 +72,8 @@ function show() {
   draw()
   $('servers').innerHTML = overview.view.servers.map(s => `<li>${escape(describe(s))}</li>`).join('')
   advise(overview.advice)
-  $('events').innerHTML = '<h2>Events</h2>' + (overview.events.length ? `<ol>${overview.events.slice(0, 12).map(event).join('')}</ol>` : '<p class="soft">Nothing has happened recently.</p>')
+  $('events').innerHTML = `<h2>Events</h2><ol>${overview.events.map(event).join('')}</ol>` +
+    '<p class="soft">These are the latest events that the nodes remember. Their logs go back further.</p>'
 }
 
 // heading marks the second sentence if it is a warning.
@@ -84,7 +90,7 @@ function unreachable() {
   document.title = '? balsa'
   $('heading').className = 'outage'
   $('heading').textContent = `${node} ${error}.`
-  if (error === 'needs a token') $('text').textContent = 'To enter it, press Continue.'
+  if (error === needsToken) $('text').textContent = 'To enter it, press Continue.'
   else $('text').textContent = overview ? `The rest of this page is from ${clock(arrived)}. Other nodes may still work: open their pages.` : 'Check that it runs, or open the page of another node.'
   $('facts').className = $('diagram').className = 'stale'
   const others = (overview?.members ?? []).filter(m => m.id !== overview.node_id && m.api_addr)
@@ -121,12 +127,14 @@ function pause(on) {
   show()
 }
 $('pause').onclick = () => pause(!paused)
-$('login').oncancel = () => pause(true)
+$('change-token').onclick = () => askForToken('')
+$('login').oncancel = () => pause(paused || error === needsToken)
 $('login').onsubmit = async submit => {
   submit.preventDefault()
-  token = $('token').value
+  token = $('token').value.trim()
   sessionStorage.setItem('token', token)
   $('login').close()
+  forgetData()
   await load()
   show()
 }

@@ -1,7 +1,7 @@
 // Shows the table that the fragment of the address names, such as #keys?prefix=app%2F. What users
 // have stored only ever becomes text nodes.
 
-import {beginning, percentDecode, percentEncode, quote, runs, unquote} from './bytes.js'
+import {beginning, fromText, percentDecode, percentEncode, runs, shownText} from './bytes.js'
 import {Follower, previewBytes} from './follower.js'
 import {maxValue, Problem, ProxyError} from './reader.js'
 import {internal, sizeText, tables} from './tables.js'
@@ -25,8 +25,13 @@ let ownPrefixes = []
 export function pauseData(on) {
   if (on === paused) return
   paused = on
-  if ($('login').hasAttribute('open')) ownPrefixes = [] // the next token may have others
   restart()
+}
+
+/** forgetData drops what was read with the previous token, because the next one may have other rights. */
+export function forgetData() {
+  ownPrefixes = []
+  navigate()
 }
 
 function restart() {
@@ -51,7 +56,7 @@ function navigate() {
   $('cluster').hidden = Boolean(follower)
   $('data').hidden = !follower
   if (follower) {
-    input.value = quote(follower.prefix)
+    input.value = shownText(follower.prefix)
     $('data-title').textContent = follower.table.title
     $('data-about').textContent = follower.table.about
     $('columns').replaceChildren(...follower.table.columns.map(column => element('th', column.toLowerCase(), column)))
@@ -63,7 +68,7 @@ function navigate() {
 function show() {
   if (!follower) return
   const {error, page, prefix} = follower
-  const named = error instanceof Problem ? error.prefixes() : []
+  const named = error instanceof Problem ? error.prefixes() : page?.refusal?.prefixes() ?? []
   if (named.length > 0) {
     ownPrefixes = named
     if (prefix === '') return location.replace(address(view, named[0]))
@@ -100,6 +105,7 @@ function extent({page, prefix, after, live}) {
   if (after) parts.push('This page begins after ', preview(after), '. ')
   if (page.next) parts.push(after ? 'It ends at ' : 'This page ends at ', preview(page.next), `; there may be more ${view} on the next one. `)
   if (page.skipped.length > 0) parts.push(`There may be ${view} among the many keys with these prefixes. Choose one to search it: `, ...prefixLinks(page.skipped))
+  if (page.refusal) parts.push(`Your rights do not cover all ${view} that could match. `)
   if (parts.length === 0 && page.rows.length === 0 && live) parts.push(...prefix ? [`There are no ${view} with the prefix `, preview(prefix), '.'] : [`There are no ${view}.`])
   if (page.hides) parts.push(' The keys that balsa uses itself are left out: ', ...prefixLinks([internal]))
   return parts
@@ -194,7 +200,7 @@ function showLink(link, target) {
 
 $('search').onsubmit = submit => {
   submit.preventDefault()
-  location.hash = address(view, unquote(input.value))
+  location.hash = address(view, fromText(input.value))
 }
 $('rows').onclick = click => {
   const key = /** @type {Element} */ (click.target).closest('button')?.closest('tr')?.dataset.key

@@ -1,6 +1,7 @@
 // Keeps one page of a table up to date. It reads the page again after a change, instead of applying
 // the change, so the page is right even if there are too many changes to read them all.
 
+import {matches} from './filter.js'
 import {Problem, Reader} from './reader.js'
 import {isHidden} from './tables.js'
 
@@ -60,6 +61,7 @@ export class Follower {
       this.#reader.signal = signal
       try {
         const began = performance.now()
+        this.#reader.beginPage()
         const page = await this.table.read(this.#reader, this.prefix, this.after)
         if (!this.page) {
           this.#seen = page.revision
@@ -67,12 +69,12 @@ export class Follower {
         }
         this.page = page
         this.confirmed = new Date()
-        let changed = await this.#catchUp(page.revision)
+        let changed = await this.#catchUp(page)
         confirm()
         // The pause grows with the work, to spare a busy node.
         await pause(Math.min(5 * shortestPause, Math.max(shortestPause, 2 * (performance.now() - began))))
         while (!changed && !signal.aborted) {
-          changed = await this.#readChanges(waitSeconds, page.revision)
+          changed = await this.#readChanges(waitSeconds, page)
           if (!changed) confirm()
         }
       } catch (error) {
@@ -95,26 +97,26 @@ export class Follower {
   /**
    * catchUp reads the changes up to the revision of the page, or records a gap. It reports whether
    * there may be later ones.
-   * @param {number} revision
+   * @param {Page} page
    */
-  async #catchUp(revision) {
+  async #catchUp(page) {
     for (let i = 0; i < catchUpRequests; i++) {
-      const changed = await this.#readChanges(0, revision)
-      if (this.#seen >= revision) return changed
+      const changed = await this.#readChanges(0, page)
+      if (this.#seen >= page.revision) return changed
     }
-    this.#skipTo(revision)
+    this.#skipTo(page.revision)
     return false
   }
 
   /**
    * readChanges reports whether there may be changes after the revision of the page.
-   * @param {number} seconds @param {number} revision
+   * @param {number} seconds @param {Page} page
    */
-  async #readChanges(seconds, revision) {
+  async #readChanges(seconds, {revision, watched}) {
     try {
-      const read = await this.#reader.changes(this.table.watched(this.prefix), this.#seen, seconds, previewBytes)
+      const read = await this.#reader.changes(watched, this.#seen, seconds, previewBytes)
       this.#seen = read.changes.length > 0 ? read.revision : Math.max(read.revision, revision)
-      this.#record(read.changes.filter(({key}) => !isHidden(key, this.prefix)))
+      this.#record(read.changes.filter(({key}) => matches(key, this.prefix) && !isHidden(key, this.prefix)))
       return read.changes.some(change => change.revision > revision)
     } catch (error) {
       if (!(error instanceof Problem && error.status === 410)) throw error

@@ -1,6 +1,6 @@
 // The requests for keys, values and changes. They only read, and each response is bounded.
 
-import {fromArray, fromText, percentEncode, toText, unquote} from './bytes.js'
+import {fromArray, fromText, percentEncode, toText, unescape} from './bytes.js'
 
 /** @import {Bytes} from './bytes.js' */
 /** @typedef {{key: Bytes, revision: number, session: number}} Listed session is 0 if there is none */
@@ -28,7 +28,7 @@ export class Problem extends Error {
   /** prefixes returns those that a node names when it refuses a limited client. */
   prefixes() {
     const named = this.status === 403 && /^.*each node; it has (.*)$/s.exec(this.message)
-    return named ? [...named[1].matchAll(/"((?:[^"\\]|\\.)*)"/g)].map(match => unquote(match[1])) : []
+    return named ? [...named[1].matchAll(/"((?:[^"\\]|\\.)*)"/g)].map(match => unescape(fromText(match[1]))) : []
   }
 }
 
@@ -60,8 +60,10 @@ export class Reader {
   /** signal cancels the requests. */
   signal = new AbortController().signal
   #cluster = ''
-  /** @type {Map<Bytes, Item>} the values that were read last */
+  /** @type {Map<Bytes, Item>} the values that were read for the previous page */
   #known = new Map()
+  /** @type {Map<Bytes, Item>} those for this page */
+  #used = new Map()
   /** @type {Map<number, string>} the ttls that were read last, by session */
   #ttls = new Map()
 
@@ -89,31 +91,45 @@ export class Reader {
     return {revision: page.revision, more: Boolean(page.next), keys: page.items.map(item => ({key: keyOf(item), revision: item.revision, session: item.session ?? 0}))}
   }
 
+  /** beginPage forgets the values that the previous page did not need. */
+  beginPage() {
+    this.#known = this.#used
+    this.#used = new Map()
+  }
+
+  /** @param {Listed} listed */
+  #cached({key, revision}) {
+    return [this.#used.get(key), this.#known.get(key)].find(item => item?.revision === revision)
+  }
+
   /**
-   * preload reads the values of a list in one request, unless they are large.
-   * @param {Bytes} prefix @param {Bytes} after @param {Listed[]} keys
+   * preload reads the values of a list in one request, unless they are large or few of them are needed.
+   * @param {Bytes} prefix @param {Bytes} after @param {number} limit @param {Listed[]} needed
    */
-  async preload(prefix, after, keys) {
-    if (keys.filter(({key, revision}) => this.#known.get(key)?.revision !== revision).length <= parallelReads) return
-    const response = await this.#get(`api/kv?prefix=${percentEncode(prefix)}&after=${percentEncode(after)}&limit=${keys.length}&sessions=true`)
+  async preload(prefix, after, limit, needed) {
+    if (needed.filter(listed => !this.#cached(listed)).length <= parallelReads) return
+    const query = `prefix=${percentEncode(prefix)}&after=${percentEncode(after)}&limit=${limit}&sessions=true`
+    const response = await this.#get('api/kv?' + query)
     const body = await readBeginning(response, maxPreload)
-    if (body.length <= maxPreload) this.#known = new Map(JSON.parse(toText(body)).items.map(item => [keyOf(item), itemOf(item)]))
+    if (body.length > maxPreload) return
+    for (const item of JSON.parse(toText(body)).items) this.#known.set(keyOf(item), itemOf(item))
   }
 
   /**
    * items adds the values to keys, and omits the keys that do not exist at this revision or later.
-   * It reads only the values that have changed since the last call.
+   * It reads only the values that have changed since the previous page.
    * @param {Listed[]} keys @param {number} revision
    */
   async items(keys, revision) {
     /** @type {Map<Bytes, Item>} */
     const found = new Map()
     await inParallel(keys, async listed => {
-      const known = this.#known.get(listed.key)
-      const item = known?.revision === listed.revision ? known : await this.#item(listed.key, revision)
-      if (item) found.set(listed.key, item)
+      const item = this.#cached(listed) ?? await this.#item(listed.key, revision)
+      if (!item) return
+      found.set(listed.key, item)
+      this.#used.set(listed.key, item)
     })
-    return this.#known = found
+    return found
   }
 
   /**

@@ -1,10 +1,12 @@
 // What the tables of keys, locks and services contain. docs/reference/formats.md describes their keys.
 
 import {fromText, toText} from './bytes.js'
+import {matches, outermost, scopeOf} from './filter.js'
 import {maxValue} from './reader.js'
+import {firstRows, maxRows, search} from './search.js'
 
 /** @import {Bytes} from './bytes.js' */
-/** @import {Item, Listed, Reader} from './reader.js' */
+/** @import {Item, Listed, Problem, Reader} from './reader.js' */
 
 /** @typedef {{bytes: Bytes} | string} Cell what a user has stored, or a text of this page */
 /** @typedef {{key: Bytes, item?: Item, cells: Cell[]}} Row */
@@ -12,6 +14,8 @@ import {maxValue} from './reader.js'
  * @typedef {object} Page
  * @property {number} revision no row is older
  * @property {Row[]} rows
+ * @property {Bytes[]} watched the prefixes whose changes affect the page
+ * @property {Problem} [refusal] why some keys that could match are left out
  * @property {Bytes[]} skipped prefixes with keys that were not read
  * @property {boolean} [hides] whether it leaves out internal keys
  * @property {Bytes} next the next page begins after this key; empty on the last page
@@ -21,16 +25,12 @@ import {maxValue} from './reader.js'
  * @property {string} title
  * @property {string} about
  * @property {string[]} columns
- * @property {(prefix: Bytes) => Bytes[]} watched the prefixes whose changes affect the table
- * @property {(reader: Reader, prefix: Bytes, after: Bytes) => Promise<Page>} read
+ * @property {(reader: Reader, filter: Bytes, after: Bytes) => Promise<Page>} read
  */
 
-const maxRows = 50
-// A search reads at most searchLists lists of searchKeys keys, however many keys there are.
-const searchLists = 10, searchKeys = 500
 const maxWaiters = 2000
-// These are kv.MaxKey and wire.MaxPrefix.
-const maxKey = 4096, maxPrefix = 1024
+// maxPrefix is wire.MaxPrefix.
+const maxPrefix = 1024
 
 // internal is the prefix of the keys that balsa uses itself.
 export const internal = '.balsa/'
@@ -40,15 +40,15 @@ const waiters = internal + 'waiters/', serviceKey = /^(.*?\/)??services\/([^/]+)
 export const tables = {
   keys: {
     title: 'Keys', about: 'Choose a key to see more of its value.',
-    columns: ['Key', 'Value', 'Size', 'TTL', 'Revision'], watched: prefix => [prefix], read: readKeys,
+    columns: ['Key', 'Value', 'Size', 'TTL', 'Revision'], read: readKeys,
   },
   locks: {
     title: 'Locks', about: 'Locks and elections are keys that belong to a session. Other such keys appear here, too, but not services or keys with a ttl.',
-    columns: ['Lock', 'Holder', 'Waiters', 'TTL', 'Token'], watched: prefix => [prefix, waitersPrefix(prefix)], read: readLocks,
+    columns: ['Lock', 'Holder', 'Waiters', 'TTL', 'Token'], read: readLocks,
   },
   services: {
     title: 'Services', about: 'Each instance is a key services/NAME/INSTANCE, which may follow a prefix such as shop/. There are no health checks.',
-    columns: ['Service', 'Address', 'Instance', 'TTL'], watched: prefix => [prefix], read: readServices,
+    columns: ['Service', 'Address', 'Instance', 'TTL'], read: readServices,
   },
 }
 
@@ -73,8 +73,34 @@ async function readItems(reader, keys, revision) {
 }
 
 /** @type {Table['read']} */
-async function readKeys(reader, prefix, after) {
-  const first = await reader.list(prefix, after, maxRows), {revision} = first
+async function readKeys(reader, filter, after) {
+  const {prefixes, ...scope} = await scopeOf(reader, filter)
+  /** @type {Listed[]} */
+  const all = []
+  let {revision} = scope, more = false, hides = false
+  for (const prefix of prefixes) {
+    if (more) break
+    const list = await listKeys(reader, prefix, after)
+    all.push(...list.keys)
+    revision = Math.min(revision, list.revision)
+    more = list.more || all.length > maxRows
+    hides ||= list.hides
+  }
+  const keys = all.slice(0, maxRows)
+  const {items, ttl} = await readItems(reader, keys, revision)
+  const rows = keys.flatMap(({key}) => {
+    const item = items.get(key)
+    return item ? {key, item, cells: [{bytes: key}, {bytes: item.value}, sizeText(item.size), ttl(item), String(item.revision)]} : []
+  })
+  return {...scope, revision, rows, skipped: [], hides, next: more ? keys[keys.length - 1].key : ''}
+}
+
+/**
+ * listKeys lists a page of keys without the internal ones, and preloads their values.
+ * @param {Reader} reader @param {Bytes} prefix @param {Bytes} after
+ */
+async function listKeys(reader, prefix, after) {
+  const first = await reader.list(prefix, after, maxRows)
   let {keys, more} = first
   const hidden = keys.findIndex(({key}) => isHidden(key, prefix))
   if (hidden >= 0) {
@@ -83,24 +109,28 @@ async function readKeys(reader, prefix, after) {
     keys = [...keys.slice(0, hidden), ...rest.keys]
     more = rest.more
   }
-  await reader.preload(prefix, after, keys)
-  const {items, ttl} = await readItems(reader, keys, revision)
-  const rows = keys.flatMap(({key}) => {
-    const item = items.get(key)
-    return item ? {key, item, cells: [{bytes: key}, {bytes: item.value}, sizeText(item.size), ttl(item), String(item.revision)]} : []
-  })
-  return {revision, rows, skipped: [], hides: hidden >= 0, next: more ? keys[keys.length - 1].key : ''}
+  await reader.preload(prefix, after, keys.length, keys)
+  return {revision: first.revision, keys, more, hides: hidden >= 0}
 }
 
 /** @type {Table['read']} */
-async function readServices(reader, prefix, after) {
-  const {keys, ...page} = firstRows(await search(reader, prefix, after, ({key}) => serviceKey.test(key)))
+async function readServices(reader, filter, after) {
+  // The name shop/w may end within a directory, as in shop/west/db, or within the last part, as in shop/web.
+  const inLastPart = filter.replace(/[^/]*$/, last => 'services/' + last)
+  const scope = await scopeOf(reader, filter, ...inLastPart.startsWith(filter) ? [] : [inLastPart])
+  const {keys, ...page} = await search(reader, scope, after, {
+    // The links to a client's prefixes and to skipped groups lead to keys, such as blog/services/.
+    key: ({key}) => serviceKey.test(key) &&
+      (matches(key.replace(serviceKey, '$1$2'), filter) || /(^|\/)services\//.test(filter) && matches(key, filter)),
+    needsValue: () => true,
+    value: item => addressOf(item) !== undefined,
+  })
   const {items, ttl} = await readItems(reader, keys, page.revision)
   const rows = keys.flatMap(({key}) => {
     const item = items.get(key), address = item && addressOf(item), [, directory = '', name, instance] = serviceKey.exec(key) ?? []
     return address ? {key, item, cells: [{bytes: directory + name}, address, {bytes: instance}, ttl(item)]} : []
   })
-  return {...page, rows}
+  return {...scope, ...page, rows}
 }
 
 /**
@@ -110,30 +140,40 @@ async function readServices(reader, prefix, after) {
 function addressOf(item) {
   if (item.size > maxValue) return 'unknown: the value is too large'
   try {
-    const {address} = JSON.parse(toText(item.value))
-    return typeof address === 'string' ? {bytes: fromText(address)} : 'no address'
+    const record = JSON.parse(toText(item.value))
+    if (typeof record !== 'object' || Array.isArray(record)) return undefined
+    return typeof record.address === 'string' ? {bytes: fromText(record.address)} : 'no address'
   } catch {
     return undefined
   }
 }
 
 /** @type {Table['read']} */
-async function readLocks(reader, prefix, after) {
-  // The session of a key with a ttl has the number of its revision.
-  const found = await search(reader, prefix, after, ({key, session, revision}) =>
-    session !== 0 && session !== revision && !key.startsWith(internal) && !serviceKey.test(key))
-  const queues = await readQueues(reader, prefix)
+async function readLocks(reader, filter, after) {
+  const scope = await scopeOf(reader, filter)
+  const found = await search(reader, scope, after, {
+    // The session of a key with a ttl has the number of its revision.
+    key: ({key, session, revision}) => session !== 0 && session !== revision && !key.startsWith(waiters),
+    // A lock may be named like an instance of a service. Only the address in the value tells them apart.
+    needsValue: ({key}) => serviceKey.test(key),
+    value: item => typeof addressOf(item) !== 'object',
+  })
+  const queuePrefixes = outermost(scope.watched.map(waitersPrefix))
+  const queues = await Promise.all(queuePrefixes.map(prefix => readQueues(reader, prefix)))
+  /** @param {Bytes} lock */
+  const waiting = lock => queues[queuePrefixes.findIndex(prefix => waitersPrefix(lock).startsWith(prefix))].length(lock)
   // Waiters also reveal locks that the search has skipped, and those between two holders.
   const held = new Set(found.keys.map(({key}) => key))
-  const awaited = queues.locks.filter(key => !held.has(key) && key > after && (!found.next || key <= found.next))
-  const all = [...found.keys, ...awaited.map(key => ({key, revision: 0, session: 0}))].sort((a, b) => a.key < b.key ? -1 : 1)
+  const awaited = queues.flatMap(({locks}) => locks)
+    .filter(key => !held.has(key) && matches(key, filter) && key > after && (!found.next || key <= found.next))
+  const all = [...found.keys, ...awaited.map(key => ({key, revision: 0, session: 0}))]
   const {keys, ...page} = firstRows({...found, keys: all})
   const {items, ttl} = await readItems(reader, keys, page.revision)
   const rows = keys.map(({key}) => {
     const item = items.get(key)
-    return {key, item, cells: [{bytes: key}, item ? {bytes: item.value} : 'nobody', queues.length(key), ttl(item), item ? String(item.revision) : '']}
+    return {key, item, cells: [{bytes: key}, item ? {bytes: item.value} : 'nobody', waiting(key), ttl(item), item ? String(item.revision) : '']}
   })
-  return {...page, rows}
+  return {...scope, ...page, rows, watched: [...scope.watched, ...queuePrefixes]}
 }
 
 /**
@@ -143,11 +183,11 @@ async function readLocks(reader, prefix, after) {
 const waitersPrefix = prefix => waiters + prefix.slice(0, maxPrefix).replaceAll('%', '%25').replaceAll('/', '%2F')
 
 /**
- * readQueues counts the waiters for the locks with a prefix.
+ * readQueues counts the waiters whose own keys have a prefix.
  * @param {Reader} reader @param {Bytes} prefix
  */
 async function readQueues(reader, prefix) {
-  const {keys, more} = await reader.list(waitersPrefix(prefix), '', maxWaiters)
+  const {keys, more} = await reader.list(prefix, '', maxWaiters)
   /** @type {Map<Bytes, number>} */
   const counts = new Map()
   for (const {key, session} of keys) {
@@ -164,42 +204,4 @@ async function readQueues(reader, prefix) {
       return complete ? String(count) : count > 0 ? `at least ${count}` : 'unknown'
     },
   }
-}
-
-/** @typedef {Omit<Page, 'rows'> & {keys: Listed[]}} Found */
-
-/**
- * search looks for keys that may be anywhere, since the store has no index of locks or services. If
- * a group of keys fills a whole list, it skips the rest of that group, so that it reaches the others.
- * @param {Reader} reader @param {Bytes} prefix @param {Bytes} after @param {(key: Listed) => boolean} wanted
- */
-async function search(reader, prefix, after, wanted) {
-  /** @type {Found} */
-  const found = {revision: Infinity, keys: [], skipped: [], next: after}
-  for (let i = 0; i < searchLists && found.keys.length <= maxRows; i++) {
-    const {revision, keys, more} = await reader.list(prefix, found.next, searchKeys)
-    found.revision = Math.min(found.revision, revision)
-    found.keys.push(...keys.filter(wanted))
-    if (!more) return {...found, next: ''}
-    found.next = keys[keys.length - 1].key
-    const group = groupOf(found.next, prefix), end = (group + '\xff'.repeat(8)).slice(0, maxKey)
-    if (keys[0].key.startsWith(group) && !keys.some(wanted) && end > found.next) {
-      found.skipped.push(group)
-      found.next = end
-    }
-  }
-  return found
-}
-
-/**
- * groupOf extends the prefix of a key to the next slash, or else by a word, as in user:17.
- * @type {(key: Bytes, prefix: Bytes) => Bytes}
- */
-const groupOf = (key, prefix) => prefix + (/^(?:[^/]*\/|[a-z]+[^a-z\d]?|[^])/i.exec(key.slice(prefix.length))?.[0] ?? '')
-
-/** @type {(found: Found) => Found} */
-function firstRows(found) {
-  if (found.keys.length <= maxRows) return found
-  const next = found.keys[maxRows - 1].key
-  return {...found, keys: found.keys.slice(0, maxRows), skipped: found.skipped.filter(group => group < next), next}
 }
