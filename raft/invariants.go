@@ -28,7 +28,7 @@ func (c *Core) CheckInvariants() error {
 	}
 	for _, check := range checks {
 		if !check.ok {
-			return fmt.Errorf("%s: broken invariant: %s", c.id, check.what)
+			return fmt.Errorf("%s: broken invariant: %q is false", c.id, check.what)
 		}
 	}
 	if err := c.log.checkInvariants(); err != nil {

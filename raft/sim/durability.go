@@ -45,7 +45,7 @@ func (o *oracle) checkSent(n *node, m raft.Message) {
 	}
 }
 
-const unstoredEntry = "A server confirms an entry that is not on its disk."
+const unstoredEntry = "A server confirms an entry before its disk has it."
 
 // unstoredHarm returns the harm of a message that was sent before a write, if it confirms a vote or an
 // entry. The sender's disk has the log up to last.
@@ -53,7 +53,7 @@ func unstoredHarm(m raft.Message, last raft.Index) string {
 	switch body := m.Body.(type) {
 	case *raft.RequestVoteReply:
 		if body.Granted && !body.PreVote {
-			return "A server grants a vote that is not on its disk."
+			return "A server grants a vote before its disk has it."
 		}
 	case *raft.AppendEntriesReply:
 		if body.Success && body.MatchIndex > last {

@@ -3,6 +3,7 @@ package lab
 import (
 	"flag"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -18,7 +19,8 @@ var (
 	searchWalks = flag.Int("walks", 8, "try so many random variations of each challenge's solution")
 )
 
-// shown returns the guarantees that the last of a run's pictures shows as broken.
+// shown returns whether the last of a run's pictures shows each guarantee as broken. Durability is missing,
+// because a write can begin and end between two pictures.
 func shown(steps []Step) map[string]bool {
 	now := steps[len(steps)-1].View
 	return map[string]bool{
@@ -28,7 +30,6 @@ func shown(steps []Step) map[string]bool {
 		"Log Matching":         showsMismatch(now),
 		"Linearizable Reads":   showsOldValue(steps),
 		"Exactly Once":         slices.ContainsFunc(now.Servers, appliesCommandTwice),
-		"Durability":           showsUnstoredEntry(now),
 	}
 }
 
@@ -53,6 +54,9 @@ func committedEntries(steps []Step) map[view.Entry]uint64 {
 	terms := map[view.Entry]uint64{}
 	for _, step := range steps {
 		for _, s := range step.View.Servers {
+			if !s.Up {
+				s.Term = math.MaxUint64 // the picture has an old term if the server has stopped during the step
+			}
 			for _, e := range s.Entries {
 				e.Changed = false
 				if term, known := terms[e]; e.Index <= s.Commit && (!known || s.Term < term) {
@@ -153,13 +157,6 @@ func appliesCommandTwice(s view.Server) bool {
 	return false
 }
 
-func showsUnstoredEntry(now view.View) bool {
-	return slices.ContainsFunc(now.Servers, func(s view.Server) bool {
-		confirms := fmt.Sprintf("n%d confirms that its log matches up to entry %d.", s.ID, s.Last)
-		return s.Durable < s.Last && now.Step.Heading == confirms
-	})
-}
-
 // checkClaims checks each step from the given one on: the pictures must show each violation that is found in it,
 // and the lab must report each of the given guarantees that they show as broken.
 func checkClaims(t *testing.T, name string, steps []Step, from int, guarantees ...string) {
@@ -168,7 +165,7 @@ func checkClaims(t *testing.T, name string, steps []Step, from int, guarantees .
 		broken, reported := shown(steps[:i+1]), map[string]bool{}
 		for _, v := range steps[i].Violations {
 			reported[v.Guarantee] = true
-			if v.Found == i && !broken[v.Guarantee] {
+			if is, visible := broken[v.Guarantee]; v.Found == i && visible && !is {
 				t.Errorf("%s: step %d does not show %+v", name, i, v)
 			}
 		}
@@ -180,12 +177,17 @@ func checkClaims(t *testing.T, name string, steps []Step, from int, guarantees .
 	}
 }
 
+// plainToSee are the guarantees that are broken whenever the pictures suggest it. Exactly Once is not among them:
+// a correct log can contain a request twice.
+var plainToSee = []string{
+	"Election Safety", "Leader Completeness", "State Machine Safety", "Log Matching", "Linearizable Reads",
+}
+
 func TestLessonsShowTheirViolations(t *testing.T) {
 	instrumented(t)
 	for _, run := range scriptRuns(t) {
 		if run.Mutant != "" {
-			checkClaims(t, run.Name, replay(t, run, run.Mutant).Steps, 1,
-				"Election Safety", "Leader Completeness", "State Machine Safety", "Log Matching", "Linearizable Reads")
+			checkClaims(t, run.Name, replay(t, run, run.Mutant).Steps, 1, plainToSee...)
 		}
 	}
 }

@@ -35,12 +35,15 @@ func linkedRun(t *testing.T, run string) (scenario, actions string) {
 }
 
 // found returns how many violations and risks the lab reports up to the end of a run, and
-// how many of them at a certain step.
+// how many of them at a certain step. It also checks that the pictures show the violations.
 func found(t *testing.T, scenario, actions, mutant string, step int) (all, atStep int) {
 	t.Helper()
 	run, err := Replay(scenario, actions, mutant)
 	if err != nil {
 		t.Fatal(err)
+	}
+	if mutant != "" && mutant != "entry-skipped" { // the pictures do not show a gap in the applied entries
+		checkClaims(t, mutant, run.Steps, 1, plainToSee...)
 	}
 	last := run.Steps[len(run.Steps)-1]
 	for _, v := range append(last.Violations, last.Risks...) {

@@ -42,6 +42,8 @@ func (s *server) saw(h sim.Happening, step int64) {
 		if ok && e.Role == campaigns && !known {
 			s.votes = append(s.votes, view.Vote{From: from, Granted: reply.Granted})
 		}
+	case raft.EventCommitted: // the server may stop itself before the step ends
+		s.now.Commit = uint64(e.Last)
 	case raft.EventRole:
 		s.votes = nil
 		if e.Role == raft.PreCandidate {
