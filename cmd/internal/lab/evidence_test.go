@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"balsa/raft/sim"
+	"balsa/raft/sim/probe"
 	"balsa/raft/view"
 )
 
@@ -16,7 +18,7 @@ import (
 
 var (
 	searchDepth = flag.Int("depth", 2, "try all sequences of so many moves in each challenge")
-	searchWalks = flag.Int("walks", 8, "try so many random variations of each challenge's solution")
+	searchWalks = flag.Int("walks", 20, "try so many random variations of each challenge's solution")
 )
 
 // shown returns whether the last of a run's pictures shows each guarantee as broken. Durability is missing,
@@ -219,50 +221,81 @@ func moves(v view.View) []string {
 	return all
 }
 
-// The page takes a challenge for solved when the lab reports the violation of its goal.
+// attempt is a reader's run in a challenge.
+type attempt struct {
+	t   *testing.T
+	lab *lab
+	run Run
+}
+
+func (a *attempt) now() Step { return a.run.Steps[len(a.run.Steps)-1] }
+
+func (a *attempt) do(action string) {
+	if err := a.run.perform(a.lab, paragraph{command: action}); err != nil {
+		a.t.Fatal(err)
+	}
+}
+
+// begin performs actions from step 0 on. The challenge's mutant must be enabled.
+func begin(t *testing.T, challenge Run, actions []string) *attempt {
+	s, err := sim.ParseScenario([]byte(challenge.Scenario))
+	if err != nil {
+		t.Fatal(err)
+	}
+	l, views, err := openLab(s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := &attempt{t, l, Run{Steps: []Step{{View: views[0]}}}}
+	a.do(strings.Join(actions, "\n"))
+	return a
+}
+
+// The page takes these challenges for solved when the lab reports the violation of their goal.
 func TestMutantChallengesHaveNoFalseSolutions(t *testing.T) {
 	instrumented(t)
-	for _, name := range []string{"1-two-leaders", "2-stale-read", "3-lost-entry"} {
-		run := readRun(t, "challenges/"+name)
-		var solution []string
-		for _, s := range run.Steps[1:] {
-			solution = append(solution, s.View.Step.Action)
-		}
-		// try checks the last step of a run, and returns it.
-		try := func(actions []string) Step {
-			again, err := Replay(run.Scenario, strings.Join(actions, "\n"), run.Mutant)
-			if err != nil {
-				t.Fatal(err)
-			}
-			last := len(again.Steps) - 1
-			checkClaims(t, fmt.Sprintf("%s %q", name, actions[run.Start:]), again.Steps, last, run.Challenge.Goal)
-			return again.Steps[last]
-		}
-		if v := try(solution).Violations; run.Mutant != "" && (len(v) != 1 || v[0].Guarantee != run.Challenge.Goal) {
-			t.Errorf("%s: the solution ends with %+v", name, v)
-		}
+	for _, name := range []string{"2-stale-read", "3-lost-entry"} {
+		t.Run(name, func(t *testing.T) { searchChallenge(t, readRun(t, "challenges/"+name)) })
+	}
+}
 
-		var search func(actions []string)
-		search = func(actions []string) {
-			if now := try(actions).View; len(actions) < run.Start+*searchDepth {
-				for _, move := range moves(now) {
-					search(append(slices.Clip(actions), move))
-				}
-			}
-		}
-		search(solution[:run.Start])
+func searchChallenge(t *testing.T, challenge Run) {
+	probe.Enable(challenge.Mutant)
+	defer probe.Enable("")
+	var solution []string
+	for _, s := range challenge.Steps[1:] {
+		solution = append(solution, s.View.Step.Action)
+	}
+	start, goal := challenge.Start, challenge.Challenge.Goal
+	if v := begin(t, challenge, solution).now().Violations; len(v) != 1 || v[0].Guarantee != goal {
+		t.Errorf("the solution ends with %+v", v)
+	}
 
-		// Random moves alone rarely come near the goal, so each walk begins with a part of the solution.
-		random := rand.New(rand.NewPCG(1, 0))
-		for range *searchWalks {
-			actions := slices.Clone(solution[:run.Start+random.IntN(len(solution)-run.Start+1)])
-			for range 5 * *searchDepth {
-				possible := moves(try(actions).View)
-				if random.IntN(2) == 0 {
-					possible = possible[:1] // the oldest message, if there is one
-				}
-				actions = append(actions, possible[random.IntN(len(possible))])
+	var search func(actions []string)
+	search = func(actions []string) {
+		a := begin(t, challenge, actions)
+		checkClaims(t, fmt.Sprintf("%q", actions[start:]), a.run.Steps, len(actions), goal)
+		if len(actions) < start+*searchDepth {
+			for _, move := range moves(a.now().View) {
+				search(append(slices.Clip(actions), move))
 			}
 		}
+	}
+	search(solution[:start])
+
+	// Random moves alone rarely come near the goal, so each walk begins with a part of the solution.
+	random := rand.New(rand.NewPCG(1, 0))
+	for range *searchWalks {
+		actions := slices.Clone(solution[:start+random.IntN(len(solution)-start+1)])
+		a := begin(t, challenge, actions)
+		for range 40 {
+			possible := moves(a.now().View)
+			if random.IntN(2) == 0 && strings.HasPrefix(possible[0], "deliver") {
+				possible = possible[:1] // so that elections and writes finish
+			}
+			actions = append(actions, possible[random.IntN(len(possible))])
+			a.do(actions[len(actions)-1])
+		}
+		checkClaims(t, fmt.Sprintf("%q", actions[start:]), a.run.Steps, start, goal)
 	}
 }

@@ -1,6 +1,11 @@
 package lab
 
-import "balsa/raft/sim"
+import (
+	"cmp"
+	"slices"
+
+	"balsa/raft/sim"
+)
 
 // Guarantee is a property that users of a cluster rely on.
 type Guarantee struct {
@@ -35,7 +40,13 @@ type Violation struct {
 // violations returns the violations so far, oldest first. A risk is the violation of a rule
 // that has done no harm yet: the guarantee itself still holds.
 func (l *lab) violations() (violations, risks []Violation) {
-	for _, v := range l.hand.Violations() {
+	// The page explains the first risk of a step. An invariant of the core tells a reader the least.
+	rank := map[string]int{"Core": 1}
+	all := l.hand.Violations()
+	slices.SortStableFunc(all, func(a, b sim.Violation) int {
+		return cmp.Or(a.Action-b.Action, rank[a.Rule]-rank[b.Rule])
+	})
+	for _, v := range all {
 		g := sim.GuaranteeOf(v.Rule)
 		if g == nil {
 			continue // a server has stopped, which the diagram shows

@@ -65,3 +65,12 @@ func TestMutantThatCommitsEarlyIsOnlyRisk(t *testing.T) {
 		t.Errorf("the violations are %+v, and the risks %+v", s.Violations, s.Risks)
 	}
 }
+
+// The second votes also violate an invariant of the core, which belongs to another guarantee.
+func TestMutantShowsMostTellingRiskFirst(t *testing.T) {
+	instrumented(t)
+	run := readRun(t, "lessons/split-vote")
+	if v := replay(t, run, run.Mutant).Steps[8].Risks; len(v) == 0 || v[0].Guarantee != "Election Safety" {
+		t.Errorf("the risks are %+v", v)
+	}
+}
