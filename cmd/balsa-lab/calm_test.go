@@ -42,7 +42,7 @@ func testCalm(t *testing.T, dir string) {
 	click(page, "#offers button")
 	expectText(page, "#source .hit", "term != c.currentTerm")
 	click(page, "#back")
-	expectText(page, "#source .hit", "c.answer(")
+	expectText(page, "#source .hit", "c.log.matches(")
 	click(page, "#details")
 	expectDetails(t, page)
 

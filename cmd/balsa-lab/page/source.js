@@ -1,5 +1,4 @@
-// The source panel: the function that decided the last step, with the deciding line and its
-// values, and the rule that this line implements.
+// The source panel: the function that decided the last step, and its rule.
 
 import {escape} from './svg.js'
 
@@ -11,9 +10,10 @@ const whole = 14, around = 5
 const beside = 16
 
 // source returns the panel. It describes the rule that the mutant switches off, or that of the
-// decision if there is no mutant. During a question, the code and the rule could distract the
-// reader or give the answer away, so the panel shows only the switch of a rule that is off.
-export function source({decision, server}, rules, mutant, off, question) {
+// decision if there is no mutant. During a question, the code and the rule could give the answer away,
+// so the panel shows only the switch of a rule that is off.
+export function source({decision, changed, heading, server}, rules, mutant, off, question) {
+  if (off && heading) decision = changed // the heading is about the mutant
   const name = ruleOf(rules, mutant) ?? decision?.rule
   if (question) return '<h2>The code appears once you have answered.</h2>' + (off ? `<div class="rule"><div class="name">A rule is off.${control(name, off, off)}</div></div>` : '')
   return (decision ? code(decision, server) : '<h2>No single line of code decided this step.</h2>') + (rules[name] ? describe(name, rules[name], mutant, off) : '')

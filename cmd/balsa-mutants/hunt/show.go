@@ -126,7 +126,7 @@ func withLines(s sim.Scenario, lines []string) (sim.Scenario, error) {
 }
 
 // oneByOne gives each delivery a step of its own, unless an action has many. The lab shows the
-// deciding line only for single deliveries.
+// deciding line only if the messages of a step arrive at one server.
 func oneByOne(s sim.Scenario) (sim.Scenario, error) {
 	const many = 8
 	if slices.ContainsFunc(s.Actions, func(a sim.Action) bool { return a.Verb == sim.Next }) {

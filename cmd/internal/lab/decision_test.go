@@ -147,10 +147,24 @@ func TestDecisionShowsCallFromRule(t *testing.T) {
 	}
 }
 
-func TestDecisionIgnoresRulesThatDoNotApply(t *testing.T) {
+// A heading about the rule that is off comes with the mutant's line, whatever the lab's own heading is.
+func TestDecisionForBrokenRuleIsChangedLine(t *testing.T) {
+	instrumented(t)
+	run := readRun(t, "scripts/heartbeat-keeps-the-vote")
+	s := replay(t, run, run.Mutant).Steps[14]
+	d := s.Changed
+	if d == nil || s.Server != "n2" || !strings.Contains(d.Lines[d.Highlighted].Text, "c.votedFor = None") {
+		t.Errorf("%q is decided on %q by %+v", run.Steps[14].Broken, s.Server, d)
+	}
+}
+
+func TestDecisionsOfScripts(t *testing.T) {
 	instrumented(t)
 	for _, run := range scriptRuns(t) {
 		for i, s := range run.Steps {
+			if s.deciding != "" && (s.Decision == nil) != (s.deciding == "none") {
+				t.Errorf("%s: step %d selects %q, but is decided by %+v", run.Name, i, s.deciding, s.Decision)
+			}
 			if d := s.Decision; d != nil && d.Function == "isSpared" && d.Lines[d.Highlighted].Result == "no" {
 				t.Errorf("%s: step %d is decided by the disk space of a follower that has enough", run.Name, i)
 			}

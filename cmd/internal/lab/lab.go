@@ -12,8 +12,8 @@
 //
 // Files: lab.go (a run), past.go (what the picture shows of the past), sentence.go (the
 // sentence about a step), words.go (short texts for entries and messages), fields.go (a message
-// in full), decision.go (the deciding line), guarantees.go (violated guarantees), script.go (the
-// scripts of package raft as recorded runs).
+// in full), decision.go (the deciding line), decision_causes.go (the lines that can decide each
+// sentence), guarantees.go (violated guarantees), script.go (the scripts of package raft as recorded runs).
 package lab
 
 import (
@@ -35,8 +35,9 @@ type lab struct {
 	// "next". They belong to the action of the next step, so that it can be repeated.
 	prepared string
 	now      view.View
-	// happened are the results of the last step.
+	// happened are the results of the last step, and topic is the one that its heading describes.
 	happened []sim.Happening
+	topic    topic
 }
 
 // pastSteps is the number of steps that a view shows.
@@ -79,7 +80,7 @@ func (l *lab) do(line string) (view.View, error) {
 	}
 	l.happened = happened
 	l.look(happened)
-	l.now.Step = l.describe(line, happened, before)
+	l.now.Step, l.topic = l.describe(line, happened, before)
 	l.now.Step.Action = l.prepared + line
 	l.prepared = ""
 	return l.now, nil

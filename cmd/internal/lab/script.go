@@ -62,6 +62,9 @@ type Step struct {
 	Decision *probe.Decision `json:"decision,omitempty"`
 	// Server is the server on which that line ran, such as n2.
 	Server string `json:"server,omitempty"`
+	// Changed replaces Decision if the heading is Broken, which is about the rule that is off. It is the line of
+	// the mutant, if that ran on Server.
+	Changed *probe.Decision `json:"changed,omitempty"`
 	// Violations are the violations of guarantees so far, and Risks the risks: see
 	// [lab.violations].
 	Violations []Violation `json:"violations,omitempty"`
@@ -202,11 +205,9 @@ func (r *Run) perform(l *lab, p paragraph) error {
 		}
 		if v.Time > before {
 			violations, risks := l.violations()
-			decision, server := decide(line, l.happened, explained.deciding)
-			r.Steps = append(r.Steps, Step{
-				View: v, Brief: p.together, Decision: decision, Server: server,
-				Violations: violations, Risks: risks,
-			})
+			s := Step{View: v, Brief: p.together, Violations: violations, Risks: risks}
+			l.decide(&s)
+			r.Steps = append(r.Steps, s)
 		}
 	}
 	if len(r.Steps) == first {
@@ -214,6 +215,9 @@ func (r *Run) perform(l *lab, p paragraph) error {
 	}
 	last := &r.Steps[len(r.Steps)-1]
 	last.Text, last.Heading, last.Broken, last.Brief = explained.Text, explained.Heading, explained.Broken, false
+	if last.deciding = explained.deciding; last.deciding != "" {
+		last.Decision, last.Server = l.selected(last.deciding)
+	}
 	r.Steps[first].Question, r.Steps[first].Answers = explained.Question, explained.Answers
 	if r.lesson && r.Start == 0 && explained.Heading != "" {
 		r.Start = len(r.Steps) - 1
@@ -225,7 +229,7 @@ func (r *Run) perform(l *lab, p paragraph) error {
 // a question, one with "+" the right answer, one with "-" another answer, and one with "="
 // the heading after the step. One with "!" is the heading if the rule of the lesson is off.
 // One with "@" names the rule or the function that decides the step, if the lab would select
-// another one or none: see decide.
+// another one. "@ none" selects no line: see [lab.selected].
 func explanation(comment string) Step {
 	var s Step
 	for line := range strings.Lines(comment) {

@@ -25,39 +25,42 @@ const (
 	leader   // a server leads, crashes or restarts
 )
 
-// describe returns the description of the step that has led to l.now.
-func (l *lab) describe(line string, happened []sim.Happening, before view.View) *view.Step {
+// describe returns the description of the step that has led to l.now, and the topic of its heading.
+func (l *lab) describe(line string, happened []sim.Happening, before view.View) (*view.Step, topic) {
 	s := &view.Step{Heading: unremarkable(line), Cause: l.cause()}
-	best := nothing
-	consider := func(w weight, text string) {
-		if w >= best && text != "" {
-			best, s.Heading = w, text
+	best, about := nothing, actionTopic(line, happened)
+	consider := func(w weight, text string, t topic) {
+		if text != "" && (w > best || w == best && text != s.Heading) { // a repetition has another cause
+			best, s.Heading, about = w, text, t
 		}
 	}
-	for _, h := range happened {
-		consider(sentence(h, serverIn(before, h.Node)))
+	for i, h := range happened {
+		old := serverIn(before, h.Node)
+		w, text := sentence(h, old)
+		consider(w, text, topic{i, causesOf(h, old)})
 	}
 	for _, now := range l.now.Servers {
-		consider(progress, learned(now, serverIn(before, raft.NodeID(now.ID))))
+		text, peer := learned(now, serverIn(before, raft.NodeID(now.ID)))
+		consider(progress, text, matchTopic(happened, peer))
 	}
 	for _, r := range l.now.Requests {
 		if r.Ended == l.now.Time && r.Result != "" {
-			consider(result, "The read returns "+r.Result+".")
+			consider(result, "The read returns "+r.Result+".", readTopic(happened))
 		}
 	}
 	for _, now := range l.now.Servers {
 		switch old := serverIn(before, raft.NodeID(now.ID)); {
 		case old.Up && !now.Up:
-			consider(leader, ending(now.ID, l.servers[raft.NodeID(now.ID)].stopped))
+			consider(leader, ending(now.ID, l.servers[raft.NodeID(now.ID)].stopped), topic{len(happened), stopped})
 		case !old.Up && now.Up:
-			consider(leader, fmt.Sprintf("n%d starts.", now.ID))
+			consider(leader, fmt.Sprintf("n%d starts.", now.ID), topic{at: len(happened)})
 		}
 	}
 	if s.Heading == lost && len(happened) > 1 {
 		s.Heading = "The messages are lost."
 	}
 	s.Major = best >= result
-	return s
+	return s, about
 }
 
 // ending describes the end of a server's process.
@@ -80,17 +83,17 @@ func (l *lab) cause() int64 {
 	return cause
 }
 
-// learned describes the increase of a leader's matchIndex for another server.
-func learned(now, before view.Server) string {
-	text := ""
+// learned describes the increase of a leader's matchIndex for another server, and returns that server.
+func learned(now, before view.Server) (text string, peer raft.NodeID) {
 	for _, p := range now.Peers {
 		for _, old := range before.Peers {
 			if p.ID == old.ID && p.ID != now.ID && p.Match > old.Match {
 				text = fmt.Sprintf("n%d learns that n%d has the log up to entry %d.", now.ID, p.ID, p.Match)
+				peer = raft.NodeID(p.ID)
 			}
 		}
 	}
-	return text
+	return text, peer
 }
 
 func serverIn(v view.View, id raft.NodeID) view.Server {
@@ -125,6 +128,8 @@ func sentence(h sim.Happening, before view.Server) (weight, string) {
 			return say(decision, "asks whether it could win an election")
 		case before.Role == raft.Leader.String():
 			return say(turn, "no longer leads")
+		case before.Role != raft.Follower.String() || uint64(e.Term) > before.Term:
+			return say(nothing, "becomes a follower in term %d", e.Term)
 		}
 	case raft.EventVote:
 		if e.Peer != e.Node {
@@ -212,7 +217,7 @@ const lost = "The message is lost."
 func outside(h sim.Happening) (weight, string) {
 	if h.Node == raft.None {
 		if _, cause, found := strings.Cut(h.Text, "lost: "); found {
-			if i := strings.LastIndex(cause, " ("); i > 0 {
+			if i := strings.LastIndex(cause, " ("); i > 0 && strings.HasSuffix(cause, ")") {
 				return nothing, "The message is lost, because " + strings.Trim(cause[i:], " ()") + "."
 			}
 			return routine, lost

@@ -20,9 +20,6 @@ type Decision struct {
 	// Highlighted is the index of the deciding line in Lines.
 	Highlighted int       `json:"highlighted"`
 	Lines       []RanLine `json:"lines"`
-	// Rules are all rules whose lines ran in this step, in the order in which they ran
-	// first. [Decide] accepts each of them.
-	Rules []string `json:"rules"`
 }
 
 // RanLine is a line of a function that was called.
@@ -37,144 +34,16 @@ type RanLine struct {
 	Result string `json:"result,omitempty"`
 }
 
-// Decide returns the decision of the step since the last [Reset], or nil if no line ran
-// that can decide one. The deciding line is the last one of the best kind:
-//
-//   - a line that a mutant changes
-//   - a line that stops the server, because its state breaks a rule
-//   - a line that implements a rule, except an "if" that is false
-//   - a line that reports a change of the state
-//
-// A message that is ignored for no rule is decided by the line that ignores it. What the
-// core does afterwards by itself, such as applying entries, decides only if nothing
-// better ran. A rule that did not apply there decides nothing.
-//
-// A mutant can change a function with several callers. The call that counts is the one from
-// the line that implements the mutant's rule.
-//
-// A name selects the last line of that rule instead, or the last condition in the
-// function with that name. In a student's code, it selects a line, such as server.go:57.
-func Decide(name string) *Decision {
-	if cause.number != 0 {
-		return decideByEffect(name)
-	}
-	var best candidate
-	var rules []string
-	followUp := false
-	running := map[string]bool{} // the rules whose lines are running: see markEnd in package instrument
-	for i := max(0, reached-maxEvents); i < reached; i++ {
-		e := events[i%maxEvents]
-		f := e.describe()
-		if e.point == entered {
-			if f.isExportedMethod() {
-				followUp = slices.Contains(followUps, f.Name)
-			}
-			continue
-		}
-		for _, line := range f.Points[e.point].Lines {
-			c := candidate{call: e.Call, line: line, statement: f.Points[e.point].Lines[0], rule: f.ruleOf(line), changed: f.Lines[line].Change != "", refused: e.value == false}
-			if c.rule != "" && !slices.Contains(rules, c.rule) {
-				rules = append(rules, c.rule)
-			}
-			if c.rule != "" && !c.changed && e.value == nil {
-				running[c.rule] = !running[c.rule]
-			}
-			switch {
-			case name == "":
-				c.weight = f.weigh(e, line, followUp)
-				if c.changed && running[c.rule] {
-					c.weight += inRule
-				}
-			case name == c.rule, name == f.Name && e.value != nil:
-				c.weight = 2
-			case name == f.Name:
-				c.weight = 1
-			}
-			if c.weight > 0 && c.replaces(best) {
-				best = c
-			}
-		}
-	}
-	if best.weight == 0 {
-		return nil
-	}
-	f, lines := best.call.describe(), best.call.lines()
-	if first, l := &lines[best.statement], &lines[best.line]; l.Values == "" {
+// decision returns the decision that highlights a line of the event with the given number.
+func decision(at, line int) *Decision {
+	e := eventAt(at)
+	f, lines := e.describe(), e.lines(at)
+	if first, l := &lines[f.Points[e.point].Lines[0]], &lines[line]; l.Values == "" {
 		l.Values, l.Result, first.Values, first.Result = first.Values, first.Result, "", ""
 	}
 	return &Decision{
-		Rule: best.rule, Mutant: f.Mutant, File: f.File, Function: f.Name,
-		Highlighted: best.line, Lines: lines, Rules: rules,
+		Rule: f.ruleOf(line), Mutant: f.Mutant, File: f.File, Function: f.Name, Highlighted: line, Lines: lines,
 	}
-}
-
-// candidate is a line that may have decided the step.
-type candidate struct {
-	call      Call
-	line      int
-	statement int // the first line of the statement
-	rule      string
-	changed   bool // a mutant changes the line
-	refused   bool // the condition in the line is false
-	weight    int
-}
-
-// The weights of lines. With these distances, a rule that applies in a follow-up wins
-// against an event of the action itself.
-const (
-	changedLine   = 12
-	invariantLine = 11
-	ruleLine      = 10
-	eventLine     = 5
-	falseIf       = 4
-	inFollowUp    = -4
-	inRule        = 5
-)
-
-// followUps are the methods of the core with which the host reports completed work and
-// asks for more. All other exported methods are actions.
-var followUps = []string{"TakeOutput", "Written", "Applied", "Installed", "Loaded"}
-
-func (f Function) isExportedMethod() bool {
-	return strings.HasPrefix(f.Lines[0].Text, "func (c *Core) ") && f.Name[0] <= 'Z'
-}
-
-// weigh returns how likely a line has decided the step, or zero if it cannot have.
-func (f Function) weigh(e event, line int, followUp bool) int {
-	weight := 0
-	switch l := f.Lines[line]; {
-	case l.Change != "":
-		weight = changedLine
-	case strings.Contains(l.Text, "invariantViolated("):
-		weight = invariantLine
-	case l.Rule != "" && e.value == false && followUp:
-		return 0
-	case l.Rule == "copy": // in a reader's file, the last condition has decided, whatever its result
-		weight = ruleLine
-	case l.Rule != "" && e.value == false && strings.HasPrefix(f.Points[e.point].Text, "if "):
-		weight = falseIf
-	case l.Rule != "", strings.Contains(l.Text, "c.ignore("):
-		weight = ruleLine
-	case strings.Contains(l.Text, "c.trace("):
-		weight = eventLine
-	}
-	if followUp {
-		weight += inFollowUp
-	}
-	return weight
-}
-
-// replaces reports whether c is a better candidate than the best one before it.
-func (c candidate) replaces(best candidate) bool {
-	switch {
-	case c.weight != best.weight:
-		return c.weight > best.weight
-	case c.changed && c.call == best.call:
-		return false // the first changed line leads to the others
-	case c.rule == "" && best.rule != "":
-		return best.refused // the message is ignored, but not because of that rule
-	}
-	return true
 }
 
 // ruleOf returns the rule that a line implements, or that the mutant breaks with it.
@@ -188,8 +57,9 @@ func (f Function) ruleOf(line int) string {
 
 func (c Call) describe() Function { return source().Functions[c.function] }
 
-// lines returns the lines of the called function, with the values that they had.
-func (c Call) lines() []RanLine {
+// lines returns the lines of the called function, with the values that they had. Of a loop, it
+// leaves out the iterations after the event with the number last.
+func (c Call) lines(last int) []RanLine {
 	f := c.describe()
 	lines := make([]RanLine, len(f.Lines))
 	for i, l := range f.Lines {
@@ -197,12 +67,17 @@ func (c Call) lines() []RanLine {
 		lines[i] = RanLine{Line: l, Ran: isHeader}
 	}
 	texts := map[int]string{} // the latest value of each point
+	ran := map[int32]bool{}
 	for i := max(0, reached-maxEvents); i < reached; i++ {
-		e := events[i%maxEvents]
+		e := eventAt(i)
 		if e.Call != c || e.point == entered {
 			continue
 		}
 		point := f.Points[e.point]
+		if i > last && len(point.Lines) > 0 && ran[e.point] {
+			break
+		}
+		ran[e.point] = true
 		for _, line := range point.Lines {
 			lines[line].Ran = true
 		}

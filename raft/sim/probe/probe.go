@@ -66,6 +66,9 @@ func Value[T any](c Call, point int32, value T) T {
 	return value
 }
 
+// eventAt returns the event with this number, which must be one of the last maxEvents.
+func eventAt(n int) event { return events[n%maxEvents] }
+
 func record(e event) {
 	if len(events) < maxEvents {
 		events = append(events, e)

@@ -19,7 +19,9 @@ type Function struct {
 	File   string `json:"file"`
 	Name   string `json:"name"`
 	Mutant string `json:"mutant,omitempty"`
-	Lines  []Line `json:"lines"`
+	// Copy is set if the file is a reader's copy, which has no tags of rules.
+	Copy  bool   `json:"copy,omitempty"`
+	Lines []Line `json:"lines"`
 	// Points are indexed by the numbers that the code passes to [Call.Ran] and [Value].
 	Points []Point `json:"points"`
 }

@@ -66,7 +66,7 @@ func (f Function) inFolder() string {
 // A program in another language is not on the stack. It records the statement last, and marks its panic.
 func panicking(p any) (statement, bool) {
 	if _, marked := p.(interface{ InLastLine() }); marked {
-		e := events[(reached-1)%maxEvents]
+		e := eventAt(reached - 1)
 		return statement{Call: e.Call, line: e.describe().Points[e.point].Lines[0]}, true
 	}
 	stack := make([]uintptr, 64)
@@ -87,7 +87,7 @@ func panicking(p any) (statement, bool) {
 func eventsAround(file string, number int) iter.Seq2[event, int] {
 	return func(yield func(event, int) bool) {
 		for i := reached - 1; i >= max(0, reached-maxEvents); i-- {
-			e := events[i%maxEvents]
+			e := eventAt(i)
 			f := e.describe()
 			if line := number - f.Lines[0].Number; f.inFolder() == file && line >= 0 && line < len(f.Lines) && !yield(e, line) {
 				return
@@ -115,9 +115,12 @@ func attribute(e event) {
 	}
 }
 
-// decideByEffect returns the decision of a step in which a student's code has run. If the given
-// line, such as "server.go:57", ran in this step, it is highlighted instead of the recorded cause.
-func decideByEffect(line string) *Decision {
+// Decide returns the decision of the step since the last [Reset], or nil if no student's code has run. If the
+// given line, such as "server.go:57", ran in this step, it is highlighted instead of the recorded cause.
+func Decide(line string) *Decision {
+	if cause.number == 0 {
+		return nil
+	}
 	file, digits, _ := strings.Cut(line, ":")
 	number, _ := strconv.Atoi(digits) // no function has a line 0
 	s := cause
@@ -127,7 +130,7 @@ func decideByEffect(line string) *Decision {
 			break
 		}
 	}
-	f, lines := s.describe(), s.lines()
+	f, lines := s.describe(), s.lines(reached)
 	lines[s.line].Ran = true
 	return &Decision{File: f.File, Function: f.Name, Highlighted: s.line, Lines: lines}
 }

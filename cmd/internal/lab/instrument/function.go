@@ -21,7 +21,7 @@ type insertion struct {
 
 // function instruments a function, and makes it call its mutated versions.
 func (l *loader) function(p *goPackage, f *file, d *ast.FuncDecl) {
-	description := probe.Function{File: f.path, Name: d.Name.Name}
+	description := probe.Function{File: f.path, Name: d.Name.Name, Copy: l.copies[f.path] != ""}
 	description.Lines = linesOf(f.text[f.offset(d.Pos()):endOfLine(f.text, f.offset(d.End()))], f.line(d.Pos()))
 	i := &instrumenter{file: f, first: f.line(d.Pos())}
 	for _, m := range p.mutated {
@@ -34,24 +34,10 @@ func (l *loader) function(p *goPackage, f *file, d *ast.FuncDecl) {
 	}
 	i.lines = description.Lines
 	i.insert(d.Body.Lbrace+1, " ran_ := probe_.Enter(%d); _ = ran_;", len(l.source.Functions))
-	if len(l.copies) > 0 {
-		for k := range i.lines {
-			i.lines[k].Rule = ""
-		}
-	}
 	i.all(d)
-	if l.copies[f.path] != "" { // it has no tags, and the reader wants to see its conditions
-		for k, line := range i.lines {
-			if condition.MatchString(line.Text) {
-				i.lines[k].Rule = "copy"
-			}
-		}
-	}
 	description.Points = i.points
 	l.source.Functions = append(l.source.Functions, description)
 }
-
-var condition = regexp.MustCompile(`^\s*(if|case|return .*[<>=]) `)
 
 // callOf returns the statements that call another function with the parameters of d, in
 // place of the rest of d.
@@ -248,12 +234,10 @@ func (f *instrumenter) mark(at, from, to token.Pos, values ...ast.Expr) int {
 	return point
 }
 
-// markEnd records a statement that implements a rule again at its end. So it comes after
-// the rules of the functions that it calls, which are only details. A student's statements
-// are all recorded again, to find those with an effect; but nothing may follow a panic.
+// markEnd records a student's statement again at its end, to find out whether it had an effect.
+// Nothing may follow a panic.
 func (f *instrumenter) markEnd(s ast.Stmt, point int) {
-	if f.file.student && !strings.HasPrefix(f.file.source(s.Pos(), s.End()), "panic(") ||
-		slices.ContainsFunc(f.points[point].Lines, func(i int) bool { return f.lines[i].Rule != "" }) {
+	if f.file.student && !strings.HasPrefix(f.file.source(s.Pos(), s.End()), "panic(") {
 		f.insert(s.End(), "; ran_.Ran(%d)", point)
 	}
 }

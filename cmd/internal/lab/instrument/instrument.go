@@ -47,8 +47,7 @@ type Build struct {
 	// Core selects package raft and the simulator.
 	Core bool
 	// Copies maps files of the core, such as raft/log.go, to a reader's copies that take their
-	// place. The build then has no mutants, whose changes would show the original, and
-	// the conditions in the copies decide the steps.
+	// place. The build then has no mutants, whose changes would show the original.
 	Copies map[string]string
 	// Server is a folder with the server of a student (package course), or empty. For builds without probes,
 	// Generate also writes each of its source files as plain-NAME, with imports that fit this module.

@@ -62,9 +62,11 @@ func (f *file) offset(p token.Pos) int           { return f.token.Offset(p) }
 func (f *file) line(p token.Pos) int             { return f.token.Line(p) }
 func (f *file) source(from, to token.Pos) string { return f.text[f.offset(from):f.offset(to)] }
 
-// decides reports whether the file contains a rule or a mutant. The other files define
-// data types, print them, or encode them.
-func (f *file) decides() bool { return f.mutants > 0 || ruleTag.MatchString(f.text) }
+// decides reports whether the file contains a rule or a mutant, or reports the core's events. The
+// other files define data types, print them, or encode them.
+func (f *file) decides() bool {
+	return f.mutants > 0 || ruleTag.MatchString(f.text) || f.path == "raft/trace.go"
+}
 
 func newLoader(root string, copies map[string]string) *loader {
 	return &loader{
