@@ -80,8 +80,8 @@ func (r *recorder) fiveServers() {
 func (r *recorder) election() {
 	r.section = "An election"
 	r.say("Every server starts as a follower, and waits a random time for a leader: the ring around it is its election timer.", r.after(50))
-	r.say("n1’s timer runs out first: n1 has heard from no leader, so it offers to become one.", r.then(r.is(n1, raft.PreCandidate), 4))
-	r.say("n1 becomes a candidate: it begins term 2 (each election has a new term), votes for itself, and asks for votes.", r.then(r.is(n1, raft.Candidate), 2))
+	r.say("n1’s timer runs out first, so it starts polling: it asks the others whether they would vote for it as their leader.", r.then(r.is(n1, raft.PreCandidate), 4))
+	r.say("Most say yes, so n1 becomes a candidate: it begins term 2 (each election has a new term), votes for itself, and asks for votes.", r.then(r.is(n1, raft.Candidate), 2))
 	r.say("Each server has only one vote per term, so a candidate with a majority, three of five, is the only leader of that term.", r.is(n1, raft.Leader))
 	r.say("The leader keeps sending heartbeats, short messages that reset the followers’ timers, so nobody starts another election.", r.after(2*heartbeatTicks+4))
 }
