@@ -41,6 +41,7 @@ func TestPagesHaveNumbersAndLinks(t *testing.T) {
 		"book/02-two.html": {`<a rel="prev" href="../book/01-one.html">`},
 		"book/more.html":   {`<span class="number">A.1</span> Only`, `<details open><summary>Later</summary>`},
 		"book/whole.html": {
+			"To search it, press Ctrl+F",
 			`<section id="02-two">`, `<h2 id="01-one/summary"><a href="#01-one/summary">`, `<h2 id="02-two/summary">`,
 			`<a href="#02-two/summary">all of chapter 2</a>`, `<a href="#02-two">2. Two</a>`, `<a href="../#election">`,
 		},

@@ -14,10 +14,14 @@ var (
 	linkAttribute   = regexp.MustCompile(` href="([^"#]*)(?:#([^"]*))?"`)
 )
 
+const howToSearch = `<p id="how-to-search">This page contains the whole book. To search it, press Ctrl+F (⌘F on a Mac),
+or choose “Find” in your browser’s menu. To print it with all solutions, press Ctrl+P (⌘P).</p>
+`
+
 // wholeBook returns one page with all chapters, which a browser can search and print. Chapters
 // have headings in common, so each anchor there begins with the name of its chapter.
 func wholeBook(chapters []*page) *page {
-	whole := &page{file: wholeFile, Title: "The whole book"}
+	whole := &page{file: wholeFile, Title: "The whole book", Body: howToSearch}
 	for _, chapter := range chapters {
 		html := anchorAttribute.ReplaceAllString(string(chapter.Body), ` id="`+chapter.name()+`/$1"`)
 		html = linkAttribute.ReplaceAllStringFunc(html, func(match string) string {
