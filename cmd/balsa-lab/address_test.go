@@ -57,17 +57,25 @@ func testAddress(t *testing.T, dir string) {
 	hold(backAndForth, "location.hash = '01-one-copy/2'")
 	page.WaitFor("document.getElementById('count').textContent.startsWith('2 of ')")
 
-	// Each step of the reader's own run adds to the browser's history, which also counts as a change.
+	// The reader's own moves change the address, too, but Back still leads to the link before.
+	click(page, "#details")
 	hold(strings.Repeat("1 ", 12), "")
-	page.WaitFor("location.hash.startsWith('#s=') && " +
-		"location.hash.endsWith('/' + document.getElementById('count').textContent.split(' of ')[0])")
-	own := browser.Evaluate[string](page, "location.hash")
+	page.WaitFor("location.hash.startsWith('#01-one-copy.') && " + idle)
 	browser.Evaluate[bool](page, "history.back(), true")
-	page.WaitFor(fmt.Sprintf("location.hash !== %q && /^#(s=|01-one-copy)/.test(location.hash)", own))
+	page.WaitFor("location.hash.startsWith('#log-repair/')")
 
 	page.Do(chromedp.Navigate(site + introAddress))
 	page.WaitFor("document.body.dataset.ready")
 	browser.Evaluate[bool](page, limitAddress)
 	hold(backAndForth+"ArrowRight ArrowRight", "")
 	page.WaitFor("location.hash === '#3'")
+
+	point(page, "#next", 2)
+	if !browser.Evaluate[bool](page, "document.querySelectorAll('#sections .passed').length === 4") {
+		t.Error("a double click on Next does not take one step")
+	}
+	point(page, "#sections a[href='#5']", 1)
+	page.WaitFor("location.hash === '#5'")
+	page.Do(chromedp.NavigateBack())
+	page.WaitFor("location.hash.startsWith('#log-repair/')")
 }

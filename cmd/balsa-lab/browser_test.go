@@ -42,12 +42,17 @@ func testPage(t *testing.T, dir string) {
 			breakRule(t, page, run.Name)
 		case "Challenges":
 			openRun(page, run.Name)
-			solveChallenge(t, page, run.Name)
+			playChallenge(t, page, dir, run.Name)
 		}
 	}
 	if lessons != 18 {
 		t.Errorf("the page lists %d lessons, want 18", lessons)
 	}
+	click(page, "#details") // a reload has hidden them
+	branchFromLesson(t, page)
+	doubleClick(t, page)
+	followOldLink(t, page)
+	markCutLogs(t, page)
 	switchRuleOff(t, page)
 	inspectStep(t, page)
 	showKnowledge(t, page)
@@ -56,6 +61,7 @@ func testPage(t *testing.T, dir string) {
 	pressKeysFast(t, page)
 	followDamagedLinks(t, page)
 	checkStates(t, page)
+	failToLoad(t, page, dir)
 }
 
 // openRun chooses a run from the menu.
@@ -120,32 +126,6 @@ func breakRule(t *testing.T, page *browser.Page, name string) {
 	page.Press(kb.End)
 	if got := browser.Evaluate[string](page, text); got == summary {
 		t.Errorf("%s: without its rule, the lesson still ends with %q", name, got)
-	}
-}
-
-// solveChallenge asks for the solution and follows it. The rules cannot be switched.
-func solveChallenge(t *testing.T, page *browser.Page, name string) {
-	t.Helper()
-	state := "document.getElementById('above').textContent"
-	page.WaitFor(state + ".startsWith('Challenge: ')")
-	run := fmt.Sprintf("fetch('runs/%s.json').then(r => r.json())", name)
-	shows := func(text string) bool {
-		return browser.Evaluate[bool](page, run+".then(run => document.getElementById('text').textContent.includes("+text+"))")
-	}
-	if !shows("run.intro") {
-		t.Errorf("%s opens without its introduction", name)
-	}
-	browser.Evaluate[bool](page, "document.querySelector('#offers button').click(), true")
-	page.WaitFor("!document.getElementById('count').textContent.startsWith(document.getElementById('count').textContent.split(' of ')[1])")
-	page.Press(kb.End)
-	if got := browser.Evaluate[string](page, state); !strings.HasPrefix(got, "Solved") {
-		t.Errorf("%s: after the solution, the page shows %q", name, got)
-	}
-	if !shows("run.steps.at(-1).text") {
-		t.Errorf("%s is solved without its explanation", name)
-	}
-	if locked := browser.Evaluate[bool](page, "document.querySelector('#source input').disabled"); !locked {
-		t.Errorf("%s: the reader can switch a rule off", name)
 	}
 }
 
@@ -229,6 +209,20 @@ func showKnowledge(t *testing.T, page *browser.Page) {
 	}
 }
 
+// markCutLogs opens Figure 7 on a phone, where the last columns begin after the end of n3's log.
+func markCutLogs(t *testing.T, page *browser.Page) {
+	t.Helper()
+	follow(page, "04-figure-7/8", 8)
+	for _, width := range []int64{360, 1280} {
+		resize(page, width, false)
+		marks := browser.Evaluate[int](page, "document.querySelectorAll('#diagram .earlier').length")
+		short := browser.Evaluate[string](page, "document.querySelector('[data-server=\"3\"]').textContent")
+		if cut := width == 360; (marks == 7) != cut || (marks == 0) == cut || strings.Contains(short, "ends at entry 4") != cut {
+			t.Errorf("at %d pixels, %d logs are marked as cut, and n3 shows %q", width, marks, short)
+		}
+	}
+}
+
 // openScript follows a link of the book to a script. It opens with the title and the first comment.
 func openScript(t *testing.T, page *browser.Page) {
 	t.Helper()
@@ -256,12 +250,22 @@ func openExercise(t *testing.T, page *browser.Page) {
 	page.Press(kb.End)
 	page.WaitFor(words + " === 'An outcome.A symptom.'")
 	checkLegible(t, page, "exercise")
+
+	end := look(page)
+	choose(page, "crash n1")
+	reload(t, page)
+	expectText(page, "#source", "The source is hidden")
+	point(page, "#offers button", 1)
+	if got := look(page); got != end {
+		t.Errorf("back in the exercise's run, the page shows %+v, want %+v", got, end)
+	}
 }
 
 // pressKeysFast delivers the first message four times, without waiting for the simulator.
 func pressKeysFast(t *testing.T, page *browser.Page) {
 	t.Helper()
 	openRun(page, "01-one-copy")
+	click(page, "#details") // a reload has hidden them
 	page.Press("1111")
 	page.WaitFor("document.getElementById('count').textContent === '6 of 6'")
 }
@@ -272,12 +276,18 @@ func followDamagedLinks(t *testing.T, page *browser.Page) {
 	for link, want := range map[string]string{
 		"no-such-run":                  "The lab has no run “no-such-run”",
 		"figure-8/99":                  "this run ends at step 40",
+		"figure-8/98/figure-8":         "The link leads to step 98",
+		"3-lost-entry/97":              "The link leads to step 97",
+		"1-two-leaders/1/figure-8":     "a challenge has its own rules",
+		"figure-8/x":                   "This link is damaged",
+		"2-stale-read.S81JTS5JTVHI/6":  "This link is damaged",
 		"figure-8/10/no-such-mutant":   "The rule cannot be switched off",
 		"s=Ncw9DsMgDAXgnVP4AkgNmToQqU": "This link is damaged",
 		"s=%E0%A4%A/x":                 "This link is damaged",
 		"s=AwA/1":                      "Sim: ",
 	} {
 		browser.Evaluate[bool](page, fmt.Sprintf("location.hash = %q, true", link))
+		page.WaitFor("!document.body.classList.contains('busy')")
 		page.WaitFor(fmt.Sprintf("document.getElementById('above').textContent.includes(%q)", want))
 		page.WaitFor("document.querySelector('#diagram .server')")
 	}

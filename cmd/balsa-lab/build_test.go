@@ -20,7 +20,7 @@ const maxSimulatorSize = 2_100_000
 
 // maxPageSize limits the source of the page and of the renderer. It is small because nothing
 // in it is generated and no framework is needed.
-const maxPageSize = 77_000
+const maxPageSize = 82_000
 
 // The lab is built once, because that takes long.
 func TestLab(t *testing.T) {

@@ -46,6 +46,12 @@ func testCalm(t *testing.T, dir string) {
 	click(page, "#details")
 	expectDetails(t, page)
 
+	before := look(page)
+	page.Press("1sw")
+	if got := look(page); got != before {
+		t.Errorf("keys press hidden buttons: the page changes from %+v to %+v", before, got)
+	}
+	click(page, "#details")
 	page.Press("1") // leaves the lesson
 	expectText(page, "#title", "Your run")
 	expectDetails(t, page, details...)
@@ -80,7 +86,7 @@ func clickThrough(t *testing.T, page *browser.Page) {
 			Question, Fits, End bool
 		}](page, `($ => ({
 			Link: location.hash + ' at ' + innerWidth + ' pixels', Main: document.querySelectorAll('#offers .main').length,
-			Question: $('#heading').textContent.endsWith('?'), End: $('#step').disabled,
+			Question: $('#heading').textContent.endsWith('?'), End: $('#step').ariaDisabled === 'true',
 			Fits: document.documentElement.scrollWidth <= innerWidth &&
 				[...document.querySelectorAll('.lane')].every(e => e.getBoundingClientRect().bottom <= $('footer').getBoundingClientRect().top),
 		}))(s => document.querySelector(s))`)

@@ -170,6 +170,10 @@ func breakCluster(t *testing.T, page *browser.Page) {
 	press("#pause")
 	count("#logs .entry:not(.known)", 2)
 	checkIntroFits(t, page, "live")
+	showStill(page, 360, false)
+	if browser.Evaluate[bool](page, "(e => e.scrollWidth > e.clientWidth)(document.getElementById('onward'))") {
+		t.Error("the link to chapter 1 is clipped at 360 pixels")
+	}
 	page.CheckAccessibility("the live cluster")
 	press("#network")
 	press("#pause")

@@ -47,7 +47,7 @@ function layout(view, width, height) {
   const columns = narrow ? width - 120 - at.pendingWidth : (width - at.past) * 0.42 - 20
   Object.assign(at, logColumns(view, columns, narrow ? columns : (width - at.past) * 0.56 - 20))
   at.log = width - at.logWidth - 8
-  at.pending = at.log - at.pendingWidth - 10
+  at.pending = at.log - at.pendingWidth - (at.first > 1 ? 16 : 10) // leaves room for the mark of a cut log
   at.now = narrow ? 0 : at.pending - 10
   return at
 }

@@ -32,7 +32,14 @@ export function log(view, server, at, y) {
   if (view.live) return at.narrow ? '' : terms(view, server, at, y)
   const top = y - cellHeight / 2
   const cells = (server.entries ?? []).filter(e => e.index >= at.first).map(e => entry(e, server, at.log + (e.index - at.first) * at.cell, top, at.cell - 2))
-  return snapshot(server, at, top) + cells.join('') + known(view, server, at, top)
+  return (snapshot(server, at, top) || earlier(server, at, y)) + cells.join('') + known(view, server, at, top)
+}
+
+// earlier marks a log that begins before the first column. If it also ends there, it would look empty.
+function earlier({last}, at, y) {
+  if (!last || at.first === 1) return ''
+  const end = last < at.first ? text(at.log + 4, y + 4, `ends at entry ${last}`, 'note') : ''
+  return text(at.log - 2, y + 4, '…', 'label earlier', 'end') + end
 }
 
 // entry draws an entry: the more solid, the safer.

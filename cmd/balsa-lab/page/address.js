@@ -4,13 +4,12 @@
 let pending, paused = false
 
 /**
- * setAddress shows a link in the address bar, unless a later call replaces it first.
+ * setAddress shows a link in the address bar, unless a later call replaces it first. It adds nothing
+ * to the history, so the browser's "Back" returns to the page that the reader came from.
  * @param {string | Promise<string>} link
- * @param {boolean} push keeps the previous address behind the browser's button "back"
  */
-export async function setAddress(link, push = false) {
-  const from = location.href
-  const change = {from, link: '', push: push || pending?.from === from && pending.push}
+export async function setAddress(link) {
+  const change = {from: location.href, link: ''}
   pending = change
   change.link = await link
   if (!paused) write()
@@ -19,7 +18,7 @@ export async function setAddress(link, push = false) {
 function write() {
   paused = false
   if (!pending?.link || pending.from !== location.href) return // the reader may have followed a link
-  history[pending.push ? 'pushState' : 'replaceState'](null, '', pending.link)
+  history.replaceState(null, '', pending.link)
   pending = undefined
   paused = true
   setTimeout(write, 125)

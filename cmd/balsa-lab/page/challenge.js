@@ -1,19 +1,21 @@
 // Challenges: the reader reaches a goal from a given beginning. The recorded steps after the
 // beginning are the shortest known solution, and stay hidden until the reader asks for them.
 
-// begin hides the solution.
-export function begin(run) {
+// begin hides the solution, unless a link leads into it.
+export function begin(run, {step, moves}) {
   if (!run.challenge) return run
-  const challenge = {...run.challenge, title: run.title, opening: run.steps[run.start].heading}
-  return {...run, challenge, solution: run.steps.slice(run.start + 1), steps: run.steps.slice(0, run.start + 1)}
+  const steps = step > run.start && !moves ? run.steps : run.steps.slice(0, run.start + 1)
+  return {...run, steps, solution: run.steps.slice(run.start + 1)}
 }
 
 // progress describes how far the reader is at a step.
 export function progress(run, at) {
-  const shortest = run.solution.length, taken = Math.max(0, at - run.start)
-  const steps = `${taken} ${taken === 1 ? 'step' : 'steps'}, shortest known: ${shortest}`
-  if (!solved(run, at)) return {solved: false, text: `Challenge: ${run.challenge.title}. ${steps}.`, explanation: run.intro, heading: !taken && run.challenge.opening}
-  return {solved: true, text: `Solved. ${steps}.`, explanation: run.solution.at(-1).text}
+  const taken = at - Math.min(run.start, run.branch ?? run.start) // the reader may branch before the beginning
+  const steps = taken < 0 ? `It begins at step ${run.start}` :
+    `${taken} ${taken === 1 ? 'step' : 'steps'}, shortest known: ${run.solution.length}`
+  const text = `${run.title}. ${steps}.`, heading = !taken && run.origin.steps[at].heading
+  if (!solved(run, at)) return {solved: false, text: `Challenge: ${text}`, explanation: run.intro, heading}
+  return {solved: true, text: `Solved: ${text}`, explanation: run.solution.at(-1).text}
 }
 
 function solved(run, at) {

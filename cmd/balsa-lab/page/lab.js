@@ -11,10 +11,16 @@ import {ruleOf, source} from './source.js'
 import {begin, progress} from './challenge.js'
 import {load, readLink, words, writeLink} from './link.js'
 import {simulate} from './engine.js'
+import {actions, play} from './run.js'
 import {setAddress} from './address.js'
+import {keepFocus} from './focus.js'
+import './click.js'
 
 const $ = id => document.getElementById(id)
-const index = await load('index.json')
+const index = await load('index.json').catch(error => {
+  fail(error)
+  return new Promise(() => {}) // nothing else works without the index
+})
 const course = index.groups.slice(0, 2).flatMap(g => g.runs) // the lessons, then the challenges
 
 // run is the current run, at the number of the current step. mutant is the rule that is
@@ -24,7 +30,8 @@ let run, at = 0, mutant = ''
 // A lesson is calm: it shows only its words, the picture and the way forward, until the reader
 // asks for the details. All other runs show everything.
 let details = false
-const inLesson = () => index.groups[0].runs.some(r => r.name === run.name)
+const lesson = () => index.groups[0].runs.findIndex(r => r.name === run.origin.name) + 1
+const inLesson = () => lesson() > 0 && !run.moves
 const calm = () => inLesson() && !details
 
 // soon does something after everything before it is done. So quick key presses have the same
@@ -32,7 +39,16 @@ const calm = () => inLesson() && !details
 let last = Promise.resolve(), waiting = 0
 function soon(action) {
   document.body.classList.toggle('busy', ++waiting)
-  last = last.then(action).catch(error => run && show(error)).finally(() => document.body.classList.toggle('busy', --waiting))
+  last = last.then(action).catch(error => run ? show(error) : fail(error)).finally(() => document.body.classList.toggle('busy', --waiting))
+}
+
+// act is like soon, for an action that needs a run. There is none if the first one has failed to load.
+const act = action => soon(() => run && action())
+
+// fail reports an error when there is no run to show it with.
+function fail({message}) {
+  $('heading').textContent = message
+  $('text').textContent = ''
 }
 
 // follow opens the run that the address names. It reads the address at once, because an earlier action may change it.
@@ -43,20 +59,31 @@ function follow() {
     try {
       await open(await link)
     } catch (error) {
-      await open({run: course[0].name})
-      await show(Error(`${error.message} This is the first lesson.`))
+      await open({origin: course[0].name}, Error(`${error.message} This is the first lesson.`))
     }
   })
 }
 
-async function open(link) {
-  if (link.run) run = begin(await load(`runs/${link.run}.json`))
-  else run = {...await simulate(link.scenario, link.actions, ''), ...words(link.scenario), hidden: link.hidden}
-  mutant = ''
-  const end = run.steps.length - 1, step = link.step ?? run.start ?? 0
-  await go(step, step > end && !run.challenge && Error(`The link leads to step ${step}, but this run ends at step ${end}.`))
-  const off = run.challenge ? run.mutant : link.mutant
-  if (off) await switchOff(off).catch(show)
+// open shows what a link leads to, with an error about the part that it cannot show.
+async function open(link, error) {
+  const found = link.scenario ? {...await simulate(link.scenario, link.actions, ''), ...words(link.scenario)} :
+    begin(await load(`runs/${link.origin}.json`), link)
+  const origin = {...found, link: link.origin, hidden: link.hidden}
+  const off = (origin.challenge ? origin.mutant : link.mutant) ?? ''
+  if (link.mutant && link.mutant !== off) error = Error('The link changes a rule, but a challenge has its own rules.')
+  await change(origin, off, link.moves).catch(failure => {
+    if (origin.challenge) throw failure // with all rules, it may have no solution
+    error = failure
+    return change(origin, '', link.moves)
+  })
+  const end = run.steps.length - 1, step = link.step ?? (link.moves ? end : run.start ?? 0)
+  if (step > end) error ??= Error(`The link leads to step ${step}, but this run ends at step ${end}.`)
+  return go(step, error)
+}
+
+async function change(origin, off, moves) {
+  run = await play(origin, off, moves)
+  mutant = off
 }
 
 function go(step, remark) {
@@ -72,50 +99,32 @@ function move(direction, remark) {
   return go(step, remark)
 }
 
-const actions = steps => steps.slice(1).map(s => s.view.step.action)
-
 // perform takes a step. If the recorded run continues with the same one, nothing has to be
 // simulated. Otherwise a new branch begins here, and replaces what followed.
 async function perform(action) {
   if (!action) return
   if (run.steps[at + 1]?.view.step.action === action) return move(1)
-  const before = run.steps.slice(0, at + 1)
-  const result = await simulate(run.scenario, [...actions(before), action], mutant)
-  await setAddress(location.href, true) // the recorded run stays behind the browser's button "back"
-  const from = run.name ? {name: run.name, at} : run.from
-  const scenario = run.scenario.replace(`# ${run.outcome}\n`, '# \n'), title = run.challenge || run.hidden ? run.title : 'Your run'
-  run = {...run, name: '', title, from, scenario, outcome: '', recorded: null, steps: [...before, ...result.steps.slice(before.length)]}
+  await change(run.origin, mutant, [...actions(run.steps.slice(0, at + 1)), action])
   return move(1)
 }
 
 // switchOff repeats the run without a rule, or with all rules if the name is empty.
 async function switchOff(name) {
-  const recorded = run.recorded ?? (mutant ? null : run.steps)
-  const steps = !name && recorded || (await simulate(run.scenario, actions(run.steps), name)).steps.map((s, i) => retell(s, recorded?.[i], name))
-  run = {...run, recorded, steps}
-  mutant = name
+  await change(run.origin, name, run.moves)
   return go(at)
 }
 
-// retell adds the author's words to a step without a rule. Most of them describe the result with
-// the rule, but the questions remain, and a lesson has headings for a run without its rule.
-function retell(step, {question, answers, brief, broken} = {}, off) {
-  const violated = step.violations?.some(v => v.found === step.view.time)
-  return {...step, question, answers, brief: brief && !violated, heading: off === run.mutant ? broken : undefined}
+// leaveBranch returns to the step at which the reader has left the origin.
+async function leaveBranch() {
+  const {origin, branch} = run
+  await change(origin, origin.hidden ? mutant : '') // an exercise's mutant is a part of it
+  return go(branch)
 }
 
 // breakRule switches off the rule of a lesson, and goes to the first step that goes wrong.
 async function breakRule() {
   await switchOff(run.mutant)
   return go(run.steps.findIndex(s => s.heading))
-}
-
-// solve continues a challenge with the shortest known solution.
-async function solve() {
-  const begun = run.steps.slice(0, run.start + 1)
-  const result = await simulate(run.scenario, actions([...begun, ...run.solution]), mutant)
-  run = {...run, steps: [...begun, ...result.steps.slice(begun.length)]}
-  return go(run.start + 1)
 }
 
 // next takes the next recorded step. In a run of the reader's own, it delivers the oldest
@@ -148,39 +157,51 @@ function ruleOff() {
 // offers returns buttons below the sentence: the answers to a question, or what the reader can
 // do next.
 function offers(challenge) {
-  const following = run.steps[at + 1], place = course.findIndex(r => r.name === (run.name || run.from?.name))
+  const following = run.steps[at + 1], place = course.findIndex(r => r.name === run.origin.name)
   if (asked()) return following.answers.map(a => [a.text, () => answer(following, a)])
-  if (challenge && !challenge.solved) return [['Show the solution', solve]]
-  if (run.from && !challenge) return [['← Back to the recorded run', () => open({run: run.from.name, step: run.from.at})]]
+  if (challenge && !challenge.solved) return [['Show the solution', () => open({origin: run.link, step: run.start + 1})]]
+  if (run.moves && !challenge) return [[`← Back to the ${lesson() ? 'lesson' : 'recorded run'}`, leaveBranch]]
   if (following) return calm() ? [['Continue →', next]] : []
   const list = [], after = place >= 0 && course[place + 1]
   if (run.name && run.mutant && !mutant) list.push(['See what breaks without this lesson’s rule', breakRule])
-  if (after) list.push([`Next ${index.groups[0].runs.includes(after) ? 'lesson' : 'challenge'}: ${after.title} →`, () => open({run: after.name})])
+  if (after) list.push([`Next ${index.groups[0].runs.includes(after) ? 'lesson' : 'challenge'}: ${after.title} →`, () => open({origin: after.name})])
   return list
 }
 
 // offered are the functions of the buttons below the sentence.
 let offered = []
 
-// show draws the current step, with a remark about it.
+// show draws the current step, with a remark about it. An error leaves the address as it is, so
+// that a reload tries the link again.
 async function show(remark = '') {
+  keepFocus(() => draw(remark))
+  showMessages($('message'), run.steps[at].view) // after the focus has moved, which selects another message
+  drawDiagram()
+  if (!remark.message) await setAddress(writeLink(run, at, mutant))
+}
+
+function title() {
+  if (lesson()) return `${run.moves ? 'Your run from lesson' : 'Lesson'} ${lesson()}: ${run.title}`
+  return run.moves && run.origin.name && !run.challenge ? `Your run from “${run.title}”` : run.title
+}
+
+function draw(remark) {
   const step = run.steps[at], {view} = step, following = run.steps[at + 1], question = asked()
   const violation = step.violations?.find(v => v.found === at), risk = step.risks?.find(v => v.found === at)
-  const challenge = run.challenge && at >= run.start && progress(run, at)
+  const challenge = run.challenge && progress(run, at)
   const outcome = !following && run.outcome, wrong = violation || outcome || mutant && step.heading
   const heading = outcome || challenge?.heading || (step.heading ?? violation?.title ?? view.step?.heading ?? run.title)
   const trouble = violation?.text ?? (risk && atRisk(index.guarantees, risk))
   const text = challenge ? [trouble, challenge.explanation].filter(Boolean).join(' ') :
     trouble ?? step.text ?? (!view.step || !following && (run.hidden || run.name && !mutant) ? run.intro : '')
-  const lesson = course.findIndex(r => r.name === run.name) + 1
-  $('title').textContent = document.title = lesson && !run.challenge ? `Lesson ${lesson}: ${run.title}` : run.title
+  $('title').textContent = document.title = title()
   $('above').textContent = [remark.message ?? remark, calm() && mutant && ruleOff(), challenge?.text, question && `${heading} ${text}`].filter(Boolean).join(' ')
   $('above').className = remark.message ? 'bad' : ''
   $('heading').textContent = question ?? heading
   $('heading').className = wrong && !question ? 'bad' : ''
   $('text').textContent = question ? '' : text
   document.body.classList.toggle('calm', calm())
-  document.body.classList.toggle('explains-indexes', (run.recorded ?? run.steps).some(s => s.text?.includes('nextIndex')))
+  document.body.classList.toggle('explains-indexes', run.origin.steps.some(s => s.text?.includes('nextIndex')))
   $('details').hidden = !inLesson()
   $('details').textContent = details ? 'Hide details' : 'Show code, legend and controls'
   showOffers(challenge)
@@ -189,26 +210,21 @@ async function show(remark = '') {
   $('source').querySelector('input')?.toggleAttribute('disabled', Boolean(run.challenge)) // its rules are a part of it
   $('guarantees').innerHTML = (calm() ? firstTrouble : guarantees)(index.guarantees, step)
   showNext(view)
-  showMessages($('message'), view)
-  drawDiagram()
   $('share').textContent = 'Copy link'
   for (const id of ['runs', 'more']) $(id).togglePopover(false)
   $('count').textContent = `${at} of ${run.steps.length - 1}`
-  $('back').disabled = at === 0
-  $('step').disabled = !following && !oldest()
-  $('why').disabled = !view.step?.cause
+  $('back').ariaDisabled = at === 0 // a disabled button would lose the focus
+  $('step').ariaDisabled = !following && !oldest()
+  $('why').ariaDisabled = !view.step?.cause
   timeline()
-  await setAddress(writeLink(run, at, mutant))
 }
 
 function showOffers(challenge) {
-  const row = $('offers'), focused = row.contains(document.activeElement), main = calm() && !asked()
+  const main = calm() && !asked()
   offered = offers(challenge)
-  row.innerHTML = (asked() ? '<span class="soft">Choose an answer:</span>' : '') +
+  $('offers').innerHTML = (asked() ? '<span class="soft">Choose an answer:</span>' : '') +
     offered.map(([text], i) => button(text, `data-offer="${i}"${main && !i ? ' class="main"' : ''}`)).join('') +
     (challenge?.solved && !run.steps[at + 1] && !offered.length ? '<span>Next, find bugs in the source code: run <code>balsa exercise</code>.</span>' : '')
-  // The focused button is gone. No answer gets the focus, or one Enter too many would choose it.
-  if (focused) (row.querySelector('.main') ?? row).focus()
 }
 
 function drawDiagram() {
@@ -249,26 +265,40 @@ function why() {
   if (cause) return go(cause, `Step ${at} happened because of this one:`)
 }
 
+// visible returns the elements that a key may press: those that are shown, and that no popover can cover.
+const visible = selector => document.querySelector(':popover-open') ? [] :
+  [...document.querySelectorAll(selector)].filter(e => e.checkVisibility())
+
+// choose takes the event that is shown with a number.
+function choose(number) {
+  const label = visible('[data-action] .number').find(e => +e.textContent === number)
+  return perform(label?.closest('[data-action]').dataset.action)
+}
+
+function toggleRule() {
+  const [input] = visible('#source input:enabled')
+  return input && switchOff(mutant ? '' : input.value)
+}
+
 // pressed are the effects of keys.
 const pressed = {
   ArrowRight: next, ' ': next, ArrowLeft: () => move(-1), Home: () => go(0), End: () => go(run.steps.length - 1),
-  n: () => major(1), p: () => major(-1), w: why, s: () => $('source').querySelector('input')?.click(), '?': () => $('keys').togglePopover(),
+  n: () => major(1), p: () => major(-1), w: () => calm() || why(), s: toggleRule, '?': () => $('keys').togglePopover(),
 }
 
 addEventListener('keydown', press => {
   const {key, target} = press
   if (press.ctrlKey || press.metaKey || press.altKey || target.closest('[popover], select') || key === ' ' && target.closest('button, input')) return
-  const does = pressed[key] ?? (/^[1-9]$/.test(key) && (() => perform(choices(run.steps[at].view)[key - 1]?.action)))
+  const does = pressed[key] ?? (/^[1-9]$/.test(key) && (() => choose(+key)))
   if (!does) return
   press.preventDefault()
-  if (!press.repeat || !waiting) soon(does)
+  if (!press.repeat || !waiting) act(does)
 })
 
 addEventListener('click', ({target}) => {
   const {action, step, offer} = target.closest('[data-action], [data-step], [data-offer]')?.dataset ?? {}
-  if (action) soon(() => perform(action))
-  if (step) soon(() => go(+step))
-  if (offer) soon(offered[offer][1])
+  const does = action ? () => perform(action) : step ? () => go(+step) : offered[offer]?.[1], seen = run?.steps[at]
+  if (does) act(() => run.steps[at] === seen && does()) // an earlier click may have replaced the button by then
 })
 
 for (const type of ['pointerover', 'focusin']) {
@@ -278,9 +308,9 @@ for (const type of ['pointerover', 'focusin']) {
 $('runs').innerHTML = index.groups.map(g => `<section><h2>${escape(g.title)}</h2><ol>${g.runs.map(r => `<li><a href="#${r.name}">${escape(r.title)}</a></li>`).join('')}</ol></section>`).join('')
 $('keys').innerHTML = keys()
 $('legend').innerHTML = legend()
-$('back').onclick = () => soon(() => move(-1))
-$('step').onclick = () => soon(next)
-$('why').onclick = () => soon(why)
+$('back').onclick = () => act(() => move(-1))
+$('step').onclick = () => act(next)
+$('why').onclick = () => act(why)
 $('details').onclick = () => soon(() => {
   details = !details
   return show()
@@ -290,7 +320,7 @@ $('share').onclick = async () => {
   await navigator.clipboard.writeText(location.href)
   $('share').textContent = 'Copied'
 }
-$('source').onchange = event => soon(() => switchOff(event.target.checked ? '' : event.target.value))
+$('source').onchange = () => act(toggleRule)
 addEventListener('resize', () => run && drawDiagram())
 addEventListener('popstate', follow)
 follow()

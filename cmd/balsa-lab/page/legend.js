@@ -15,7 +15,7 @@ export function legend() {
 }
 
 export function keys() {
-  const list = [['→ or space', 'the next step'], ['←', 'one step back'], ['1 to 9', 'choose that event'], ['w', 'why? Go to the step that caused this one'],
+  const list = [['→ or space', 'the next step'], ['←', 'one step back'], ['1 to 9', 'choose the event with that number'], ['w', 'why? Go to the step that caused this one'],
     ['n, p', 'next, previous important step'], ['s', 'switch the rule off or on'], ['?', 'this list']]
   return `<dl>${list.map(([key, text]) => `<dt><kbd>${key}</kbd></dt><dd>${text}</dd>`).join('')}</dl>`
 }

@@ -1,25 +1,26 @@
-// Links to a step. A recorded run has a name: #figure-8/37, or #figure-8/37/MUTANT with a
-// rule switched off. A run of the reader's own travels in the link: its scenario, deflated.
-// With /hidden at the end, the page does not show the source: the link is from an exercise.
+// Links to a step: #ORIGIN.MOVES/STEP/MUTANT/hidden, in which all but the origin is optional. The origin
+// is a recorded run, as in #figure-8/37, or s= and a deflated scenario. MOVES are the deflated actions
+// of a run that branches from it. With /hidden, the page does not show the source of an exercise's bug.
+
+export const unreachable = 'The lab does not load. Start "balsa lab" again, and reload this page.'
+const damaged = 'This link is damaged. Copy it again, to its last character.'
 
 // load reads a file of the lab.
-export async function load(file) {
-  const response = await fetch(file).catch(() => ({}))
-  if (response.ok) return response.json()
-  throw Error('The page does not reach its server. Start "balsa lab" again, and open the address that it prints.')
-}
+export const load = file => fetch(file).then(response => response.json()).catch(() => { throw Error(unreachable) })
 
 export async function readLink(index) {
-  const hash = location.hash.slice(1)
-  if (hash.startsWith('s=')) {
-    const [text, step, mutant, hidden] = hash.slice(2).split('/')
-    const lines = (await inflate(text)).split('\n')
-    const first = lines.findIndex((line, i) => i > 0 && !/^(#|balsa|world|core)/.test(line))
-    return {scenario: lines.slice(0, first).join('\n') + '\n', actions: lines.slice(first).filter(Boolean), step: number(step) ?? 0, mutant, hidden}
+  const [path, step, mutant, hidden] = location.hash.slice(1).split('/'), [origin, moves] = path.split('.')
+  const link = {origin: origin || index.groups[0].runs[0].name, step: step ? +step : undefined, mutant, hidden}
+  if (origin.startsWith('s=')) {
+    const lines = await inflate(origin.slice(2))
+    const first = [...lines, ''].findIndex((line, i) => i > 0 && !/^(#|balsa|world|core)/.test(line))
+    link.scenario = lines.slice(0, first).join('\n') + '\n'
+    link.actions = lines.slice(first).filter(Boolean)
+  } else if (!index.groups.some(g => g.runs.some(r => r.name === link.origin))) {
+    throw Error(`The lab has no run “${origin}”.`)
   }
-  const [run, step, mutant] = hash.split('/')
-  if (run && !index.groups.some(g => g.runs.some(r => r.name === run))) throw Error(`The lab has no run “${run}”.`)
-  return {run: run || index.groups[0].runs[0].name, step: number(step), mutant}
+  if (/\D/.test(step ?? '')) throw Error(damaged)
+  return moves === undefined ? link : {...link, moves: await inflate(moves)}
 }
 
 // words returns what the comments at the beginning of a scenario say: see ForLink in package sim.
@@ -28,13 +29,9 @@ export function words(scenario) {
   return {title, intro, outcome}
 }
 
-const number = text => /^\d+$/.test(text) ? +text : undefined
-
-export async function writeLink(run, at, mutant) {
-  const page = location.href.split('#')[0], rest = at + (mutant ? '/' + mutant : '') + (run.hidden ? '/hidden' : '')
-  if (run.name) return `${page}#${run.name}/${rest}`
-  const text = run.scenario + run.steps.slice(1).map(s => s.view.step.action).join('\n')
-  return `${page}#s=${await deflate(text)}/${rest}`
+export async function writeLink({link, moves, hidden}, at, mutant) {
+  const path = moves ? `${link}.${await deflate(moves.join('\n'))}` : link
+  return `#${path}/${at}` + (hidden ? `/${mutant}/hidden` : mutant && `/${mutant}`)
 }
 
 async function deflate(text) {
@@ -43,13 +40,7 @@ async function deflate(text) {
   return btoa(String.fromCharCode(...bytes)).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')
 }
 
-async function inflate(text) {
-  try {
-    return await unpack(text)
-  } catch {
-    throw Error('This link is damaged. Copy it again, to its last character.')
-  }
-}
+const inflate = text => unpack(text).then(out => out.split('\n'), () => { throw Error(damaged) })
 
 async function unpack(text) {
   const bytes = Uint8Array.from(atob(text.replaceAll('-', '+').replaceAll('_', '/')), c => c.charCodeAt(0))

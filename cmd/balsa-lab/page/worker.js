@@ -3,7 +3,8 @@ importScripts('wasm_exec.js')
 
 const go = new Go()
 // If a student's code no longer compiles, the response has the compiler's errors.
-const loaded = fetch('lab.wasm').then(async response => response.ok ? response : Promise.reject((await response.text()).trim()))
+const loaded = fetch('lab.wasm')
+  .then(async response => response.status === 500 ? Promise.reject((await response.text()).trim()) : response)
 const ready = WebAssembly.instantiateStreaming(loaded, go.importObject).then(({instance}) => { go.run(instance) })
 
 onmessage = async ({data}) => {
@@ -12,6 +13,6 @@ onmessage = async ({data}) => {
     const {result, error} = simulate(data.scenario, data.actions.join('\n'), data.mutant)
     postMessage({id: data.id, result, error})
   } catch (error) {
-    postMessage({id: data.id, error: String(error)})
+    postMessage({id: data.id, error: typeof error === 'string' && error}) // the browser's errors help no reader
   }
 }

@@ -8,6 +8,7 @@ import {drawLogs} from './logs.js'
 import {drawRing, moveRing} from './ring.js'
 // @ts-expect-error: the path is that in the built site, whose top folder has the lab's files.
 import {setAddress} from '../../address.js'
+import '../../click.js'
 
 /** @type {{section: string, sentence: string, frames: Frame[]}[]} */
 const story = await (await fetch(new URL('story.json', import.meta.url))).json()
@@ -144,6 +145,12 @@ function setSpeed(next) {
 
 const follow = () => go((parseInt(location.hash.slice(1)) || 1) - 1)
 
+$('sections').onclick = event => {
+  const link = /** @type {Element} */ (event.target).closest('a')
+  if (!link || event.ctrlKey || event.metaKey || event.shiftKey) return
+  event.preventDefault() // the link would add to the browser's history
+  go(Number(link.hash.slice(1)) - 1)
+}
 $('back').onclick = () => at > 0 && go(at - 1)
 $('next').onclick = () => go(at + 1)
 $('pause').onclick = () => isLive() && $('tools').hidden ? go(at) : time < lastTick() ? play(!playing) : replay()
