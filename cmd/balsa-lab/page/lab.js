@@ -39,7 +39,8 @@ const calm = () => inLesson() && !details
 let last = Promise.resolve(), waiting = 0
 function soon(action) {
   document.body.classList.toggle('busy', ++waiting)
-  last = last.then(action).catch(error => run ? show(error) : fail(error)).finally(() => document.body.classList.toggle('busy', --waiting))
+  last = last.then(action).catch(error => run ? show(error) : fail(error))
+    .finally(() => document.body.classList.toggle('busy', --waiting))
 }
 
 // act is like soon, for an action that needs a run. There is none if the first one has failed to load.

@@ -6,6 +6,7 @@ const go = new Go()
 const loaded = fetch('lab.wasm')
   .then(async response => response.status === 500 ? Promise.reject((await response.text()).trim()) : response)
 const ready = WebAssembly.instantiateStreaming(loaded, go.importObject).then(({instance}) => { go.run(instance) })
+ready.catch(() => {}) // reported with each answer
 
 onmessage = async ({data}) => {
   try {
