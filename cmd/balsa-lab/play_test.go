@@ -51,6 +51,7 @@ func point(page *browser.Page, selector string, clicks int) {
 		page.Do(chromedp.MouseClickXY(at.X, at.Y, chromedp.ClickCount(i+1)))
 		page.WaitFor("!document.body.classList.contains('busy')")
 	}
+	page.Do(chromedp.MouseEvent(chromedp.MouseMoved, 0, 0)) // over a button, it would select that button's message
 }
 
 // choose presses the button of an action, which may be behind "more …".
