@@ -61,13 +61,13 @@ type Step struct {
 func explain(c *cluster, stage int, source string, replay func(func())) *Failure {
 	r := c.failure.rule
 	f := &Failure{
-		Summary: "Your server harms no data, but the cluster does not work as it should.",
+		Summary: "In this run, your server harms no data, but the cluster does not work as it should.",
 		Detail:  c.withNulls(c.forStudent(c.failure.detail) + "."), Rule: r.text, Chapter: cmp.Or(r.chapter, stageOf(stage).Chapter), Run: source,
 	}
 	if stage != c.stage {
 		f.Run += fmt.Sprint(", from stage ", c.stage)
 	}
-	if g := sim.GuaranteeOf(r.protects); g != nil {
+	if g := sim.GuaranteeOf(r.protects); g != nil && !c.failure.onlyStalls {
 		f.Summary, f.Guarantee = fmt.Sprintf("Your server puts the guarantee %q at risk.", g.Title), g.Name
 	}
 	if v := c.failure.violation; v != nil && !c.failure.harmless {

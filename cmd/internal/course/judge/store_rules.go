@@ -93,7 +93,7 @@ func (s step) checkInstall() *failure {
 	}
 	switch {
 	case s.received.Term < before.CurrentTerm && now.Role != before.Role:
-		return oldTerm.broken("%s is in term %d, and becomes %s because of a message of term %d", now.ID, before.CurrentTerm, now.Role, s.received.Term)
+		return s.stepsDownForOldTerm()
 	case s.received.Term == now.CurrentTerm && now.Role != raft.Follower:
 		return hearsSnapshot.broken("%s hears from the leader of term %d, and is a %s", now.ID, now.CurrentTerm, now.Role)
 	case s.received.Term == now.CurrentTerm && before.Role != raft.Leader && s.resets == 0:
@@ -131,7 +131,7 @@ func (s step) checkSnapshot() *failure {
 	case s.move.verb != sim.Compact || now == max(before, applied):
 		return nil
 	case now == before:
-		return s.here(compacts.broken("%s has applied entry %d, but saves no snapshot", id, applied), changes(snapshotLast))
+		return s.here(compacts.stalls("%s has applied entry %d, but saves no snapshot", id, applied), changes(snapshotLast))
 	}
 	return s.here(compacts.broken("%s saves a snapshot up to entry %d, but its LastApplied is %d", id, now, applied), miswrites(snapshotLast))
 }
@@ -153,7 +153,7 @@ func (s step) checkMachine() *failure {
 	case int(to) >= len(r.committed):
 		return s.here(appliesInOrder.broken("%s has LastApplied=%d, but only the entries up to %d are known to be committed", id, to, len(r.committed)-1), changes(lastApplied))
 	case s.move.verb == apply && to == from && from < s.before.CommitIndex:
-		return map[bool]*rule{true: restores, false: applies}[restoring].broken("%s has CommitIndex=%d, but leaves LastApplied at %d", id, s.now.CommitIndex, to)
+		return map[bool]*rule{true: restores, false: applies}[restoring].stalls("%s has CommitIndex=%d, but leaves LastApplied at %d", id, s.now.CommitIndex, to)
 	case restoring && to > from:
 		from, r.restored[id] = min(snapshot, to), snapshot
 	}
