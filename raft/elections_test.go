@@ -201,7 +201,7 @@ func TestPartsOfLeadersMessageDelayTimeoutOfForwardedRead(t *testing.T) {
 //
 // Rules: elect.announce.
 func TestNewLeaderSendsAppendEntriesAtOnce(t *testing.T) {
-	servers := lockstep(t, 3)
+	servers := lockstep(t, 5)
 	for leaderOf(servers) == nil {
 		tickAll(servers)
 	}

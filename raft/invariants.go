@@ -21,6 +21,7 @@ func (c *Core) CheckInvariants() error {
 		{c.log.lastID().Term <= c.currentTerm, "last term <= currentTerm"},
 		{c.recoverTo.Term <= c.currentTerm, "term of the lost entries <= currentTerm"},
 		{c.role != Leader || c.leader == c.id, "a leader follows itself"},
+		{c.role == Leader || c.leader != c.id, "only a leader names itself as the leader"},
 		{c.role != Leader || c.log.lastID().Term == c.currentTerm, "a leader has an entry of its own term"},
 		{c.role != Candidate || c.votedFor == c.id, "a candidate has voted for itself"},
 		{c.role == Leader || c.peers == nil, "only a leader has followers"},

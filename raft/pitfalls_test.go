@@ -161,8 +161,8 @@ func TestPreVoteChangesNothing(t *testing.T) {
 	if s.currentTerm != 1 || s.votedFor != None || s.electionElapsed != elapsed+1 {
 		t.Errorf("term %d, vote %s, timer %d: a PreVote changed something", s.currentTerm, s.votedFor, s.electionElapsed)
 	}
-	if m := out.Send[0]; m.Term != 2 || !m.Body.(*RequestVoteReply).Granted {
-		t.Errorf("answered %s; want a grant that carries the term that was asked about", m)
+	if sent := append(out.Send, out.SendAfterWrite...); !granted(sent) || sent[0].Term != 2 {
+		t.Errorf("answered %v; want a grant that carries the term that was asked about", sent)
 	}
 	if !granted(s.receive(3, 2, &RequestVote{LastLog: EntryID{1, 1}})) {
 		t.Error("the real vote of term 2 was refused to another candidate")

@@ -14,7 +14,8 @@ func (c *Core) QuietTicks() int {
 		if !c.atRest() {
 			return 0
 		}
-		next = min(c.now+uint64(c.cfg.HeartbeatTicks-c.heartbeatElapsed), c.lastContact()+uint64(2*c.cfg.ElectionTicks))
+		// The shortest election timeout is early enough, whichever one tickLeader waits for.
+		next = min(c.now+uint64(c.cfg.HeartbeatTicks-c.heartbeatElapsed), c.lastContact()+uint64(c.cfg.ElectionTicks))
 	}
 	if len(c.forwardedReads.waiting) > 0 {
 		next = min(next, c.expiryOf(c.forwardedReads.waiting[0]))

@@ -59,7 +59,24 @@ func TestQuorumValueMatchesCounting(t *testing.T) {
 			}
 		}
 		if 2*atLeast <= n || 2*more > n {
-			t.Fatalf("reached(%v) = %d: %d of %d have it, %d have more", reached, got, atLeast, n, more)
+			t.Fatalf("quorumValue of %v is %d, which %d of %d servers have reached and %d have exceeded; "+
+				"want the highest value that more than half have reached", reached, got, atLeast, n, more)
+		}
+	}
+}
+
+// Rules: elect.majority.
+func TestCandidateNeedsMoreThanHalfOfVotes(t *testing.T) {
+	var m majority
+	for voters := 1; voters <= 9; voters++ {
+		m = append(m, NodeID(voters))
+		votes := map[NodeID]bool{}
+		for _, id := range m {
+			votes[id] = true
+			if won := m.tally(votes) == voteWon; won != (2*len(votes) > voters) {
+				t.Fatalf("a candidate with %d of %d votes %s", len(votes), voters,
+					map[bool]string{true: "wins", false: "does not win"}[won])
+			}
 		}
 	}
 }

@@ -146,15 +146,54 @@ func TestServerSticksToLeaderForOneTimeout(t *testing.T) {
 	}
 }
 
+// The leader needs replies from a majority of the voters, itself included, whatever their number.
+// Learners do not count, and a joint configuration needs both of its majorities.
+//
+// The thesis leaves the length of the timeout open, and so does this test, which also judges the exercise.
+// The script check-quorum has the exact length.
+//
 // Rules: elect.check-quorum.
 func TestLeaderWithoutQuorumStepsDownInItsTerm(t *testing.T) {
-	s := newServer(t, 1, 3, 1)
-	s.becomeLeaderOf(3)
-	term := s.currentTerm
-	for range 2*s.cfg.ElectionTicks + 1 {
-		s.Tick()
+	type situation struct {
+		voters   int
+		next     Configuration // in force after the election
+		replying []NodeID
+		stays    bool
 	}
-	if s.role != Follower || s.currentTerm != term {
-		t.Errorf("the leader of term %d gets no replies, and is a %s in term %d", term, s.role, s.currentTerm)
+	var tests []situation
+	others := []NodeID{2, 3, 4, 5, 6, 7}
+	for voters := 2; voters <= 7; voters++ {
+		for n := range voters {
+			tests = append(tests, situation{voters, testConfiguration(voters), others[:n], 2*(n+1) > voters})
+		}
+	}
+	withLearner, joint := testConfiguration(4), testConfiguration(5).enterJoint(testConfiguration(3))
+	withLearner.Members[3].Voter = false
+	for _, test := range append(tests, []situation{
+		{3, withLearner, []NodeID{4}, false},
+		{3, withLearner, []NodeID{2}, true},
+		{3, joint, []NodeID{4, 5}, false},
+		{3, joint, []NodeID{2}, false},
+		{3, joint, []NodeID{2, 4}, true},
+	}...) {
+		s := newServer(t, 1, test.voters, 1)
+		s.becomeLeaderOf(test.voters)
+		s.appendConfiguration(test.next)
+		term, ticks := s.currentTerm, 0
+		for ; s.role == Leader && ticks < 3*s.cfg.ElectionTicks; ticks++ {
+			for _, id := range test.replying {
+				s.receive(id, term, &AppendEntriesReply{Success: true, MatchIndex: 1})
+			}
+			s.Tick()
+		}
+		want := map[bool]Role{true: Leader, false: Follower}[test.stays]
+		if s.role != want || s.currentTerm != term {
+			t.Fatalf("n1 leads term %d with %s, and gets replies from %v. After %d ticks it is a %s in term %d; "+
+				"want a %s in term %d", term, test.next, test.replying, ticks, s.role, s.currentTerm, want, term)
+		}
+		if ticks < s.cfg.ElectionTicks {
+			t.Fatalf("n1 steps down after %d ticks; want it to wait for an election timeout, which is at least %d",
+				ticks, s.cfg.ElectionTicks)
+		}
 	}
 }

@@ -217,7 +217,8 @@ var exercises = []exercise{
 			"docs/book/03-replication.md#the-reply",
 			"docs/book/faster.md#not-waiting-for-replies",
 		},
-		Title: "The leader forgets what a follower has",
+		Title:   "The leader forgets what a follower has",
+		Outcome: "After the late reply, n1 has a lower matchIndex for n2 than before.",
 		Report: "Two replies of a follower overtake each other on the way. After the second one, the leader believes that the follower has fewer entries than it has acknowledged. " +
 			"What is stored stays stored.",
 		How:     "A reply may be older than the one before it. matchIndex (p.match) may only increase.",
@@ -324,6 +325,7 @@ var exercises = []exercise{
 		Rule: "member.self", Mutant: "removed-leader-stays",
 		Read:    []string{"docs/book/10-membership.md#a-leader-can-remove-itself"},
 		Title:   "A leader that was removed continues to lead",
+		Outcome: "n1 has committed its own removal, and still leads.",
 		Report:  "An operator removes a node in order to switch it off. It happens to be the leader, and it does not give up leadership, although it is no longer a member.",
 		How:     "When the new configuration is committed and this server is not a voter in it, the leader has to step down: see stepDownAndTransfer.",
 		Spoiler: "stepDownAndTransfer ends the leadership",
@@ -364,8 +366,9 @@ var exercises = []exercise{
 	},
 	{
 		Rule: "commit.noop", Mutant: "no-noop-after-election",
-		Read:  []string{"docs/book/06-reads.md#the-leader-may-not-know-what-is-committed"},
-		Title: "After an election, the cluster answers no reads",
+		Read:    []string{"docs/book/06-reads.md#the-leader-may-not-know-what-is-committed"},
+		Title:   "After an election, the cluster answers no reads",
+		Outcome: "n1 leads and all messages have arrived, but the read gets no answer.",
 		Report: "A new leader has been elected, but until a client writes something, reads get no answer. " +
 			"The new leader does not know yet which entries its predecessor has committed.",
 		How:     "A new leader must append an entry of its own term at once, even if there is nothing to write: an EntryNoop. When that is committed, so are all entries before it.",
@@ -396,12 +399,12 @@ var exercises = []exercise{
 		Rule: "elect.check-quorum", Mutant: "no-check-quorum",
 		Read:    []string{"docs/book/08-timing.md#the-leader-that-should-go"},
 		Title:   "A leader that can commit nothing blocks the cluster",
-		Outcome: "n1 has had no reply for more than three election timeouts, and still leads.",
-		Report: "The leader's messages arrive, but all replies to it are lost, so it commits nothing. The other two " +
-			"servers are a majority, but they keep hearing their leader, and never elect another. The leader " +
-			"should give up after the longest election timeout, twice ElectionTicks. QuietTicks relies on that.",
-		How: "If `now` is twice ElectionTicks past lastContact, tickLeader must step down: call becomeFollower " +
-			"with the current term, and return.",
+		Outcome: "For more than three election timeouts, only n2 has replied to n1. Yet n1 still leads.",
+		Report: "One of five servers is down, and the leader reaches only one follower, so it commits nothing. The " +
+			"three followers are a majority, but one of them keeps hearing its leader, so they never elect another. " +
+			"The leader should give up after an election timeout: between ElectionTicks and twice that.",
+		How: "If `now` is an election timeout past lastContact, tickLeader must step down: call becomeFollower " +
+			"with the current term and None as the leader, and return.",
 		Doc: "tickLeader advances the leader's time by one tick.",
 	},
 }

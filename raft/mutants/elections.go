@@ -129,7 +129,7 @@ var electionMutants = []Mutant{
 		New:      `	// rule:elect.start`,
 		Why:      "A candidate counts its own vote but does not record it, so it can also vote for another candidate.",
 		lab:      "elect.start/4",
-		KilledBy: and(replayed("elect.start", "Core"), consequence(safety, 60, "any")),
+		KilledBy: and(replayed("elect.start", "One Vote"), consequence(safety, 60, "any")),
 	},
 	{
 		Name: "candidate-waits-forever", Rule: "elect.retry",
@@ -141,12 +141,13 @@ var electionMutants = []Mutant{
 	},
 	{
 		Name: "half-is-a-majority", Rule: "elect.majority",
-		File:     "raft/quorum.go",
-		Old:      `	need := len(m)/2 + 1`,
-		New:      `	need := (len(m) + 1) / 2`,
-		Why:      "Half of an even number of voters counts as a majority, so each half can elect a leader.",
-		lab:      "elect.majority/1",
-		KilledBy: and(replayed("elect.majority", "Election Quorum"), consequence(safety+"|Liveness", 20, "any")),
+		File: "raft/quorum.go",
+		Old:  `	need := len(m)/2 + 1`,
+		New:  `	need := (len(m) + 1) / 2`,
+		Why:  "Half of an even number of voters counts as a majority, so each half can elect a leader.",
+		lab:  "elect.majority/1",
+		KilledBy: and(replayed("elect.majority", "Election Quorum"), consequence(safety+"|Liveness", 20, "any"),
+			tested("raft", "TestCandidateNeedsMoreThanHalfOfVotes", "1 of 2 votes wins")),
 	},
 	{
 		Name: "one-vote-too-few", Rule: "elect.majority",

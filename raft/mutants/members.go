@@ -207,7 +207,6 @@ var memberMutants = []Mutant{
 `,
 		New:      ``,
 		Why:      "A leader keeps leading after its own removal is committed.",
-		lab:      "member.self/3",
 		KilledBy: and(replayed("member.self", "Retirement"), simulated("Retirement", 20, "any"), explored("shrinking", "Retirement")),
 	},
 	{

@@ -188,8 +188,7 @@ var logMutants = []Mutant{
 		Old:      `	p.match = max(p.match, i) // rule:match.monotonic`,
 		New:      `	p.match = i // rule:match.monotonic`,
 		Why:      "A delayed acknowledgement decreases matchIndex.",
-		lab:      "match.monotonic/6",
-		KilledBy: and(replayed("match.monotonic", "Match Index"), simulated("Match Index", 10, "any")),
+		KilledBy: and(replayed("match.monotonic", "Match Monotonic"), simulated("Match Monotonic", 10, "any")),
 	},
 	{
 		Name: "stale-loaded-entries-are-sent", Rule: "append.only",
@@ -231,10 +230,11 @@ var commitMutants = []Mutant{
 		Old: `	// In ascending order, the values from position (n-1)/2 on are more than half of all
 	// n.
 	return values[(len(values)-1)/2]`,
-		New:      `	return values[len(values)/2]`,
-		Why:      "An entry counts as committed when half of an even number of voters has it.",
-		lab:      "commit.majority/4",
-		KilledBy: and(replayed("commit.majority", "Durability"), simulated("Durability|Confirmation", 10, "any")),
+		New: `	return values[len(values)/2]`,
+		Why: "An entry counts as committed when half of an even number of voters has it.",
+		lab: "commit.majority/4",
+		KilledBy: and(replayed("commit.majority", "Durability"), simulated("Durability|Confirmation", 10, "any"),
+			tested("raft", "TestQuorumValueMatchesCounting", "want the highest value")),
 	},
 	{
 		Name: "joint-commit-ignores-old-voters", Rule: "commit.majority",
@@ -271,8 +271,7 @@ var commitMutants = []Mutant{
 		Old:      `	c.appendToLog(NewEntry(EntryID{c.currentTerm, c.log.last + 1}, EntryNoop, nil)) // rule:commit.noop`,
 		New:      `	// rule:commit.noop`,
 		Why:      "A new leader appends no no-op, so until a client writes it commits no inherited entries and answers no reads.",
-		lab:      "commit.noop/1",
-		KilledBy: and(replayed("commit.noop", "Core"), consequence("Liveness", 10, "any")),
+		KilledBy: and(replayed("commit.noop", "Core Liveness"), consequence("Liveness", 10, "any")),
 	},
 	{
 		Name: "entry-skipped", Rule: "apply.order",

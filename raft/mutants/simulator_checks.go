@@ -44,7 +44,8 @@ var simulatorChecks = []simulatorCheck{
 	{"Retirement", "A leader steps down once its own removal is committed."},
 	{"Transfer", "A leader transfers leadership only to a server that has its whole log, and steps down for a membership change only if it is no longer a voter."},
 	{"Durability", "Acknowledged entries are on the disk of the server that acknowledged them, committed entries on those of a quorum."},
-	{"Match Index", "matchIndex covers only entries that the follower has on disk, and never decreases."},
+	{"Match Index", "matchIndex covers only entries that the follower has on disk."},
+	{"Match Monotonic", "matchIndex never decreases."},
 	{"Commit Monotonic", "commitIndex never decreases."},
 	{"Configuration", "A leader makes one membership change at a time, after committing an entry of its own term. A removed data directory is not added again."},
 	{"One Change", "The log has at most one configuration after the latest committed one."},
@@ -53,7 +54,9 @@ var simulatorChecks = []simulatorCheck{
 	{"Snapshots", "A snapshot is labeled correctly, never replaces a newer state, and removes no entries that follow it."},
 	{"Compaction", "Compaction deletes only entries whose effects the state machine has on disk."},
 	{"Restart", "A server can restart after every crash."},
-	{"Core", "The core detects no violated invariant, and does nothing in a tick in which it must only wait."},
+	{"Core", "The core detects no violated invariant."},
+	{"Core Liveness", "The core keeps the invariants that it needs for progress, and does nothing in a tick in which " +
+		"it must only wait."},
 	{"Assertion", "The core does not panic."},
 }
 

@@ -27,7 +27,6 @@ func (o *oracle) checkSent(n *node, m raft.Message) {
 			o.about(subject{server: n.id, term: m.Term}, 0)("Election Safety", "%s sends %s, but the leader of term %d is %s", n.id, m, m.Term, o.leaderOf(m.Term))
 		}
 		o.rounds[m.Term] = max(o.rounds[m.Term], body.Round)
-		n.view.confirmations.begins(body.Round, o.w.stats.Steps)
 		if last := o.followedBy(&n.view.log).history.Last(); body.LeaderCommit > last {
 			o.violated("State Machine Safety", "%s sends %s, but no leader has committed an entry after %d", n.id, m, last)
 		}
@@ -38,10 +37,21 @@ func (o *oracle) checkSent(n *node, m raft.Message) {
 		if body.Round > o.rounds[m.Term] && n.full != nil {
 			o.violated("Confirmation", "%s sends %s, but the newest round of term %d is %d", n.id, m, m.Term, o.rounds[m.Term])
 		}
-	case *raft.ReadIndexReply:
-		o.checkConfirmation(n, body.ID, body.Index)
-	case *raft.TimeoutNow:
-		o.checkTimeoutNow(n, m)
+	}
+}
+
+// checkRequested checks a leader's messages against its state when it requests them. If they wait for
+// the disk, they can leave in another state, and in another order.
+func (o *oracle) checkRequested(n *node, messages ...raft.Message) {
+	for _, m := range messages {
+		switch body := m.Body.(type) {
+		case *raft.AppendEntries:
+			n.view.confirmations.begins(body.Round, o.w.stats.Steps)
+		case *raft.ReadIndexReply:
+			o.checkConfirmation(n, body.ID, body.Index)
+		case *raft.TimeoutNow:
+			o.checkTimeoutNow(n, m)
+		}
 	}
 }
 

@@ -28,7 +28,7 @@ var Guarantees = []Guarantee{
 		Text:  "Two leaders in one term could commit different entries at the same index.",
 		rules: []string{
 			"Campaign", "Configuration", "Disjoint Quorums", "Election Quorum", "Election Safety", "One Change",
-			"One Vote", "Retirement", "Transfer",
+			"One Vote", "Transfer",
 		},
 	},
 	{
@@ -73,8 +73,11 @@ var Guarantees = []Guarantee{
 }
 
 // availabilityRules are the rules that protect no [Guarantee]: if one of them is violated,
-// servers or the whole cluster stop, which harms no data.
-var availabilityRules = []string{"Assertion", "Bootstrap", "Encoding", liveness, "Restart", "Storage"}
+// servers or the whole cluster stop or slow down, which harms no data.
+var availabilityRules = []string{
+	"Assertion", "Bootstrap", "Core Liveness", "Encoding", liveness, "Match Monotonic", "Restart", "Retirement",
+	"Storage",
+}
 
 // Consequence describes what the violation of a rule means for the users of a cluster: "breaks
 // the guarantee ...", if the run shows the harm. It uses the titles of the guarantees, like the lab.

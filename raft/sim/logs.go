@@ -169,7 +169,7 @@ func (o *oracle) checkMatchIndexes(n *node) {
 		remains, known := o.durableStateOf(m), v.match[p.ID-1]
 		what := subject{server: n.id, term: v.leads, number: uint64(p.ID)}
 		if p.MatchIndex < known.index && m.Instance == known.instance {
-			o.about(what, 0)("Match Index", "%s decreases matchIndex[%s] from %d to %d", n.id, p.ID, known.index, p.MatchIndex)
+			o.about(what, 0)("Match Monotonic", "%s decreases matchIndex[%s] from %d to %d", n.id, p.ID, known.index, p.MatchIndex)
 		}
 		match[p.ID-1] = matchIndex{m.Instance, p.MatchIndex}
 		if p.MatchIndex == 0 || remains.hardState.CurrentTerm > v.leads {

@@ -232,8 +232,16 @@ func (o *oracle) checkInvariants(n *node) {
 		return
 	}
 	if err := n.full.CheckInvariants(); err != nil {
-		o.about(n.process(), 0)("Core", "%v", err)
+		_, invariant, _ := strings.Cut(err.Error(), "broken invariant: ")
+		o.about(n.process(), 0)(cmp.Or(invariantRules[invariant], "Core"), "%v", err)
 	}
+}
+
+// invariantRules are the rules for those invariants of a core that do not protect its entries.
+var invariantRules = map[string]string{
+	"a candidate has voted for itself":         "One Vote",
+	"a leader has an entry of its own term":    "Core Liveness",
+	"only a leader names itself as the leader": "Core Liveness",
 }
 
 // checkOutput checks the decisions that a core's output contains.
@@ -268,6 +276,8 @@ func (o *oracle) checkOutput(n *node, out raft.Output) {
 		o.checkCompaction(n, n.compacted)
 	}
 	o.checkInForce(n)
+	o.checkRequested(n, out.Send...)
+	o.checkRequested(n, out.SendAfterWrite...)
 	v.newCommits, v.elected, v.replies, v.campaigned = v.newCommits[:0], false, false, false
 }
 
@@ -285,7 +295,8 @@ func (o *oracle) checkQuietTicks(n *node, out raft.Output) {
 			work = append(work, field.Name)
 		}
 	}
-	o.about(n.process(), 0)("Core", "%s must only wait in this tick (see Core.QuietTicks), but it is %s and requests %s",
+	o.about(n.process(), 0)("Core Liveness",
+		"%s must only wait in this tick (see Core.QuietTicks), but it is %s and requests %s",
 		n.id, n.core.Role(), cmp.Or(strings.Join(work, ", "), "nothing"))
 }
 

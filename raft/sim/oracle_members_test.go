@@ -120,16 +120,16 @@ func TestOracleDetectsMembershipViolations(t *testing.T) {
 			s.oracle.checkCommit(s.leader, raft.Event{Role: raft.Leader, Term: s.term(), Last: i})
 		}},
 		{"a follower sends TimeoutNow", "Transfer", func(s fixture) {
-			s.oracle.checkSent(s.follower, s.message(s.follower, s.third, s.term(), &raft.TimeoutNow{}))
+			s.oracle.checkRequested(s.follower, s.message(s.follower, s.third, s.term(), &raft.TimeoutNow{}))
 		}},
 		{"a transfer to a server that lacks a part of the log", "Transfer", func(s fixture) {
 			s.appends(s.leader, "new")
 			s.leader.view.turn(s.leader)
 			s.leader.view.successors = []raft.NodeID{s.third.id}
-			s.oracle.checkSent(s.leader, s.message(s.leader, s.third, s.term(), &raft.TimeoutNow{}))
+			s.oracle.checkRequested(s.leader, s.message(s.leader, s.third, s.term(), &raft.TimeoutNow{}))
 		}},
 		{"a leader that is a voter sends TimeoutNow without a transfer", "Transfer", func(s fixture) {
-			s.oracle.checkSent(s.leader, s.message(s.leader, s.third, s.term(), &raft.TimeoutNow{}))
+			s.oracle.checkRequested(s.leader, s.message(s.leader, s.third, s.term(), &raft.TimeoutNow{}))
 		}},
 		{"a leader does not step down after committing a configuration without itself", "Retirement", func(s fixture) {
 			s.leader.view.log.Configurations = []raft.IndexedConfiguration{{Index: 1, Configuration: s.configuration([]*node{s.follower, s.third})}}

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -76,7 +77,10 @@ func TestActionInQuietTickIsNamed(t *testing.T) {
 	s.leader.view.ticks, s.leader.view.began.quiet = 1, 1
 	s.oracle.checkQuietTicks(s.leader, raft.Output{Send: []raft.Message{{}}})
 	if s.failure == nil || !strings.HasSuffix(s.failure.Detail, " must only wait in this tick (see Core.QuietTicks), but it is leader and requests Send") {
-		t.Errorf("the report is %v", s.failure)
+		t.Fatalf("the report is %v", s.failure)
+	}
+	if !slices.Contains(availabilityRules, s.failure.Rule) {
+		t.Errorf("%s protects a guarantee, but a tick that comes late harms no data", s.failure.Rule)
 	}
 }
 
@@ -210,7 +214,7 @@ func TestOracleDetectsViolations(t *testing.T) {
 			d.marker = d.log.LastID()
 			s.oracle.checkMatchIndexes(s.leader)
 		}},
-		{"matchIndex decreases", "Match Index", func(s fixture) {
+		{"matchIndex decreases", "Match Monotonic", func(s fixture) {
 			s.leader.view.match[s.follower.id-1].index++
 			s.oracle.checkMatchIndexes(s.leader)
 		}},
@@ -230,7 +234,7 @@ func TestOracleDetectsViolations(t *testing.T) {
 			s.oracle.checkReadAnswer(s.follower, raft.ReadResult{Index: floor - 1}, &read{floor: floor})
 		}},
 		{"a follower receives a read index that is not committed", "Linearizable Reads", func(s fixture) {
-			s.oracle.checkSent(s.leader, s.message(s.leader, s.follower, s.term(), &raft.ReadIndexReply{Index: s.oracle.history.Last() + 1}))
+			s.oracle.checkRequested(s.leader, s.message(s.leader, s.follower, s.term(), &raft.ReadIndexReply{Index: s.oracle.history.Last() + 1}))
 		}},
 		{"a read is answered twice", "Reads", func(s fixture) {
 			s.oracle.checkReadAnswer(s.follower, raft.ReadResult{ID: 1}, nil)

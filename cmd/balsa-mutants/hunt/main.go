@@ -24,7 +24,7 @@ import (
 // read that misses a write.
 var internalProperties = []string{
 	"Term Durability", "Vote Durability", "One Vote", "Election Quorum", "Campaign", "Durability", "Apply", "Match Index", "Confirmation", "Core",
-	"Disjoint Quorums", "One Change", "Configuration", "Transfer", "Retirement",
+	"Disjoint Quorums", "One Change", "Configuration", "Transfer", "Retirement", "Core Liveness", "Match Monotonic",
 }
 
 // swarm lets each seed select the kinds of faults, like "balsa sim" without --faults.
