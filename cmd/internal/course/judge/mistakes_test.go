@@ -241,6 +241,8 @@ func checkWithProbes(t *testing.T, dir, program string, mistakes []string) (repo
 	return reports
 }
 
+func isProposal(s Step) bool { return strings.HasPrefix(s.Event, "Propose") }
+
 func (want verdict) check(t *testing.T, r Report, dir string) {
 	f, steps := r.Failure, 30
 	if strings.HasSuffix(t.Name(), "+CheckQuorum") { // the run may include the heartbeats before a step-down
@@ -252,6 +254,9 @@ func (want verdict) check(t *testing.T, r Report, dir string) {
 	name := strings.TrimSuffix(path.Base(t.Name()), "+CheckQuorum")
 	if unsafe := want.rule.protects != "" && !slices.Contains(stallingMistakes, name); unsafe != (f.Guarantee != "") {
 		t.Errorf("the mistake is unsafe: %t, but the summary is: %s", unsafe, f.Summary)
+	}
+	if strings.Contains(f.Summary, "breaks") && want.stage == readStage && !slices.ContainsFunc(f.Steps, isProposal) {
+		t.Errorf("a read is said to be stale, but nothing was written: %s", show(r))
 	}
 	faulty, code := f.faultyStep(), ""
 	line := f.Steps[faulty-1].Line

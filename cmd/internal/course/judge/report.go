@@ -70,9 +70,9 @@ func explain(c *cluster, stage int, source string, replay func(func())) *Failure
 	if g := sim.GuaranteeOf(r.protects); g != nil && !c.failure.onlyStalls {
 		f.Summary, f.Guarantee = fmt.Sprintf("Your server puts the guarantee %q at risk.", g.Title), g.Name
 	}
-	if v := c.failure.violation; v != nil && !c.failure.harmless {
+	if v := c.failure.violation; v != nil {
 		if g := sim.GuaranteeOf(v.Rule); g != nil {
-			f.Summary, f.Guarantee = "Your server "+sim.Consequence(v.Rule, v.Harm != "")+".", g.Name
+			f.Summary, f.Guarantee = "Your server "+sim.Consequence(v.Rule, c.failure.showsHarm())+".", g.Name
 		}
 	}
 	switch {

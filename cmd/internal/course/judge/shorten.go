@@ -37,6 +37,9 @@ func shorten(c *cluster) *cluster {
 		if f := other.failure; f == nil || f.rule != c.failure.rule || f.expected != recovers {
 			return nil
 		}
+		if c.failure.showsHarm() && !other.failure.showsHarm() {
+			return nil // for example, a stale read needs the write that it misses
+		}
 		return other
 	}
 	if try(len(c.nodes), essential(c), false) == nil {

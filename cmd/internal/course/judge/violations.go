@@ -67,12 +67,11 @@ var (
 	quorum     = regexp.MustCompile(`a quorum( of the disks)? of voters \[.*?\]`)
 )
 
-// trackCommit notes how far leaders have committed, and a leader that commits up to an entry of an earlier term.
+// trackCommit notes a leader that commits up to an entry of an earlier term.
 func (s step) trackCommit() {
 	if s.now == nil || s.now.Role != raft.Leader {
 		return
 	}
-	s.c.leadersCommit = max(s.c.leadersCommit, s.now.CommitIndex)
 	if raisesCommit(s) && !hasCommittedInTerm(s.now) {
 		s.c.oldCommits = append(s.c.oldCommits, len(s.c.moves))
 	}
@@ -90,7 +89,6 @@ func (s step) explainViolation(f *failure) {
 		f.rule = candidateCounts
 	case f.rule == needsMajority && s.c.contacts[s.now.ID].again:
 		f.rule = leadsOnce
-		f.harmless = true
 		f.detail = fmt.Sprintf("%s has stepped down, and now wins term %d a second time", s.now.ID, s.now.CurrentTerm)
 	case f.rule == unknownInSafety && slices.Contains(s.c.oldCommits, f.violation.CausedAt):
 		f.rule = ownTerm
@@ -102,7 +100,6 @@ func (s step) explainViolation(f *failure) {
 	case violation == "Match Index" && !maps.Equal(s.now.MatchIndex, s.before.MatchIndex):
 		f.rule = tracksMatch
 	case violation == "State Machine Safety" && !leads:
-		f.harmless = s.c.leadersCommit < s.now.CommitIndex && s.now.CommitIndex <= lastOf(s.now).Index
 		s.explainCommit(f)
 	}
 }
