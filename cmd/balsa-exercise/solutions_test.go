@@ -38,7 +38,9 @@ func TestOtherSolutionsGetTheRightVerdict(t *testing.T) {
 		{"nobody replies", "elect.check-quorum", leads, fmt.Sprintf(stepDown, "heard == 0 && len(c.peers) > 0", "None"),
 			"harms no data, but the cluster does not work normally. What happened: n1 still leads"},
 		{"names itself", "elect.check-quorum", leads, fmt.Sprintf(stepDown, silent, "c.id"),
-			"does not work normally. What happened: n1: broken invariant: only a leader names itself"},
+			"only a leader names itself"},
+		{"counts old entries", "commit.ownterm", "n <= c.commitIndex", "n <= c.commitIndex || n > c.log.last",
+			"breaks the guarantee"},
 		{"PreVote waits for the disk", "prevote.term", polls, "c.sendAfterWrite(", "Solved!"},
 		{"every message waits for the disk", "term.persist", atOnce, "c.sendAfterWrite(to, term, body)", "Solved!"},
 	} {

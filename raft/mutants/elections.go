@@ -327,7 +327,7 @@ var electionMutants = []Mutant{
 	c.tickTransfer()`,
 		New: `	c.tickTransfer()`,
 		Why: "A leader that receives no replies does not step down, so its heartbeats keep the others from electing a leader that can commit.",
-		KilledBy: and(replayed("elect.check-quorum", "Liveness"),
+		KilledBy: and(replayed("elect.check-quorum", "Check Quorum"),
 			tested("raft", "TestLeaderWithoutQuorumStepsDownInItsTerm", "is a leader")),
 	},
 }

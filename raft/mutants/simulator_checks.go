@@ -33,6 +33,7 @@ func Requirement(property string) string {
 // simulatorChecks lists the properties that the checks of the mutants name.
 var simulatorChecks = []simulatorCheck{
 	{"Liveness", "Once the faults have ended, the cluster recovers, and no server starts an unnecessary election."},
+	{"Check Quorum", "A leader steps down if it gets no replies from a majority."},
 	{"Linearizable Reads", "A read sees every entry that was known to be committed when the read started."},
 	{"Exactly Once", "A client's request takes effect once, however often it is sent, and every response reports that effect."},
 	{"Confirmation", "A read is answered only after a quorum has replied to a round that started after the read. No reply belongs to a round that has not started."},

@@ -75,8 +75,8 @@ var Guarantees = []Guarantee{
 // availabilityRules are the rules that protect no [Guarantee]: if one of them is violated,
 // servers or the whole cluster stop or slow down, which harms no data.
 var availabilityRules = []string{
-	"Assertion", "Bootstrap", "Core Liveness", "Encoding", liveness, "Match Monotonic", "Restart", "Retirement",
-	"Storage",
+	"Assertion", "Bootstrap", "Check Quorum", "Core Liveness", "Encoding", liveness, "Match Monotonic", "Restart",
+	"Retirement", "Storage",
 }
 
 // Consequence describes what the violation of a rule means for the users of a cluster: "breaks

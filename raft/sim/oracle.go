@@ -232,8 +232,13 @@ func (o *oracle) checkInvariants(n *node) {
 		return
 	}
 	if err := n.full.CheckInvariants(); err != nil {
-		_, invariant, _ := strings.Cut(err.Error(), "broken invariant: ")
-		o.about(n.process(), 0)(cmp.Or(invariantRules[invariant], "Core"), "%v", err)
+		rule := "Core"
+		for invariant, other := range invariantRules {
+			if strings.Contains(err.Error(), invariant) {
+				rule = other
+			}
+		}
+		o.about(n.process(), 0)(rule, "%v", err)
 	}
 }
 

@@ -107,8 +107,8 @@ func (w *world) checkLeadersHaveQuorum() {
 			})
 		}
 		if !check.Quorum(s.Configuration, hasReplied) {
-			w.violated(liveness, fmt.Sprintf("%s still leads, although no majority has replied for %d election timeouts",
-				n.id, stepDownBound))
+			w.oracle.violated("Check Quorum", "%s still leads, although no majority has replied for %d election timeouts",
+				n.id, stepDownBound)
 		}
 	}
 }
