@@ -106,10 +106,17 @@ func (f folder) adopt(out io.Writer, u *update) error {
 // refresh brings the other files up to date, once the reader's file comes from today's code.
 func (f folder) refresh() error {
 	today, err := f.brokenSource(f.Root, f.Mutant)
-	if base, _ := platform.ReadText(f.path(baseFile)); err != nil || bytes.Equal(base, today) {
+	if base, _ := platform.ReadText(f.path(baseFile)); err != nil || bytes.Equal(base, today) && f.hasTodaysRun() {
 		return err
 	}
 	return f.writeSurroundings(today)
+}
+
+// hasTodaysRun reports whether run.txt is the run that the check replays. Without a run, both are empty.
+func (f folder) hasTodaysRun() bool {
+	own, _ := platform.ReadText(f.path("run.txt"))
+	today, _ := platform.ReadText(filepath.Join(f.Root, filepath.FromSlash(f.Scenario())))
+	return bytes.Equal(own, today)
 }
 
 // explainUpdate returns the error for an edit that cannot be carried over.

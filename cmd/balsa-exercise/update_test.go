@@ -197,3 +197,17 @@ func TestOwnMistakeIsNoUpdate(t *testing.T) {
 		}
 	}
 }
+
+func TestEarlierRunIsReplaced(t *testing.T) {
+	f := openInTempDir(t, "elect.check-quorum")
+	if _, err := output(f, start); err != nil {
+		t.Fatal(err)
+	}
+	writeFile(t, f.path("run.txt"), "balsa scenario 1\nworld nodes=3 by-hand\n")
+	if err := f.refresh(); err != nil {
+		t.Fatal(err)
+	}
+	if run, err := os.ReadFile(f.path("run.txt")); !strings.Contains(string(run), "nodes=5") {
+		t.Errorf("%v, want today's run:\n%s", err, run)
+	}
+}
