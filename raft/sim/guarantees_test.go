@@ -90,15 +90,21 @@ func TestOnlyHarmBreaksGuarantee(t *testing.T) {
 		harm bool
 		take func(fixture)
 	}{
-		"a second leader":                    {true, func(s fixture) { elect(s, s.follower) }},
-		"the same leader again":              {false, func(s fixture) { elect(s, s.leader) }},
-		"a follower sends AppendEntries":     {false, func(s fixture) { send(s, &raft.AppendEntries{}) }},
-		"a vote that is not on disk":         {true, func(s fixture) { forget(s); send(s, &raft.RequestVoteReply{Granted: true}) }},
+		"a second leader":                {true, func(s fixture) { elect(s, s.follower) }},
+		"the same leader again":          {false, func(s fixture) { elect(s, s.leader) }},
+		"a follower sends AppendEntries": {false, func(s fixture) { send(s, &raft.AppendEntries{}) }},
+		"a vote that is not on disk": {true, func(s fixture) {
+			forget(s)
+			send(s, &raft.RequestVoteReply{Granted: true})
+		}},
 		"a request for votes before a write": {false, func(s fixture) { forget(s); send(s, &raft.RequestVote{}) }},
 		"a follower commits first": {false, func(s fixture) {
 			s.oracle.checkCommit(s.follower, raft.Event{Role: raft.Follower, Last: s.appends(s.follower, "new")})
 		}},
-		"two logs differ at an entry": {true, func(s fixture) { s.appends(s.follower, "one"); s.appends(s.third, "other") }},
+		"two logs differ at an entry": {true, func(s fixture) {
+			s.appends(s.follower, "one")
+			s.appends(s.third, "other")
+		}},
 		"a log differs from one that is gone": {false, func(s fixture) {
 			s.follower.view.log.Truncate(s.appends(s.follower, "one") - 1)
 			s.appends(s.third, "other")

@@ -61,7 +61,8 @@ func (o *oracle) checkMismatch(n *node, id raft.EntryID) {
 			first++
 		}
 		report := o.harms("Two logs share an entry's index and term, but differ up to it.", what, 0)
-		report("Log Matching", "the logs of %s and %s both contain %s, but differ at index %d", n.id, other.id, id, first)
+		report("Log Matching", "the logs of %s and %s both contain %s, but differ at index %d",
+			n.id, other.id, id, first)
 		o.mismatched[id] = true
 		return
 	}

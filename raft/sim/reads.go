@@ -116,7 +116,8 @@ func (o *oracle) checkReadValue(n *node, r *read, found item) {
 	for _, op := range history {
 		replaced := op.Key == key && op.Outcome == Done && op.Revision > found.written && op.Return >= written
 		if replaced && op.Return < history[r.request.place].Call {
-			report := o.harms("A read returns an old value.", subject{number: r.request.serial()}, o.committedAt(op.Revision))
+			what := subject{number: r.request.serial()}
+			report := o.harms("A read returns an old value.", what, o.committedAt(op.Revision))
 			report("Linearizable Reads", "%s answers a read without the write of entry %d, "+
 				"which a client had seen completed before the read began", n.id, op.Revision)
 			return

@@ -31,14 +31,16 @@ func (o *oracle) checkApplied(n *node, e raft.Entry) {
 			o.violated("State Machine Safety", "%s has applied %s, but no leader has committed that entry", n.id, e.ID())
 		} else {
 			report := o.harms("A server applies the wrong entries.", subject{}, l.committedAt(e.Index))
-			report("State Machine Safety", "the entries that %s has applied, up to %s, are not the committed ones", n.id, e.ID())
+			report("State Machine Safety", "the entries that %s has applied, up to %s, are not the committed ones",
+				n.id, e.ID())
 		}
 		o.recordApplied(n, e)
 		return
 	}
 	o.checkExactlyOnce(n, e)
 	if n.machine.digest != l.digests[e.Index-1] {
-		o.wrongState(n)("State Machine Safety", "the state of %s after %s is not the result of the committed log", n.id, e.ID())
+		o.wrongState(n)("State Machine Safety", "the state of %s after %s is not the result of the committed log",
+			n.id, e.ID())
 	}
 }
 
@@ -58,7 +60,8 @@ func (o *oracle) checkWholeState(n *node) {
 	}
 	i := n.machine.applied.Index
 	if l := o.holding(i, n.machine.chain); digest != n.machine.digest || i > 0 && i <= l.history.Last() && digest != l.digests[i-1] {
-		o.wrongState(n)("State Machine Safety", "the state of %s is not the result of the committed log up to %d", n.id, i)
+		o.wrongState(n)("State Machine Safety", "the state of %s is not the result of the committed log up to %d",
+			n.id, i)
 	}
 }
 
@@ -114,7 +117,8 @@ func (o *oracle) checkInstallRequest(n *node, s raft.Snapshot) {
 func (o *oracle) checkInstalled(n *node) {
 	i := n.machine.applied.Index
 	if l := o.holding(i, n.machine.chain); !l.history.Holds(i, n.machine.chain) || l.digests[i-1] != n.machine.digest {
-		o.wrongState(n)("State Machine Safety", "%s has installed a state that is not the one after %s", n.id, n.machine.applied)
+		o.wrongState(n)("State Machine Safety", "%s has installed a state that is not the one after %s",
+			n.id, n.machine.applied)
 	}
 	if n.applying {
 		o.violated("Snapshots", "%s has installed a snapshot while applying entries", n.id)

@@ -18,7 +18,8 @@ export function guarantees(all, step) {
 // the latest step that has any, because the heading and the text of that step describe the same one.
 export function firstTrouble(all, {violations = [], risks = []}) {
   const troubles = violations.length ? violations : risks
-  const first = troubles.find(v => v.found === troubles.at(-1).found), guarantee = all.find(g => g.name === first?.guarantee)
+  const first = troubles.find(v => v.found === troubles.at(-1).found)
+  const guarantee = all.find(g => g.name === first?.guarantee)
   if (!guarantee) return ''
   const named = {title: `Guarantee “${guarantee.title}”`}
   return violations.length ? violated(named, first) : endangered(named, first)

@@ -206,11 +206,13 @@ func moves(v view.View) []string {
 		actions := []string{"start N"}
 		switch {
 		case s.Role == "leader":
-			actions = []string{"crash N", "read N", "cut N|OTHERS", "tick N times=3", fmt.Sprint("put N text=x=", v.Time)}
+			put := fmt.Sprint("put N text=x=", v.Time)
+			actions = []string{"crash N", "read N", "cut N|OTHERS", "tick N times=3", put}
 		case s.Up:
 			actions = []string{"crash N", "read N", "cut N|OTHERS", "timeout N"}
 		}
-		names := strings.NewReplacer("N", fmt.Sprint("n", s.ID), "OTHERS", fmt.Sprintf("n%d,n%d", s.ID%3+1, (s.ID+1)%3+1))
+		others := fmt.Sprintf("n%d,n%d", s.ID%3+1, (s.ID+1)%3+1)
+		names := strings.NewReplacer("N", fmt.Sprint("n", s.ID), "OTHERS", others)
 		for _, a := range actions {
 			all = append(all, names.Replace(a))
 		}

@@ -38,10 +38,12 @@ func TestRunContinuesAfterViolation(t *testing.T) {
 	if n := len(run.Steps); n != 18 {
 		t.Fatalf("the run has %d steps, want 18", n)
 	}
-	if v := run.Steps[13].Risks; len(v) != 1 || v[0].Guarantee != "Election Safety" || v[0].Found != 13 || v[0].Caused != 5 {
+	if v := run.Steps[13].Risks; len(v) != 1 || v[0].Guarantee != "Election Safety" ||
+		v[0].Found != 13 || v[0].Caused != 5 {
 		t.Errorf("after the second vote: %+v", v)
 	}
-	if v := run.Steps[14].Violations; len(v) != 1 || v[0].Guarantee != "Election Safety" || v[0].Found != 14 || v[0].Caused != 6 {
+	if v := run.Steps[14].Violations; len(v) != 1 || v[0].Guarantee != "Election Safety" ||
+		v[0].Found != 14 || v[0].Caused != 6 {
 		t.Errorf("after the second election: %+v", v)
 	}
 	if last := run.Steps[17].View.Step.Heading; !strings.HasPrefix(last, "n3 stops itself: ") {
