@@ -160,6 +160,8 @@ func blameStep(s step, r *rule) blame {
 		}
 		b := blame{corrected: passes, values: []value{answers}}
 		if !hasCommittedInTerm(s.now) {
+			// The read must wait. Committing an entry of an earlier term would make it fresh, too, but is no fix.
+			b.corrected = func(s step) bool { return passes(s) && s.answers == 0 }
 			b.about, b.only = []string{"CommitIndex CurrentTerm"}, true
 		}
 		return b

@@ -155,7 +155,9 @@ var moreMistakes = map[string]edit{
 
 	"round-not-copied": {replace("MatchIndex: verified, Round: round", "MatchIndex: verified"), verdict{5, answersReads, near + "Success: true, MatchIndex: verified", "n2"}},
 	"keeps-old-rounds": {replace("s.round, s.repliedRound = 0, map[raft.NodeID]uint64{}", "s.round = 0\nif s.repliedRound == nil {\ns.repliedRound = map[raft.NodeID]uint64{}\n}"), verdict{5, freshReads, near + "replies < s.majority()", ""}},
-	"reads-alone":      {replace("replies < s.majority()", "replies < s.majority()-1"), verdict{5, freshReads, near + "replies < s.majority()-1", ""}},
+	"reads-before-noop": {replace("s.Log[s.CommitIndex].Term != s.CurrentTerm", "false", "oldest.index", "s.CommitIndex"),
+		verdict{5, freshReads, near + "s.AnswerRead", ""}},
+	"reads-alone": {replace("replies < s.majority()", "replies < s.majority()-1"), verdict{5, freshReads, near + "replies < s.majority()-1", ""}},
 }
 
 // stallingMistakes break a rule that protects a guarantee, but their runs only show that the cluster is stuck.
