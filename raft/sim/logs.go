@@ -166,7 +166,10 @@ func (o *oracle) checkMatchIndexes(n *node) {
 	members := v.log.InForce().Configuration
 	var match [maxNodes]matchIndex
 	for _, p := range status.Peers {
-		m, _ := members.Member(p.ID)
+		m, isMember := members.Member(p.ID)
+		if !isMember { // a faulty core may still use an earlier configuration
+			continue
+		}
 		remains, known := o.durableStateOf(m), v.match[p.ID-1]
 		what := subject{server: n.id, term: v.leads, number: uint64(p.ID)}
 		if p.MatchIndex < known.index && m.Instance == known.instance {

@@ -102,6 +102,7 @@ func TestDecisionsOfRandomRunsFitTheirHeadings(t *testing.T) {
 	for mutant, seeds := range map[string]uint64{
 		"": 18, "figure-8": 1, "one-vote-too-few": 1, "vote-ignores-log": 2, "reads-without-quorum": 1,
 		"every-append-truncates-log": 1, "commit-index-decreases": 1, "no-heartbeats": 1,
+		"configuration-takes-effect-too-late": 1,
 	} {
 		for seed := range seeds {
 			for _, s := range randomRun(t, seed, mutant).Steps[1:] {
