@@ -28,7 +28,7 @@ const character = /[\xc2-\xdf][\x80-\xbf]|(?:\xe0[\xa0-\xbf]|[\xe1-\xec\xee\xef]
 const invisible = /(?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}]/u
 
 /** @type {Record<string, string>} */
-const letters = {a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v', '\\': '\\', '"': '"'}
+const letters = {a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v'}
 
 /**
  * runs divides bytes into text that can be shown as it is, and escape sequences like those of Go.
@@ -62,7 +62,8 @@ function escapeSequence(c, isByte) {
  */
 export const shownText = bytes => runs(bytes).map(run => run.text).join('')
 
-export const escapeSequences = /\\(?:x(\p{AHex}{2})|(u\p{AHex}{4}|U00(?:0\p{AHex}|10)\p{AHex}{4})|([abfnrtv\\"]))/gu
+// escapeSequences are those that a table shows. It does not escape a backslash, so one can precede such a sequence.
+export const escapeSequences = /\\(?:x(\p{AHex}{2})|(u\p{AHex}{4}|U00(?:0\p{AHex}|10)\p{AHex}{4})|([abfnrtv]))/gu
 
 /**
  * unescape replaces escape sequences. Any other backslash stands for itself.
@@ -70,6 +71,12 @@ export const escapeSequences = /\\(?:x(\p{AHex}{2})|(u\p{AHex}{4}|U00(?:0\p{AHex
  */
 export const unescape = bytes => bytes.replace(escapeSequences,
   (_, byte, code, letter) => byte ? String.fromCharCode(parseInt(byte, 16)) : code ? fromText(String.fromCodePoint(parseInt(code.slice(1), 16))) : letters[letter])
+
+/**
+ * unquote returns the bytes of a string that Go has quoted, given the text between the quotes.
+ * @type {(text: string) => Bytes}
+ */
+export const unquote = text => fromText(text).split(/\\([\\"])/).map(unescape).join('')
 
 /**
  * beginning returns at most length bytes, without half a character at the end.

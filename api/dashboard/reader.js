@@ -1,6 +1,6 @@
 // The requests for keys, values and changes. They only read, and each response is bounded.
 
-import {fromArray, fromText, percentEncode, toText, unescape} from './bytes.js'
+import {fromArray, fromText, percentEncode, toText, unquote} from './bytes.js'
 
 /** @import {Bytes} from './bytes.js' */
 /** @typedef {{key: Bytes, revision: number, session: number}} Listed session is 0 if there is none */
@@ -28,7 +28,7 @@ export class Problem extends Error {
   /** prefixes returns those that a node names when it refuses a limited client. */
   prefixes() {
     const named = this.status === 403 && /^.*each node; it has (.*)$/s.exec(this.message)
-    return named ? [...named[1].matchAll(/"((?:[^"\\]|\\.)*)"/g)].map(match => unescape(fromText(match[1]))) : []
+    return named ? [...named[1].matchAll(/"((?:[^"\\]|\\.)*)"/g)].map(match => unquote(match[1])) : []
   }
 }
 
