@@ -35,6 +35,8 @@ type PeerStats struct {
 	// MessagesDropped counts messages that were dropped because the queue was full or
 	// the peer was unreachable.
 	MessagesDropped uint64
+	// Connected reports whether Raft messages have a connection to the peer.
+	Connected bool
 	// Connections counts how often a connection for Raft messages was established: one
 	// more than the number of reconnects.
 	Connections uint64
@@ -86,6 +88,7 @@ func (t *Transport) Stats() Stats {
 			CallsSent:       p.counters.calls.Load(),
 			BytesSent:       p.counters.bytes.Load(),
 			MessagesDropped: p.counters.dropped.Load(),
+			Connected:       p.sender.connected.Load(),
 			Connections:     p.counters.connections.Load(),
 
 			SnapshotsOffered:  p.counters.snapshotsOffered.Load(),

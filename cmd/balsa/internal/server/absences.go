@@ -14,9 +14,9 @@ import (
 type contact struct {
 	// seen is when the member last responded.
 	seen time.Time
-	// connections is the last [rpc.PeerStats.Connections], or 0 if the member was unreachable then.
+	// connections is the last [rpc.PeerStats.Connections] with a connection, or 0 if the member was unreachable since.
 	connections uint64
-	// absence is the one that has not ended, or nil.
+	// absence is the one whose end this node waits for, or nil.
 	absence *overview.Absence
 }
 
@@ -40,7 +40,8 @@ func (h *history) observeContacts(now time.Time, status raft.Status, links map[r
 		if status.Configuration.IsVoter(h.id) && status.Configuration.IsVoter(m.ID) {
 			link = links[m.ID]
 		}
-		if c.connections != 0 && link.Connections > c.connections { // it has restarted since the last call
+		connectedAgain := link.Connected && link.Connections > c.connections
+		if connectedAgain && c.connections != 0 { // it has restarted before an attempt to connect could fail
 			h.absent(now, m.ID)
 		}
 		i := slices.IndexFunc(status.Peers, func(p raft.PeerStatus) bool { return p.ID == m.ID })
@@ -53,14 +54,19 @@ func (h *history) observeContacts(now time.Time, status raft.Status, links map[r
 			} else if status.Peers[i].MatchIndex > 0 { // a new leader counts from its election
 				c.present(now.Add(-silence))
 			}
-		case link.Connections == 0:
-		case link.Unreachable:
+		case link.Connections > 0 && link.Unreachable:
 			h.absent(now, m.ID)
-		case c.absence == nil || link.Connections > c.connections: // an old connection may lead to a frozen process
+		case link.Connections > 0 && !link.Connected: // the next attempt to connect will tell
+		case connectedAgain || m.ID == status.Leader:
 			c.present(now)
+		case c.absence == nil || status.Leader != raft.None:
+			// An old connection may lead to a frozen process, so only the new leader can tell when an absence ends.
+			c.seen, c.absence = now, nil
 		}
-		if c.connections = link.Connections; link.Unreachable {
+		if link.Unreachable {
 			c.connections = 0
+		} else if link.Connected {
+			c.connections = link.Connections
 		}
 	}
 }

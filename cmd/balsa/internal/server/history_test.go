@@ -46,8 +46,8 @@ func TestHistoryRecordsAbsences(t *testing.T) {
 		silence int
 		match   raft.Index
 	}
-	first, second := rpc.PeerStats{Connections: 1}, rpc.PeerStats{Connections: 2}
-	down := rpc.PeerStats{Connections: 1, Unreachable: true}
+	first, second := rpc.PeerStats{Connections: 1, Connected: true}, rpc.PeerStats{Connections: 2, Connected: true}
+	closed, down := rpc.PeerStats{Connections: 1}, rpc.PeerStats{Connections: 1, Unreachable: true}
 	for name, tt := range map[string]struct {
 		steps []step
 		want  []overview.Absence
@@ -64,6 +64,14 @@ func TestHistoryRecordsAbsences(t *testing.T) {
 			[]step{{leader: 3, link: first}, {leader: 3, link: second}, {leader: 3, link: second}},
 			[]overview.Absence{{ID: 2, Since: 0, Until: 1000, Ended: true}},
 		},
+		"a restart, and a pause before the next attempt to connect": {
+			[]step{{link: first}, {link: closed}, {link: closed}, {link: second}},
+			[]overview.Absence{{ID: 2, Since: 0, Until: 3000, Ended: true}},
+		},
+		"a restart, after which Raft's connection is not the first one": {
+			[]step{{link: first}, {link: down}, {link: closed}, {link: second}},
+			[]overview.Absence{{ID: 2, Since: 0, Until: 3000, Ended: true}},
+		},
 		"the leader crashes, and this node takes over": {
 			[]step{{leader: 2, link: first}, {1, down, 0, 0}, {1, down, 1, 0}, {1, second, 0, 5}},
 			[]overview.Absence{{ID: 2, Since: 1000, Until: 3000, Ended: true}},
@@ -71,6 +79,18 @@ func TestHistoryRecordsAbsences(t *testing.T) {
 		"it freezes, and this node stops leading": {
 			[]step{{1, first, 0, 5}, {1, first, 1, 5}, {1, first, 2, 5}, {link: first}},
 			[]overview.Absence{{ID: 2, Since: 0, Until: 2000}},
+		},
+		"it freezes, and then becomes the leader": {
+			[]step{{1, first, 0, 5}, {1, first, 1, 5}, {link: first}, {leader: 2, link: first}},
+			[]overview.Absence{{ID: 2, Since: 0, Until: 3000, Ended: true}},
+		},
+		"it freezes, returns under another leader, and crashes later": {
+			[]step{{1, first, 0, 5}, {1, first, 1, 5}, {3, first, 0, 0}, {3, first, 0, 0}, {3, down, 0, 0}},
+			[]overview.Absence{{ID: 2, Since: 0, Until: 1000}, {ID: 2, Since: 3000, Until: 4000}},
+		},
+		"a learner returns under another leader, and this node leads again later": {
+			[]step{{leader: 1, match: 5}, {leader: 1, silence: 1, match: 5}, {leader: 3}, {leader: 1, match: 5}},
+			[]overview.Absence{{ID: 2, Since: 0, Until: 1000}},
 		},
 	} {
 		h := newHistory(1, time.UnixMilli(0))
