@@ -153,7 +153,7 @@ func (i *imitator) do(a Action) {
 	}
 	i.actions = append(i.actions, a)
 	for _, v := range i.hand.w.violations {
-		if v.Rule == i.want.Rule && (v.Harm != "" || i.want.Harm == "") {
+		if v.repeats(&i.want) {
 			i.violation = &v
 		}
 	}

@@ -205,6 +205,12 @@ type Violation struct {
 	Trace string
 }
 
+// repeats reports whether v can stand for the violation of a longer run: it has the same rule, and shows the harm
+// if that run does.
+func (v *Violation) repeats(want *Violation) bool {
+	return v.Rule == want.Rule && (v.Harm != "" || want.Harm == "")
+}
+
 func (v *Violation) Error() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "sim: seed %d violates %s at tick %s: %s\n", v.seed, v.Rule, v.At, v.Detail)

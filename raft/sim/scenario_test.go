@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -62,6 +63,23 @@ func TestShrinkFindsCause(t *testing.T) {
 	}
 	if _, err := checkScenario(short, nil); err != nil {
 		t.Error(err)
+	}
+}
+
+// The report of a run tells whether it breaks a guarantee, and links to the shortened run.
+func TestShrinkKeepsHarm(t *testing.T) {
+	for harm, want := range map[string]int{"": 0, "A read returns an old value.": 1} {
+		s := Scenario{Servers: 1, Actions: []Action{{Verb: Crash}, {Verb: Deliver}, {Verb: Crash}}}
+		short, err := shrink(s, 100, nil, func(s Scenario) (Result, error) {
+			v := &Violation{Rule: "Linearizable Reads"}
+			if slices.ContainsFunc(s.Actions, func(a Action) bool { return a.Verb == Deliver }) {
+				v.Harm = harm
+			}
+			return Result{}, v
+		})
+		if err != nil || len(short.Actions) != want {
+			t.Errorf("with the harm %q, %d actions remain (%v), want %d", harm, len(short.Actions), err, want)
+		}
 	}
 }
 

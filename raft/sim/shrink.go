@@ -15,7 +15,7 @@ import (
 // number of replays, or when stop returns true, unless stop is nil.
 //
 // It returns an error if the scenario violates no rule. The returned scenario has its
-// Ending set.
+// Ending set, and shows the harm if the given one does.
 func Shrink(s Scenario, replays int, stop func() bool) (Scenario, error) {
 	return shrink(s, replays, stop, func(s Scenario) (Result, error) { return Replay(s, nil) })
 }
@@ -29,7 +29,7 @@ func shrink(s Scenario, replays int, stop func() bool, replay func(Scenario) (Re
 		return s, errors.Join(errors.New("sim: cannot shrink a scenario that violates no rule"), err)
 	}
 	s.Ending = EndingOf(result, err)
-	k := &shrinker{best: s, at: violation.At, left: replays, stop: stop, replay: replay}
+	k := &shrinker{best: s, want: violation, at: violation.At, left: replays, stop: stop, replay: replay}
 	k.endEarly()
 	for before := -1; before != k.size() && !k.done(); {
 		before = k.size()
@@ -42,18 +42,18 @@ func shrink(s Scenario, replays int, stop func() bool, replay func(Scenario) (Re
 	return k.best, nil
 }
 
-// Simplify looks for a random run that violates the same rule with fewer kinds of faults,
+// Simplify looks for a random run that has the same violation with fewer kinds of faults,
 // fewer nodes and fewer ticks. For each simplification it tries the seed and the next
 // few. Such a run shrinks better than one with all kinds of faults. If it finds none, or
 // stop returns true first, it returns the options unchanged.
-func Simplify(o Options, rule string, stop func() bool) Options {
+func Simplify(o Options, want *Violation, stop func() bool) Options {
 	violates := func(o Options) (Options, bool) {
 		for range simplifySeeds {
 			if stop() {
 				break
 			}
 			_, err := Run(o)
-			if v, ok := errors.AsType[*Violation](err); ok && v.Rule == rule {
+			if v, ok := errors.AsType[*Violation](err); ok && v.repeats(want) {
 				return o, true
 			}
 			o.Seed++
@@ -103,6 +103,7 @@ const simplifySeeds = 12
 // shrinker is a search for a short scenario.
 type shrinker struct {
 	best Scenario
+	want *Violation
 	// at is the time of the violation.
 	at     Time
 	left   int
@@ -124,7 +125,7 @@ func (k *shrinker) try(s Scenario) bool {
 	s.Ending = nil
 	result, err := k.replay(s)
 	violation, ok := errors.AsType[*Violation](err)
-	if !ok || violation.Rule != k.best.Ending.Rule {
+	if !ok || !violation.repeats(k.want) {
 		return false
 	}
 	s.Ending = EndingOf(result, err)

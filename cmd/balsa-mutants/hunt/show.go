@@ -40,13 +40,17 @@ func endsWithViolation(s sim.Scenario) bool {
 
 // byHand returns a run by hand that violates the same rule as a random run.
 func byHand(o sim.Options) (sim.Scenario, error) {
-	rule := sim.EndingOf(sim.Run(o)).Rule
-	if rule == liveness {
+	_, err := sim.Run(o)
+	violation, ok := errors.AsType[*sim.Violation](err)
+	if !ok {
+		return sim.Scenario{}, errors.Join(fmt.Errorf("seed %d violates no rule", o.Seed), err)
+	}
+	if violation.Rule == liveness {
 		return stalling()
 	}
 	// The search counts runs and not time, so that its result is the same on every machine.
 	after := func(runs int) func() bool { return func() bool { runs--; return runs < 0 } }
-	s, _, _ := sim.Record(sim.Simplify(o, rule, after(100)))
+	s, _, _ := sim.Record(sim.Simplify(o, violation, after(100)))
 	return sim.ByHand(s, after(5000))
 }
 

@@ -2,6 +2,7 @@ package simreport
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -28,13 +29,13 @@ type hunt struct {
 	duration time.Duration
 	began    time.Time
 
-	mu      sync.Mutex
-	next    uint64 // seed
-	done    int    // seeds
-	total   sim.Statistics
-	failed  *sim.Options // the first run that violated a guarantee
-	rule    string       // the violated guarantee
-	failure error        // a run could not be simulated
+	mu        sync.Mutex
+	next      uint64 // seed
+	done      int    // seeds
+	total     sim.Statistics
+	failed    *sim.Options   // the first run that violated a rule
+	violation *sim.Violation // of that run
+	failure   error          // a run could not be simulated
 }
 
 // RunHunt runs the given number of seeds at a time until the duration is over, ctx ends, or a run
@@ -76,12 +77,12 @@ func (h *hunt) work(ctx context.Context, stop context.CancelFunc) {
 		h.mu.Lock()
 		h.done++
 		h.total.Add(result.Statistics)
-		switch {
+		switch violation, violated := errors.AsType[*sim.Violation](err); {
 		case err == nil:
-		case violatedRule(err) != "" && h.failed == nil:
-			h.failed, h.rule = &o, violatedRule(err)
+		case violated && h.failed == nil:
+			h.failed, h.violation = &o, violation
 			stop()
-		case violatedRule(err) == "":
+		case !violated:
 			h.failure = err
 			stop()
 		}
@@ -97,9 +98,9 @@ func (h *hunt) report(ctx context.Context) error {
 		return s.print(simReport{Outcome: outcomeClean, Hunt: summary, statistics: h.total})
 	}
 	if !s.JSON {
-		fmt.Fprintf(s.Errs, "seed %d violates a guarantee; searching for the actions that cause it\n", h.failed.Seed)
+		fmt.Fprintf(s.Errs, "seed %d violates a rule; searching for the actions that cause it\n", h.failed.Seed)
 	}
-	simple := sim.Simplify(*h.failed, h.rule, stopped(ctx, shrinkTime))
+	simple := sim.Simplify(*h.failed, h.violation, stopped(ctx, shrinkTime))
 	scenario, result, err := sim.Record(simple)
 	s.Shrink = true
 	if s.Record == "" {

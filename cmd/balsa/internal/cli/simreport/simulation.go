@@ -138,11 +138,3 @@ func (s *Simulation) writeScenario(scenario sim.Scenario) error {
 	}
 	return nil
 }
-
-// violatedRule returns the name of the guarantee that a run violated, or "".
-func violatedRule(err error) string {
-	if v, ok := errors.AsType[*sim.Violation](err); ok {
-		return v.Rule
-	}
-	return ""
-}
