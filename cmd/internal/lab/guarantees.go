@@ -3,6 +3,7 @@ package lab
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"balsa/raft/sim"
 )
@@ -51,7 +52,7 @@ func (l *lab) violations() (violations, risks []Violation) {
 		if g == nil {
 			continue // a server has stopped, which the diagram shows
 		}
-		found := Violation{Guarantee: g.Name, Title: v.Harm, Text: v.Detail + ".", Found: v.Action}
+		found := Violation{Guarantee: g.Name, Title: v.Harm, Text: asSentence(v.Detail), Found: v.Action}
 		if v.CausedAt < v.Action {
 			found.Caused = v.CausedAt
 		}
@@ -62,4 +63,12 @@ func (l *lab) violations() (violations, risks []Violation) {
 		}
 	}
 	return violations, risks
+}
+
+// asSentence turns the details of a violation into a sentence. A name, such as n1 or commitIndex, keeps its case.
+func asSentence(detail string) string {
+	if word, _, _ := strings.Cut(detail, " "); word != "" && strings.Trim(word, "abcdefghijklmnopqrstuvwxyz") == "" {
+		detail = strings.ToUpper(detail[:1]) + detail[1:]
+	}
+	return detail + "."
 }

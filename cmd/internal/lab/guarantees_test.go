@@ -76,3 +76,21 @@ func TestMutantShowsMostTellingRiskFirst(t *testing.T) {
 		t.Errorf("the risks are %+v", v)
 	}
 }
+
+func TestMutantsRiskIsASentence(t *testing.T) {
+	instrumented(t)
+	for _, test := range []struct {
+		lesson string
+		step   int
+		want   string
+	}{
+		{"05-late-message", 7, "A leader has committed"},
+		{"snapshot", 17, "n3 wants to install"},
+	} {
+		run := readRun(t, "lessons/"+test.lesson)
+		v := replay(t, run, run.Mutant).Steps[test.step].Risks
+		if len(v) == 0 || !strings.HasPrefix(v[0].Text, test.want) {
+			t.Errorf("%s: the risks are %+v, want %q", test.lesson, v, test.want)
+		}
+	}
+}
