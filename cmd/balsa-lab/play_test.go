@@ -109,6 +109,10 @@ func playChallenge(t *testing.T, page *browser.Page, dir, name string) {
 	follow(page, fmt.Sprintf("%s/%d", name, run.Start), run.Start)
 	point(page, "#offers button", 1)
 	expect(1)
+	point(page, "#offers button", 1) // continues the solution
+	expect(2)
+	page.Press(kb.Enter)
+	expect(3)
 	page.Press(kb.End)
 	expect(len(solution))
 	reload(t, page)

@@ -8,6 +8,9 @@ export function begin(run, {step, moves}) {
   return {...run, steps, solution: run.steps.slice(run.start + 1)}
 }
 
+/** @param {any} run a challenge */
+export const showsSolution = run => !run.moves && run.steps.length > run.start + 1
+
 // progress describes how far the reader is at a step.
 export function progress(run, at) {
   const taken = at - Math.min(run.start, run.branch ?? run.start) // the reader may branch before the beginning

@@ -8,7 +8,7 @@ import {atRisk, firstTrouble, guarantees} from './guarantees.js'
 import {legend, keys} from './legend.js'
 import {selectMessage, showMessages} from './message.js'
 import {ruleOf, source} from './source.js'
-import {begin, progress} from './challenge.js'
+import {begin, progress, showsSolution} from './challenge.js'
 import {load, readLink, words, writeLink} from './link.js'
 import {simulate} from './engine.js'
 import {actions, play} from './run.js'
@@ -160,6 +160,7 @@ function ruleOff() {
 function offers(challenge) {
   const following = run.steps[at + 1], place = course.findIndex(r => r.name === run.origin.name)
   if (asked()) return following.answers.map(a => [a.text, () => answer(following, a)])
+  if (challenge && following && showsSolution(run)) return [['Continue →', next]]
   if (challenge && !challenge.solved) return [['Show the solution', () => open({origin: run.link, step: run.start + 1})]]
   if (run.moves && !challenge) return [[`← Back to the ${lesson() ? 'lesson' : 'recorded run'}`, leaveBranch]]
   if (following) return calm() ? [['Continue →', next]] : []
@@ -221,8 +222,8 @@ function draw(remark) {
 }
 
 function showOffers(challenge) {
-  const main = calm() && !asked()
   offered = offers(challenge)
+  const main = calm() && !asked() || offered[0]?.[1] === next
   $('offers').innerHTML = (asked() ? '<span class="soft">Choose an answer:</span>' : '') +
     offered.map(([text], i) => button(text, `data-offer="${i}"${main && !i ? ' class="main"' : ''}`)).join('') +
     (challenge?.solved && !run.steps[at + 1] && !offered.length ? '<span>Next, find bugs in the source code: run <code>balsa exercise</code>.</span>' : '')
@@ -231,7 +232,10 @@ function showOffers(challenge) {
 function drawDiagram() {
   const view = run.steps[at].view, box = $('diagram')
   box.textContent = '' // leaves the room that the rest of the page does not need
-  box.innerHTML = diagram(view, Math.max(320, box.clientWidth), box.clientHeight || undefined)
+  const {clientWidth, clientHeight} = box
+  const fill = () => box.innerHTML = diagram(view, Math.max(320, box.clientWidth), clientHeight || undefined)
+  fill()
+  if (box.clientWidth < clientWidth) fill() // a scroll bar has appeared
   $('servers').innerHTML = view.servers.map(s => `<li>${escape(describe(s))}</li>`).join('')
 }
 
