@@ -95,7 +95,7 @@ func (f folder) earlierBases() (bases []listing, err error) {
 
 // adopt replaces the reader's file by the merged one, and keeps a copy.
 func (f folder) adopt(out io.Writer, u *update) error {
-	kept, err := f.writeBeside("before-update", u.own)
+	kept, err := f.writeBeside("before-update", f.Mutant.File, u.own)
 	if err != nil {
 		return err
 	}
@@ -106,17 +106,20 @@ func (f folder) adopt(out io.Writer, u *update) error {
 // refresh brings the other files up to date, once the reader's file comes from today's code.
 func (f folder) refresh() error {
 	today, err := f.brokenSource(f.Root, f.Mutant)
-	if base, _ := platform.ReadText(f.path(baseFile)); err != nil || bytes.Equal(base, today) && f.hasTodaysRun() {
+	if err != nil {
 		return err
 	}
+	base, _ := platform.ReadText(f.path(baseFile))
+	run, _ := platform.ReadText(f.path("run.txt"))
+	todaysRun, _ := platform.ReadText(filepath.Join(f.Root, filepath.FromSlash(f.Scenario())))
+	if len(run) > 0 && !bytes.Equal(run, todaysRun) { // the reader may have experimented with it
+		if _, err := f.writeBeside("before-update", "run", run); err != nil {
+			return err
+		}
+	} else if bytes.Equal(base, today) {
+		return nil
+	}
 	return f.writeSurroundings(today)
-}
-
-// hasTodaysRun reports whether run.txt is the run that the check replays. Without a run, both are empty.
-func (f folder) hasTodaysRun() bool {
-	own, _ := platform.ReadText(f.path("run.txt"))
-	today, _ := platform.ReadText(filepath.Join(f.Root, filepath.FromSlash(f.Scenario())))
-	return bytes.Equal(own, today)
 }
 
 // explainUpdate returns the error for an edit that cannot be carried over.
@@ -128,8 +131,8 @@ func (f folder) explainUpdate(u *update, r *result) error {
 	case len(r.Checks) == 0:
 		reason = "With today's code, your edit does not compile:\n" + r.Failure.Output
 	}
-	kept, unwritten := f.writeBeside("before-update", u.own)
-	fresh, err := f.writeBeside("today", u.today)
+	kept, unwritten := f.writeBeside("before-update", f.Mutant.File, u.own)
+	fresh, err := f.writeBeside("today", f.Mutant.File, u.today)
 	if err := errors.Join(unwritten, err); err != nil {
 		return err
 	}
@@ -142,11 +145,11 @@ func (f folder) explainUpdate(u *update, r *result) error {
 		strings.TrimSpace(reason), fresh, f.Source(), strings.Join(u.edit, "\n  "), kept)
 }
 
-// writeBeside writes a version of the reader's file without overwriting another one, and returns its path.
-func (f folder) writeBeside(prefix string, text []byte) (string, error) {
-	name := prefix + "-" + filepath.Base(f.Mutant.File) + ".txt"
+// writeBeside writes a version of a file without overwriting another one, and returns its path.
+func (f folder) writeBeside(prefix, file string, text []byte) (string, error) {
+	name := prefix + "-" + filepath.Base(file) + ".txt"
 	if other, err := os.ReadFile(f.path(name)); err == nil && !bytes.Equal(other, text) {
-		return f.writeBeside(prefix+"-2", text)
+		return f.writeBeside(prefix+"-2", file, text)
 	}
 	return f.Dir + "/" + name, os.WriteFile(f.path(name), text, 0o644)
 }

@@ -210,4 +210,7 @@ func TestEarlierRunIsReplaced(t *testing.T) {
 	if run, err := os.ReadFile(f.path("run.txt")); !strings.Contains(string(run), "nodes=5") {
 		t.Errorf("%v, want today's run:\n%s", err, run)
 	}
+	if kept := readFile(t, f.path("before-update-run.txt")); !strings.Contains(kept, "nodes=3") {
+		t.Errorf("the reader's run was not kept:\n%s", kept)
+	}
 }
