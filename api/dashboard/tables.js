@@ -119,7 +119,7 @@ async function readServices(reader, filter, after) {
   const inLastPart = filter.replace(/[^/]*$/, last => 'services/' + last)
   const scope = await scopeOf(reader, filter, ...inLastPart.startsWith(filter) ? [] : [inLastPart])
   const {keys, ...page} = await search(reader, scope, after, {
-    // The links to a client's prefixes and to skipped groups lead to keys, such as blog/services/.
+    // The links to a client's prefixes and to skipped groups lead to keys, such as shop/services/.
     key: ({key}) => serviceKey.test(key) &&
       (matches(key.replace(serviceKey, '$1$2'), filter) || /(^|\/)services\//.test(filter) && matches(key, filter)),
     needsValue: () => true,
