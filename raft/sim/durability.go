@@ -117,11 +117,11 @@ func (o *oracle) checkWrite(n *node, w *raft.Write) {
 // leader, and replace it on behalf of another earlier leader before it hears of the one
 // that committed it. But a quorum must still hold the entry afterwards.
 func (o *oracle) checkTruncation(l *committedLog, n *node, w *raft.Write) {
-	id, log, marker := n.disk.log.ID(w.TruncateFrom), n.disk.log, n.disk.marker
+	log, marker := n.disk.log, n.disk.marker
 	n.disk.log, n.disk.marker = log.Clone(), w.Marker
 	if err := n.disk.log.Write(&raft.Write{TruncateFrom: w.TruncateFrom}, nil); err != nil {
 		o.violated("Durability", "the disk of %s: %v", n.id, err)
 	}
-	o.checkCommittedHeld(l, " when "+n.id.String()+" removes "+id.String())
+	o.checkCommittedHeld(l, " when "+n.id.String()+" shortens its log")
 	n.disk.log, n.disk.marker = log, marker
 }
