@@ -76,6 +76,9 @@ func testAddress(t *testing.T, dir string) {
 	}
 	point(page, "#sections a[href='#5']", 1)
 	page.WaitFor("location.hash === '#5'")
-	page.Do(chromedp.NavigateBack())
-	page.WaitFor("location.hash.startsWith('#log-repair/')")
+	// chromedp.NavigateBack would wait for a load event, which a page from the back/forward cache does not send.
+	back := browser.Evaluate[string](page, "navigation.entries()[navigation.currentEntry.index - 1].url")
+	if !strings.Contains(back, "#log-repair/") {
+		t.Errorf("Back leads to %s, want the page before the introduction", back)
+	}
 }
