@@ -125,14 +125,6 @@ func TestOutcomesRoundTrip(t *testing.T) {
 	}
 }
 
-// Release a4aba3ee puts the leader's ID, here 2000, into the last field.
-func TestOutcomeWithLeaderIsAccepted(t *testing.T) {
-	o, err := decodeOutcome([]byte{4, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xd0, 0x07, 0, 0, 0, 0, 0, 0})
-	if err != nil || o != (outcome{code: outcomeNotLeader}) {
-		t.Errorf("%+v, %v", o, err)
-	}
-}
-
 func FuzzDecodeOutcome(f *testing.F) {
 	f.Add(deleted(7).encode())
 	f.Add(conflict(0).encode())
@@ -151,11 +143,7 @@ func FuzzDecodeOutcome(f *testing.F) {
 		if err != nil {
 			return
 		}
-		want := bytes.Clone(b)
-		if o.code != outcomeConflict {
-			clear(want[10:]) // the last field is ignored
-		}
-		if again := o.encode(); !bytes.Equal(again, want) {
+		if again := o.encode(); !bytes.Equal(again, b) {
 			t.Fatalf("%x encodes as %x", b, again)
 		}
 		// Every reply of a peer must become a result or an error.

@@ -153,8 +153,7 @@ func (o outcome) put(b []byte) {
 	binary.LittleEndian.PutUint64(b[10:], uint64(o.failed))
 }
 
-// decodeOutcome is the inverse of encode. It ignores the last field unless there is a conflict,
-// because release a4aba3ee puts the leader's ID there.
+// decodeOutcome is the inverse of encode.
 func decodeOutcome(b []byte) (outcome, error) {
 	if len(b) != outcomeSize {
 		return outcome{}, fmt.Errorf("kv: reply has %d bytes, want %d", len(b), outcomeSize)
@@ -162,17 +161,15 @@ func decodeOutcome(b []byte) (outcome, error) {
 	if b[1] > 1 {
 		return outcome{}, fmt.Errorf("kv: reply has invalid flags %#x", b[1])
 	}
+	failed := binary.LittleEndian.Uint64(b[10:])
+	if failed >= MaxTxnSteps {
+		return outcome{}, errors.New("kv: reply names a comparison that does not exist")
+	}
 	o := outcome{
 		code:     outcomeCode(b[0]),
 		existed:  b[1] == 1,
 		revision: raft.Index(binary.LittleEndian.Uint64(b[2:])),
-	}
-	if o.code == outcomeConflict {
-		failed := binary.LittleEndian.Uint64(b[10:])
-		if failed >= MaxTxnSteps {
-			return outcome{}, errors.New("kv: reply names a comparison that does not exist")
-		}
-		o.failed = uint16(failed)
+		failed:   uint16(failed),
 	}
 	if o.code < outcomeApplied || o.code > outcomeTooManySessions {
 		return outcome{}, fmt.Errorf("kv: reply has unknown code %d", o.code)

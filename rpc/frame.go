@@ -55,8 +55,7 @@ const (
 	frameChangeMembers frameKind = 12
 	frameAdmission     frameKind = 13
 	frameReport        frameKind = 14
-	// frameBootstrap is not 5, because release a4aba3ee asks another question with that kind.
-	frameBootstrap frameKind = 15
+	frameBootstrap     frameKind = 15
 	// frameProgress tells the dialling side that a request is arriving: see progress.go. It has no body.
 	frameProgress frameKind = 16
 )
@@ -80,8 +79,8 @@ const (
 	frameFixed = 9
 )
 
-// Each request contains the caller's revision of the protocol, and the reply repeats it. Without revision 1, the
-// replicas of release a4aba3ee return an empty result as nil. Since revision 2, a caller accepts frameProgress.
+// Each request contains the caller's revision of the protocol, and the reply repeats it. Release 38c68dff sends
+// frameProgress only to callers with revision 2 or higher. The others would take it for dead during a large request.
 const (
 	revision      = 2
 	revisionShift = 56
@@ -121,8 +120,6 @@ type frameReader struct {
 	idle time.Duration
 	// parts is how many parts of the current frame have arrived.
 	parts int
-	// revision is the peer's revision of the protocol, according to its last request.
-	revision uint64
 	// receiving, if set, is called when a part of a frame has arrived and more is missing, at most once per
 	// receivingInterval. receivedAt is the time of the last call.
 	receiving  func()
@@ -152,7 +149,6 @@ func (r *frameReader) next() (frame, error) {
 		return frame{}, unexpectedEOF(err)
 	}
 	f := frame{kind: frameKind(head[8]), sequence: binary.LittleEndian.Uint64(head[9:])}
-	r.revision = f.sequence >> revisionShift
 	limit, known := r.limits[f.kind]
 	if !known {
 		return frame{}, fmt.Errorf("%w: frames of kind %d are not allowed on this connection", errBadFrame, f.kind)

@@ -77,7 +77,7 @@ func TestFrameBytes(t *testing.T) {
 	}
 }
 
-// Without this byte, a replica of release a4aba3ee returns an empty result as nil.
+// Without this byte, a node of release 38c68dff sends no frameProgress.
 func TestForwardedCommandHasRevision(t *testing.T) {
 	here, there := net.Pipe()
 	defer there.Close()

@@ -49,7 +49,7 @@ func (in *inbound) serve() {
 	codec.received = func(bytes int) { in.t.received.bytes.Add(uint64(bytes)) }
 	if !in.class.isQuestion() {
 		defer in.t.track(in.conn)()
-		codec.reader.receiving = func() { in.reportProgress(codec.reader.revision) }
+		codec.reader.receiving = in.reportProgress
 		in.t.running.Go(codec.writer.run)
 	}
 	switch in.class {
@@ -89,10 +89,8 @@ func (in *inbound) serve() {
 }
 
 // reportProgress tells the peer and the host that a part of a request has arrived.
-func (in *inbound) reportProgress(peerRevision uint64) {
-	if peerRevision >= 2 {
-		_ = in.writer.put(frameProgress, 0, 0, &struct{}{}) // a full buffer has replies, which show progress
-	}
+func (in *inbound) reportProgress() {
+	_ = in.writer.put(frameProgress, 0, 0, &struct{}{}) // a full buffer has replies, which show progress
 	if in.class == classRaft && in.t.config.OnReceiving != nil {
 		in.t.config.OnReceiving(in.peer.Node)
 	}

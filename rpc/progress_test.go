@@ -218,24 +218,3 @@ func TestStrangerCannotTrickle(t *testing.T) {
 		})
 	}
 }
-
-// Release a4aba3ee would close the connection.
-func TestOlderCallerGetsNoProgressFrames(t *testing.T) {
-	for callerRevision, want := range []frameKind{frameDelivered, frameDelivered, frameProgress} {
-		synctest.Test(t, func(t *testing.T) {
-			network := &pipes{}
-			b := start(t, newDirectory(), 2, &host{}, network.join)
-			nc, _ := network.dial(t.Context(), b.addr)
-			defer nc.Close()
-			if _, err := exchangeHello(nc, hello{class: classRaft, from: identityOf(1), to: 2}); err != nil {
-				t.Fatal(err)
-			}
-			call := mustFrame(t, frameDeliver, uint64(callerRevision)<<revisionShift, &batch{numberedMessage(1, 2, 1)})
-			nc.Write(call[:frameHeader])
-			nc.Write(call[frameHeader:])
-			if got, err := rawReader(nc, packet, anyFrame, stall).next(); err != nil || got.kind != want {
-				t.Errorf("revision %d: kind %d arrives (error: %v), want %d", callerRevision, got.kind, err, want)
-			}
-		})
-	}
-}

@@ -11,7 +11,6 @@ import (
 
 	"balsa/api/client"
 	"balsa/cmd/balsa/internal/cli/dump"
-	"balsa/cmd/internal/english"
 )
 
 func newExport() *cobra.Command {
@@ -82,8 +81,8 @@ type exporter struct {
 	written atomic.Int64
 	// includeExpiring also writes the keys that an import would make permanent.
 	includeExpiring bool
-	// ofSessions and withoutTTL count the omitted keys.
-	ofSessions, withoutTTL int
+	// ofSessions counts the omitted keys.
+	ofSessions int
 }
 
 func (e *exporter) run(ctx context.Context, toTerminal bool) error {
@@ -119,25 +118,17 @@ func (e *exporter) includes(item client.Item) bool {
 }
 
 func (e *exporter) write(item client.Item) error {
-	switch {
-	case e.includes(item):
-		e.written.Add(1)
-		return e.out.Write(item)
-	case item.Session == item.Revision: // the session was opened by the write, so that had a ttl
-		e.withoutTTL++
-	default:
+	if !e.includes(item) {
 		e.ofSessions++
+		return nil
 	}
-	return nil
+	e.written.Add(1)
+	return e.out.Write(item)
 }
 
 func (e *exporter) warn(cmd *cobra.Command) {
 	warnOfExpiring(cmd, e.ofSessions)
-	if e.withoutTTL > 0 {
-		notice(cmd.ErrOrStderr(), "omitted %s with a ttl, because a node did not report the remaining time: "+
-			"upgrade all nodes, and export again", english.Count(e.withoutTTL, "key"))
-	}
-	if e.written.Load() == 0 && e.ofSessions+e.withoutTTL == 0 && len(e.prefix) > 0 {
+	if e.written.Load() == 0 && e.ofSessions == 0 && len(e.prefix) > 0 {
 		notice(cmd.ErrOrStderr(), "no key begins with %q; to write a file, use: balsa export > FILE", e.prefix)
 	}
 }

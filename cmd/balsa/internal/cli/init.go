@@ -96,8 +96,7 @@ func (o *memberCommand) listWaiting(cmd *cobra.Command) error {
 	out := cmd.OutOrStdout()
 	switch {
 	case status.ClusterID == "" && len(waiting) == 0: // the node does not even list itself
-		return fmt.Errorf("node %d is still starting, or its version of balsa is too old for init: run %s",
-			status.NodeID, o.command("status"))
+		return fmt.Errorf("node %d is still starting: try again, or run %s", status.NodeID, o.command("status"))
 	case o.output == outputJSON:
 		return printJSON(out, waitingNodes{ClusterID: status.ClusterID, Waiting: waiting})
 	case status.ClusterID != "":

@@ -42,7 +42,7 @@ func TestInitWithoutIDsOnlyLists(t *testing.T) {
 		{wire.ClusterStatus{ClusterID: "c"}, "text", "cluster c exists already", exitOK},
 		{wire.ClusterStatus{ClusterID: "c"}, "json", `"cluster_id": "c"`, exitOK},
 		{waiting(1), "json", `"id": 1`, exitOK},
-		{waiting(), "text", "too old for init", exitError},
+		{waiting(), "text", "is still starting", exitError},
 	} {
 		test.status.NodeID = 1
 		n := startFake(t, &fakeNode{status: test.status})

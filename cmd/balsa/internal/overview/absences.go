@@ -73,7 +73,7 @@ func (c *cluster) absences() []sharedAbsence {
 		}
 		last.witnesses = slices.Compact(slices.Sorted(slices.Values(append(last.witnesses, a.witnesses...))))
 	}
-	// The nodes that respond may have started later, or have a version that records no absences.
+	// The nodes that respond may have started after the absence began.
 	for _, n := range c.nodes {
 		known := slices.ContainsFunc(combined, func(a sharedAbsence) bool {
 			return a.ID == n.ID && a.Until > n.since && !a.Ended
