@@ -21,8 +21,8 @@ import (
 // know it, too.
 
 const (
-	// generationBase is added to the restart counter. Release a4aba3ee ignores the seniority of a run
-	// with a lower generation.
+	// generationBase is added to the restart counter, so that a run without a counter does not announce
+	// generationSenior. It must not shrink, or an upgraded node would look older than its previous run.
 	generationBase = 1 << 40
 	// generationSenior is announced by a run that has met a copy, and continues.
 	generationSenior = 0

@@ -134,7 +134,7 @@ func TestCloneStopsAfterAnEarlierSilenceOfTheOriginal(t *testing.T) {
 	})
 }
 
-// Release a4aba3ee compares its seniority with a copy's only if the copy has a high generation and sends all durations.
+// Nodes of the last release compare these numbers with those of their own runs.
 func TestRunAnnouncesHighGenerationAndThreeDurations(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *memoryNetwork) {
 		v := n.cluster(t, 2)[1].view

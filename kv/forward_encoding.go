@@ -54,8 +54,8 @@ func encodeReply(submissions []*submission) []byte {
 	return reply
 }
 
-// decodeReply sets the outcomes from a reply. A node that cannot read the message, because it
-// runs an older version, replies with one outcome for all commands.
+// decodeReply sets the outcomes from a reply. If [Store.Execute] refuses the whole message, it replies with
+// a single outcome, because it cannot count the commands in a message that it cannot read.
 func decodeReply(reply []byte, submissions []*submission) error {
 	if len(reply) == outcomeSize {
 		o, err := decodeOutcome(reply)

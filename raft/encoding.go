@@ -128,7 +128,8 @@ func DecodeMessage(b []byte) (Message, error) {
 }
 
 // lastNumber returns the field that the last 8 bytes of an encoded reply contain. Two fields share
-// them, because only a rejection has a Hint, and only a successful reply has NextToApply.
+// them, because only a rejection has a Hint, and only a successful reply has NextToApply. Separate
+// bytes would make the reply longer, and nodes that are not upgraded yet would reject it.
 func (b *AppendEntriesReply) lastNumber() *Index {
 	if b.Success {
 		return &b.NextToApply

@@ -182,7 +182,7 @@ func followOldLink(t *testing.T, page *browser.Page) {
 	browser.Evaluate[bool](page, fmt.Sprintf("location.hash = %q, true", link))
 	expectText(page, "#count", "6 of 6")
 	if got := look(page); got.Title != "Your run" || got.Above != "" {
-		t.Errorf("a link of the last release opens as %+v", got)
+		t.Errorf("a link of a4aba3ee opens as %+v", got)
 	}
 }
 

@@ -168,7 +168,8 @@ func (s replicaService) ChangeMembers(ctx context.Context, request []byte) []byt
 	return s.reply(ctx, request, s.remove)
 }
 
-// Report returns an empty object. If a leader sends no bytes, release a4aba3ee delays the removal of a voter.
+// Report returns an empty object, so that a waiting replica reports the clusters of its seeds: see
+// [Server.completeReport]. With no report at all, the autopilot of a foreign cluster would add the replica.
 func (replicaService) Report(context.Context) []byte { return []byte("{}") }
 
 func (replicaService) CheckSnapshot(context.Context, node.SnapshotOffer) error { return nil }

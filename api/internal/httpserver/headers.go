@@ -13,9 +13,9 @@ import (
 	"balsa/api/wire"
 )
 
-// net/http parses a header before any handler runs, and limits only its length. But a field of five
-// bytes needs a hundred in memory, and a client can keep them there by not ending the header. So
-// headers are counted as they are read from the connection.
+// net/http parses a header before any handler runs. It limits the bytes and the fields of each header, but not
+// the memory of all headers together, which clients can hold by not ending them. With its MaxHeaderValueCount
+// alone, that nearly doubles a node's peak memory. So headers are counted as they are read from the connection.
 const (
 	// maxHeaderFields limits the fields of a header. Proxies usually allow 100.
 	maxHeaderFields = 256

@@ -118,8 +118,9 @@ func (c *secureConn) handshake(above *tls.Conn) error {
 	return above.Handshake()
 }
 
-// tlsHeaderConn is a [headerConn] with TLS. net/http makes the handshake only if it gets the
-// [*tls.Conn] itself, but it asks other connections for their state before it reads from them.
+// tlsHeaderConn is a [headerConn] with TLS. It has no method HandshakeContext, because net/http would start
+// the handshake's timeout while the connection still waits for a place. It makes the handshake itself instead,
+// when net/http asks for its state before the first read.
 type tlsHeaderConn struct {
 	*headerConn
 	secure *tls.Conn

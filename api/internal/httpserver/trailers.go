@@ -6,7 +6,7 @@ import (
 )
 
 // withoutTrailers discards the trailers of a chunked request, which the API does not use. net/http would
-// keep them, and the names that the header announces, until the request ends: thousands of fields
+// keep them, and the names that the header announces, until the request ends: hundreds of fields
 // that no budget counts.
 func withoutTrailers(w http.ResponseWriter, r *http.Request) *http.Request {
 	r.Trailer = nil

@@ -62,7 +62,8 @@ func (s *server) askLeader(ctx context.Context, leader raft.NodeID) (_ overview.
 }
 
 // isReadConfirmed reports whether the leader confirms a read index. That is the main part of its own check, and
-// stands in for it if the leader does not answer the question, as during an upgrade.
+// stands in for it if the leader does not answer the question. The question shares a connection with forwarded
+// writes, so it can time out on a busy leader that is ready.
 func (s *server) isReadConfirmed(ctx context.Context) bool {
 	m := s.member.Load()
 	if m == nil || s.diverged.Load() != nil {
