@@ -162,6 +162,5 @@ func describeMismatch(err error) string {
 	case reflect.Struct, reflect.Map:
 		want = "an object"
 	}
-	field := strings.NewReplacer("persistent.", "", "line.", "").Replace(e.Field) // embedded types
-	return fmt.Sprintf("%s has the wrong type (%.40s); want %s", field, e.Value, want)
+	return fmt.Sprintf("%s has the wrong type (%.40s); want %s", e.Field, e.Value, want)
 }
