@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"uuid"
 
 	"balsa/api/access"
 	"balsa/api/wire"
@@ -181,7 +182,8 @@ func decodeMember(in *changeInput) (wire.MemberRequest, error) {
 	if a := request.RPCAddr; a != "" && !isAddress(a) {
 		return request, newProblem(wire.InvalidRequest, fmt.Sprintf(`"rpc_addr" is %s; want host:port`, quoteShort(a)))
 	}
-	if id := request.InstanceID; id != "" && !isUUID(id) {
+	id := request.InstanceID
+	if _, err := uuid.Parse(id); id != "" && err != nil {
 		return request, newProblem(wire.InvalidRequest, fmt.Sprintf(
 			`"instance_id" is %s; want the UUID in "instance_id" of the new node at its own /api/cluster`, quoteShort(id)))
 	}
@@ -214,19 +216,4 @@ func isAddress(text string) bool {
 	}
 	n, err := strconv.ParseUint(port, 10, 16)
 	return err == nil && n > 0
-}
-
-// isUUID reports whether text has the form of a UUID (RFC 9562, 4).
-func isUUID(text string) bool {
-	const form = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx"
-	if len(text) != len(form) {
-		return false
-	}
-	for i, c := range []byte(text) {
-		hex := '0' <= c && c <= '9' || 'a' <= c && c <= 'f' || 'A' <= c && c <= 'F'
-		if hex != (form[i] == 'x') || !hex && c != '-' {
-			return false
-		}
-	}
-	return true
 }

@@ -10,13 +10,15 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
+	"uuid"
 )
 
-// UUID identifies a cluster or a data directory. The zero UUID means none.
+// UUID identifies a cluster or a data directory. The zero UUID means none. It is not an alias of
+// [uuid.UUID], whose JSON is a string: nodes send this one to each other as an array of numbers.
 type UUID [16]byte
 
 func (u UUID) String() string {
-	return fmt.Sprintf("%x-%x-%x-%x-%x", u[0:4], u[4:6], u[6:8], u[8:10], u[10:16])
+	return uuid.UUID(u).String()
 }
 
 // LogValue makes JSON logs contain the text of [UUID.String] instead of an array of

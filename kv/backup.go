@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"time"
+	"uuid"
 
 	"balsa/kv/backup"
 	"balsa/raft"
@@ -65,9 +66,8 @@ func (s *Store) takeBackup(program string, ready func() error) (*Backup, error) 
 	if err != nil {
 		return nil, err
 	}
-	id := s.state.identity.Cluster
 	return &Backup{reader: reader, slots: s.backups, header: backup.Header{
-		Cluster:  fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:]),
+		Cluster:  uuid.UUID(s.state.identity.Cluster).String(),
 		Revision: uint64(reader.Snapshot().Last.Index),
 		Time:     time.Now().UTC().Truncate(time.Second),
 		Program:  program,

@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+	"uuid"
 
 	"balsa/gossip"
 	"balsa/gossip/cluster/internal/inmemory"
@@ -144,10 +144,8 @@ func createRestored(cfg Config, marshaled []byte, from origin) (err error) {
 
 // beginCluster stores the result of MarshalBinary as the snapshot after which the log of a new cluster begins.
 func beginCluster(dir string, log *logstore.Store, marshaled []byte, from origin) error {
-	var cluster gossip.UUID
-	rand.Read(cluster[:])               // never fails
+	cluster := gossip.UUID(uuid.NewV4())
 	cluster[6] = cluster[6]&0x0f | 0x80 // RFC 9562: version 8, a custom format
-	cluster[8] = cluster[8]&0x3f | 0x80
 	cluster = WithOrigin(cluster, from.cluster.String())
 
 	// An election takes longer than a microsecond, so the terms of no cluster overtake the clock.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"uuid"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -52,7 +53,7 @@ type wrongClusterError struct {
 func (e *wrongClusterError) Error() string {
 	return fmt.Sprintf("%q belongs to cluster %s and cannot join cluster %s: "+
 		"correct the addresses of the seed nodes, or give this node a new data directory",
-		e.dir, formatUUID(e.stored), formatUUID(e.given))
+		e.dir, uuid.UUID(e.stored), uuid.UUID(e.given))
 }
 
 // formatError means that another version of the program wrote the store, with a layout
@@ -137,7 +138,3 @@ func readError(dir string, index raft.Index, err error) error {
 }
 
 func (s *Store) readError(index raft.Index, err error) error { return readError(s.dir, index, err) }
-
-func formatUUID(id [16]byte) string {
-	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
-}

@@ -1,7 +1,6 @@
 package logstore
 
 import (
-	"crypto/rand"
 	"errors"
 
 	"balsa/raft"
@@ -18,15 +17,6 @@ type Identity struct {
 	// ClusterID is the UUID of the cluster, drawn when the cluster is bootstrapped. It
 	// is zero until the node belongs to a cluster.
 	ClusterID [16]byte
-}
-
-// newInstanceID draws a random UUID (RFC 9562, version 4).
-func newInstanceID() raft.InstanceID {
-	var id raft.InstanceID
-	rand.Read(id[:]) // never fails
-	id[6] = id[6]&0x0f | 0x40
-	id[8] = id[8]&0x3f | 0x80
-	return id
 }
 
 // Identity returns the identity of the store's node.

@@ -3,6 +3,7 @@ package logstore
 import (
 	"errors"
 	"fmt"
+	"uuid"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -222,7 +223,7 @@ func (s *Store) newerIdentity(log, marked markerState) (Identity, error) {
 	a, b := log.identity, marked.identity
 	if a.NodeID != b.NodeID || a.InstanceID != b.InstanceID {
 		return a, s.markerError(fmt.Sprintf("belongs to node %d, instance %s, but the log belongs to node %d, instance %s",
-			uint64(b.NodeID), formatUUID(b.InstanceID), uint64(a.NodeID), formatUUID(a.InstanceID)))
+			uint64(b.NodeID), uuid.UUID(b.InstanceID), uint64(a.NodeID), uuid.UUID(a.InstanceID)))
 	}
 	none := [16]byte{}
 	switch {
@@ -232,7 +233,7 @@ func (s *Store) newerIdentity(log, marked markerState) (Identity, error) {
 		return b, nil
 	}
 	return a, s.markerError(fmt.Sprintf("belongs to cluster %s, but the log belongs to cluster %s",
-		formatUUID(b.ClusterID), formatUUID(a.ClusterID)))
+		uuid.UUID(b.ClusterID), uuid.UUID(a.ClusterID)))
 }
 
 // newerHardState returns the newer of two hard states; see newerState.

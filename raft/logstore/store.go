@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+	"uuid"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -276,7 +277,7 @@ func (s *Store) create(marker storedMarker, o Options) error {
 		return s.readError(0, fmt.Errorf("%w: there is data, but no record %q", raft.ErrCorrupt, formatKey))
 	}
 
-	id := Identity{NodeID: o.NodeID, InstanceID: newInstanceID()}
+	id := Identity{NodeID: o.NodeID, InstanceID: raft.InstanceID(uuid.NewV4())}
 	if err := s.createMarker(marker, id); err != nil {
 		return err
 	}

@@ -14,7 +14,6 @@ package divergence
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"log/slog"
 	"sync/atomic"
 
@@ -99,9 +98,4 @@ func (d *Detector) StopNode() {
 			d.logger.Error("cannot record that this node has diverged; after a restart, it serves local reads until it hears from the leader", "error", err)
 		}
 	}
-}
-
-// formatUUID returns the text of the ID of a cluster or of a data directory.
-func formatUUID(id [16]byte) string {
-	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
 }

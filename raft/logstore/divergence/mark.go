@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"uuid"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -16,7 +17,7 @@ import (
 // the conflict, so no damage to it makes the node serve again. The name has the ID of the cluster,
 // because the mark does not apply to a cluster that is recovered from this directory.
 func (d *Detector) markFile() string {
-	return d.files.PathJoin(d.dir, "diverged-"+formatUUID(d.log.Identity().ClusterID))
+	return d.files.PathJoin(d.dir, "diverged-"+uuid.UUID(d.log.Identity().ClusterID).String())
 }
 
 func (d *Detector) writeMark(conflict *raft.DivergedError) error {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"time"
+	"uuid"
 
 	"balsa/raft"
 	"balsa/raft/node"
@@ -37,7 +38,7 @@ type run struct {
 
 // Report returns the JSON object that CheckSnapshot needs from the sender of a snapshot.
 func (d *Detector) Report(ctx context.Context) []byte {
-	own := report{InstanceID: formatUUID(d.log.Identity().InstanceID)}
+	own := report{InstanceID: uuid.UUID(d.log.Identity().InstanceID).String()}
 	if r := d.run.Load(); r != nil {
 		if status, err := r.node.Status(ctx); err == nil { // a stopped node sends no snapshot
 			own.Terms = runs(status.Terms, status.LastIndex)
@@ -79,7 +80,7 @@ func (d *Detector) CheckSnapshot(ctx context.Context, offer node.SnapshotOffer, 
 	switch {
 	case offer.Term != status.CurrentTerm || status.Leader != raft.None && status.Leader != offer.From:
 		// The sender does not lead, so it is probably the one that has diverged.
-	case isMember && formatUUID(listed.Instance) == sender.InstanceID:
+	case isMember && uuid.UUID(listed.Instance).String() == sender.InstanceID:
 		r.conflict.Store(conflict)
 		_ = r.node.Stop() // the owner gets the reason from Err
 	case r.warned.Swap(uint64(offer.Term)) != uint64(offer.Term):

@@ -2,12 +2,11 @@ package server
 
 import (
 	"context"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
+	"uuid"
 
 	"balsa/api"
 	"balsa/api/wire"
@@ -228,11 +227,11 @@ func (s *server) setMember(ctx context.Context, m *member, status raft.Status, r
 func (s *server) newLearner(request wire.MemberRequest) (raft.Member, error) {
 	m := raft.Member{ID: raft.NodeID(request.ID), Address: request.RPCAddr, StayLearner: request.Voter != nil && !*request.Voter}
 	if request.InstanceID != "" {
-		instance, err := parseUUID(request.InstanceID)
+		instance, err := uuid.Parse(request.InstanceID)
 		if err != nil {
 			return m, wire.NewProblem(wire.InvalidChange, fmt.Sprintf("instance_id: %v", err))
 		}
-		m.Instance = instance
+		m.Instance = raft.InstanceID(instance)
 	}
 	for _, g := range s.gossip.Members() {
 		if g.ID != request.ID || g.Status != gossip.StatusAlive {
@@ -250,15 +249,6 @@ func (s *server) newLearner(request wire.MemberRequest) (raft.Member, error) {
 			"node %d is not a member, and gossip has not discovered it: start it with --seed-gossip-addrs, or set rpc_addr and instance_id", request.ID))
 	}
 	return m, nil
-}
-
-// parseUUID parses a UUID, with or without dashes.
-func parseUUID(text string) (id [16]byte, err error) {
-	digits, err := hex.DecodeString(strings.ReplaceAll(text, "-", ""))
-	if err != nil || len(digits) != len(id) {
-		return id, fmt.Errorf("invalid UUID %.40q", text)
-	}
-	return [16]byte(digits), nil
 }
 
 // promotionPause is the time between two attempts to promote a learner.
