@@ -15,7 +15,6 @@ import (
 	"balsa/api/wire"
 )
 
-// Fault 62.
 func TestNewConnectionReplacesLongestIdleOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startVirtual(t, api.Config{}, api.Limits{MaxConnections: 3})
@@ -42,7 +41,6 @@ func TestNewConnectionReplacesLongestIdleOne(t *testing.T) {
 	})
 }
 
-// Fault 62.
 func TestHealthChecksPassWhileClientsUseAllConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		metrics := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "metrics") })
@@ -72,7 +70,6 @@ func TestHealthChecksPassWhileClientsUseAllConnections(t *testing.T) {
 	})
 }
 
-// Fault 67.
 func TestSessionIsRenewedWhileClientsUseAllConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startVirtual(t, api.Config{}, api.Limits{MaxConnections: 1})

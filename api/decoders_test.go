@@ -11,7 +11,6 @@ import (
 	"balsa/raft"
 )
 
-// Fault 67.
 func TestOnlyLongBodiesWaitForDecoder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDecoders()

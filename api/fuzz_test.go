@@ -15,8 +15,6 @@ import (
 
 // FuzzRequest checks that every request gets a response that is a success, a 304, or a
 // problem that the client caused. No request may cause a panic.
-//
-// Fault 61.
 func FuzzRequest(f *testing.F) {
 	for _, seed := range []struct{ method, target, header, value, body string }{
 		{"POST", "/api/write", "Content-Type", "application/json", `{"key":"k","value":"v"}`},

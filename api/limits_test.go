@@ -20,7 +20,6 @@ import (
 // encoding.
 func chunked(body string) io.Reader { return io.MultiReader(strings.NewReader(body)) }
 
-// Fault 61.
 func TestValueSizeLimit(t *testing.T) {
 	// With the race detector, it can take longer than the default timeout to parse the
 	// largest body.
@@ -78,8 +77,6 @@ func TestLimitInMessageIsEffectiveLimit(t *testing.T) {
 
 // While one large body is being handled, a second one does not fit into the limit.
 // Afterwards it does. Small requests always pass.
-//
-// Fault 64.
 func TestBodiesShareMemoryBudget(t *testing.T) {
 	store := apitest.NewStore(t)
 	server := serveConfig(t, api.Config{Store: apitest.Always(store), Cluster: &apitest.Cluster{}, MaxBodyMemory: 100_000})
@@ -119,8 +116,6 @@ type busyStore struct{ api.Store }
 func (busyStore) Accepts(int) bool { return false }
 
 // A client that asks first, as curl does, need not send the body at all.
-//
-// Fault 64.
 func TestBusyNodeRejectsLargeBodyUnread(t *testing.T) {
 	store := apitest.NewStore(t)
 	server := serveConfig(t, api.Config{Store: apitest.Always(busyStore{store}), Cluster: &apitest.Cluster{}})
@@ -152,8 +147,6 @@ func TestTruncatedBodyIsNotWritten(t *testing.T) {
 
 // Many clients read the response only when they have sent the whole request. If the server
 // closed the connection earlier, they would get an error of the network instead of the reason.
-//
-// Fault 61.
 func TestClientThatSendsWholeBodyGetsRejection(t *testing.T) {
 	store := apitest.NewStore(t)
 	routes := api.New(api.Config{Store: apitest.Always(store), Cluster: &apitest.Cluster{}, NodeID: 7})

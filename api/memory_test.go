@@ -21,7 +21,6 @@ import (
 
 const get = "GET %s HTTP/1.1\r\nHost: localhost\r\n\r\n"
 
-// Fault 64.
 func TestAnnouncedBodiesNeedNoMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startVirtual(t, api.Config{MaxBodyMemory: 100_000}, api.Limits{})
@@ -35,7 +34,6 @@ func TestAnnouncedBodiesNeedNoMemory(t *testing.T) {
 	})
 }
 
-// Fault 64.
 func TestStalledClientsLoseTheirMemory(t *testing.T) {
 	value := strings.Repeat("v", 150_000)
 	for name, request := range map[string]string{
@@ -68,7 +66,6 @@ func TestStalledClientsLoseTheirMemory(t *testing.T) {
 	}
 }
 
-// Fault 67.
 func TestWaitersAreListedWhileDataFillsBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startVirtual(t, api.Config{MaxBodyMemory: 100_000}, api.Limits{})
@@ -88,8 +85,6 @@ func TestWaitersAreListedWhileDataFillsBudget(t *testing.T) {
 
 // Escapes make the JSON form of a value up to six times as long. Only the value counts against the
 // budget, so the node must not keep that text until the client has read it.
-//
-// Fault 64.
 func TestSlowClientsDoNotKeepEscapedText(t *testing.T) {
 	level.Alone(t)
 	const clients, size = 10, 500_000

@@ -53,7 +53,6 @@ func TestServeTimesOutSlowBodies(t *testing.T) {
 	})
 }
 
-// Fault 61.
 func TestHeaderLimitAllowsLongestKey(t *testing.T) {
 	routes := api.New(api.Config{Store: apitest.Always(apitest.NewStore(t)), Cluster: &apitest.Cluster{}, NodeID: 7})
 	server := apitest.Listen(t, routes, api.Limits{})

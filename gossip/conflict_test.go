@@ -116,7 +116,6 @@ func TestClustersWithDifferentNamesDoNotMeet(t *testing.T) {
 	})
 }
 
-// Fault 58.
 func TestClustersThatMeetStayApart(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *memoryNetwork) {
 		// Two clusters with the same name and, as usual, the same IDs.

@@ -36,7 +36,6 @@ func readAll(c node.Chunk) (keys []string, err error) {
 }
 
 // Pitfall 62.
-// Fault 23.
 func TestChunkChecksumDetectsAnyChange(t *testing.T) {
 	c := chunkOf(1234, "ka", "kb", "mapplied")
 	if keys, err := readAll(c); err != nil || len(keys) != 3 {

@@ -24,7 +24,6 @@ func (d stuckCompactions) Create(name string, category vfs.DiskWriteCategory) (v
 	return d.FS.Create(name, category)
 }
 
-// Fault 67.
 func TestSessionsAreRenewedWhileCompactionsAreBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := stuckCompactions{vfs.NewMem(), make(chan struct{})}

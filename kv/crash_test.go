@@ -116,7 +116,6 @@ func (c *crashRecorder) forget() {
 //
 // Pitfall 59.
 // Rules: apply.once.
-// Fault 7.
 func TestCrashAtEveryPersistPoint(t *testing.T) {
 	level.CI(t)
 	entries := randomLog(1, 250)
@@ -191,7 +190,6 @@ func TestCrashAtEveryPersistPoint(t *testing.T) {
 //
 // Pitfall 59.
 // Rules: apply.once.
-// Fault 6.
 func TestEffectsAndAppliedIndexAreAtomic(t *testing.T) {
 	s := openMem(t)
 	l := logOf(put("a", "1"))

@@ -128,7 +128,6 @@ func TestCancelledFlushIsNoFailure(t *testing.T) {
 // directly.
 //
 // Pitfall 74.
-// Fault 26.
 func TestApplyFailsAfterFailedCommit(t *testing.T) {
 	opts := testOptions(t, vfs.NewMem())
 	reported := expectFailure(&opts)
@@ -200,7 +199,6 @@ func (h onMessage) Handle(_ context.Context, r slog.Record) error {
 }
 
 // Pitfall 74.
-// Fault 27.
 func TestReadErrorStopsApply(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	disk := newFailingDisk(mem, errorfs.OpIsRead, syscall.EIO)
@@ -231,7 +229,6 @@ func TestReadErrorStopsApply(t *testing.T) {
 	wantItem(t, s, "a", large, 1)
 }
 
-// Fault 25.
 func TestOpenOnFullDiskFails(t *testing.T) {
 	disk := newFailingDisk(vfs.NewMem(), errorfs.OpIsWrite, syscall.ENOSPC)
 	disk.toggle.On()
@@ -275,7 +272,6 @@ func TestFailedDiskExitsProcessByDefault(t *testing.T) {
 // key. To save time, the test changes only every eleventh byte.
 //
 // Pitfall 63.
-// Fault 22.
 func TestCorruptByteIsNeverServed(t *testing.T) {
 	pristine := vfs.NewCrashableMem()
 	s := mustOpen(t, testOptions(t, pristine))
@@ -417,7 +413,6 @@ func rewrite(t *testing.T, s *State, from, to string, change func([]byte) []byte
 	}
 }
 
-// Fault 32.
 func TestFailureNamesRemedy(t *testing.T) {
 	for cause, remedy := range map[syscall.Errno]string{
 		syscall.ENOSPC: "free space on the disk, or inodes", syscall.EDQUOT: "raise the quota of the file system",

@@ -39,8 +39,6 @@ func (c *slowCluster) execute(ctx context.Context, command []byte) (any, error) 
 
 // Many more clients than the cluster can serve must not reduce the number of writes that
 // it completes. The other writes are rejected at once, and none misses its deadline.
-//
-// Fault 64.
 func TestOverloadedClusterCompletesWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const perSecond, seconds = 8, 10
@@ -139,8 +137,6 @@ func TestLargeWriteDoesNotKeepOutSmallOnes(t *testing.T) {
 }
 
 // A waiter reads the lock and its queue.
-//
-// Fault 67.
 func TestBatchesDoNotKeepOutSingleReads(t *testing.T) {
 	for _, limit := range []int{16, DefaultMaxRequests} {
 		n := &fakeNode{readIndex: func(context.Context) (raft.Index, error) { return 0, nil }}
@@ -155,8 +151,6 @@ func TestBatchesDoNotKeepOutSingleReads(t *testing.T) {
 }
 
 // Otherwise, a client with a short timeout could make renewals wait behind a log of any length.
-//
-// Fault 67.
 func TestAbandonedWritesCountAgainstLimits(t *testing.T) {
 	n := &fakeNode{answers: []answer{becomes(applied(1))}}
 	s := NewStore(openMem(t), n, &fakeWire{}, StoreOptions{MaxRequests: 10, MaxBytes: 1000})
@@ -179,7 +173,6 @@ func TestAbandonedWriteDoesNotRaiseLimit(t *testing.T) {
 	}
 }
 
-// Fault 67.
 func TestTransactionCountsItsSteps(t *testing.T) {
 	c := transact(transaction{conditions: []condition{at("a", 1)}, then: []command{put("a", ""), del("b")}, otherwise: []command{del("a")}})
 	c.request = RequestID{Session: 1, Serial: 1}

@@ -54,7 +54,6 @@ func (w fullWire) ForwardReserved(ctx context.Context, _ raft.NodeID, command []
 
 func (fullWire) RoundTrip() time.Duration { return 0 }
 
-// Fault 67.
 func TestOnlySessionsAndLocksPassFullQueues(t *testing.T) {
 	take := ownedBy(waiter, put("lock", "me"))
 	txn := func(key string, writes ...command) command {
@@ -138,7 +137,6 @@ func TestRenewalEntersReserveWithoutPause(t *testing.T) {
 	})
 }
 
-// Fault 67.
 func TestFloodFillsOnlyItsShareOfReserve(t *testing.T) {
 	const first, sessions = 9, reservedRenewals // the number of the flood's first session, and of all
 	named := func(int) command { return command{kind: commandOpenFor, lifetime: 10_000, client: "flood"} }
@@ -245,7 +243,6 @@ func TestReserveIsBounded(t *testing.T) {
 	}
 }
 
-// Fault 67.
 func TestClockRunsWhileWritesAreRejected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		state := lockedState(t)

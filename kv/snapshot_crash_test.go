@@ -20,7 +20,6 @@ import (
 //
 // Pitfall 53.
 // Rules: snap.order.
-// Faults 9 and 10.
 func TestCrashWhileReceivingSnapshot(t *testing.T) {
 	level.CI(t)
 	const before, snapshotAt, after = 60, 200, 260

@@ -248,7 +248,6 @@ func TestChunksHaveConfiguredSize(t *testing.T) {
 	}
 }
 
-// Fault 23.
 func TestCorruptRecordIsNotSent(t *testing.T) {
 	s := leaderAt(t, randomLog(1, 50))
 	rewrite(t, s, string(appliedKey), "kdamaged", func(r []byte) []byte { return r })

@@ -353,7 +353,6 @@ func TestWaitingWriteKeepsOnlyItsEncoding(t *testing.T) {
 	writing.Wait()
 }
 
-// Fault 62.
 func TestWaitingRequestsAreLimited(t *testing.T) {
 	s, entered, release := stuckStore(t, StoreOptions{MaxRequests: 3})
 	key := []byte("k")
@@ -387,7 +386,6 @@ func TestWaitingRequestsAreLimited(t *testing.T) {
 	}
 }
 
-// Fault 64.
 func TestWaitingBytesAreLimited(t *testing.T) {
 	s, entered, release := stuckStore(t, StoreOptions{MaxBytes: 1000})
 	key, large := []byte("k"), []byte(strings.Repeat("v", 2000))

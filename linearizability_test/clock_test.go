@@ -25,7 +25,6 @@ var clockNemeses = []combination{
 // others notice the broken connections and elect a new leader at once, while the old one
 // still believes for an election timeout that it leads.
 var leaderDisconnected = nemesis{
-	// Fault 40.
 	name:     "leader disconnected",
 	prepare:  behindProxies,
 	required: requirement{faults: 3, leaders: 3, elections: 3},
@@ -51,7 +50,6 @@ func (s *testRun) disconnect(ctx context.Context, p *process) {
 //
 // Raft counts time in ticks only, so longer timeouts have the effect of a slower clock.
 var clocksDiffer = nemesis{
-	// Fault 37.
 	name: "clocks at different speeds",
 	prepare: func(c *cluster) {
 		behindProxies(c)
@@ -85,7 +83,6 @@ func (s *testRun) transfer(to *process) {
 // wallClocksJump makes the wall clock of each process jump by an hour, forward and back, at
 // different times. balsa must depend only on the monotonic clock.
 var wallClocksJump = func() nemesis {
-	// Fault 33.
 	n := killNemesis("wall clocks jump", theLeader)
 	n.needs = lacksInstalledGo
 	n.prepare = func(c *cluster) {

@@ -18,7 +18,6 @@ import (
 // damageNemeses damage the data of a stopped node while the others keep running.
 var damageNemeses = []combination{
 	{workload: "registers", sample: true, nemesis: nemesis{
-		// Fault 17.
 		name:     "newest log file truncated",
 		required: requirement{faults: 3},
 		inject: damagesLog(func(s *testRun, file string, length int64) error {
@@ -26,7 +25,6 @@ var damageNemeses = []combination{
 		}),
 	}},
 	{workload: "lists", nemesis: nemesis{
-		// Fault 17.
 		name:     "newest log file deleted",
 		required: requirement{faults: 3},
 		inject: damagesLog(func(_ *testRun, file string, _ int64) error {
@@ -34,7 +32,6 @@ var damageNemeses = []combination{
 		}),
 	}},
 	{workload: "mixed", nemesis: nemesis{
-		// Fault 16.
 		name:     "bit flipped in the newest log file",
 		flags:    []string{"--stabilization-time", "1s"},
 		required: requirement{faults: 3},
@@ -43,19 +40,16 @@ var damageNemeses = []combination{
 		}),
 	}},
 	{workload: "counters", nemesis: nemesis{
-		// Fault 18.
 		name:     "log replaced by an older copy",
 		required: requirement{faults: 2},
 		inject:   repeat(time.Second, olderCopy("log")),
 	}},
 	{workload: "registers", nemesis: nemesis{
-		// Fault 18.
 		name:     "data directory replaced by an older copy",
 		required: requirement{faults: 2},
 		inject:   repeat(time.Second, olderCopy(".")),
 	}},
 	{workload: "followers", nemesis: nemesis{
-		// Fault 19.
 		name:     "data directory wiped",
 		flags:    []string{"--stabilization-time", "1s"},
 		required: requirement{faults: 2},
@@ -68,7 +62,6 @@ var damageNemeses = []combination{
 		}),
 	}},
 	{workload: "stale", nemesis: nemesis{
-		// Fault 21.
 		name:     "data directories swapped",
 		required: requirement{faults: 2},
 		inject:   repeat(time.Second, swapped),

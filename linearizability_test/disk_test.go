@@ -15,7 +15,6 @@ import (
 var diskNemeses = []combination{
 	{workload: "mixed", sample: true, nemesis: allLosePower},
 	{workload: "lists", nemesis: nemesis{
-		// Fault 27.
 		name:     "leader's disk fails",
 		needs:    lacksFUSE,
 		prepare:  onOwnDisks,
@@ -23,7 +22,6 @@ var diskNemeses = []combination{
 		inject:   repeat(time.Second, diskFails),
 	}},
 	{workload: "followers", nemesis: nemesis{
-		// Fault 31.
 		name:     "leader's disk becomes read-only",
 		needs:    lacksFUSE,
 		prepare:  onOwnDisks,
@@ -31,7 +29,6 @@ var diskNemeses = []combination{
 		inject:   repeat(time.Second, diskReadOnly),
 	}},
 	{workload: "registers", nemesis: nemesis{
-		// Fault 25.
 		name:     "leader's disk full",
 		needs:    lacksFUSE,
 		prepare:  onOwnDisks,
@@ -39,7 +36,6 @@ var diskNemeses = []combination{
 		inject:   repeat(time.Second, diskFull(theLeader)),
 	}},
 	{workload: "followers", nemesis: nemesis{
-		// Fault 25.
 		name:     "follower's disk full",
 		needs:    lacksFUSE,
 		prepare:  onOwnDisks,
@@ -47,7 +43,6 @@ var diskNemeses = []combination{
 		inject:   repeat(time.Second, diskFull(oneFollower)),
 	}},
 	{workload: "mixed", nemesis: nemesis{
-		// Fault 25.
 		name:          "most disks full",
 		needs:         lacksFUSE,
 		prepare:       onOwnDisks,
@@ -56,7 +51,6 @@ var diskNemeses = []combination{
 		stopsMajority: true,
 	}},
 	{workload: "counters", nemesis: nemesis{
-		// Fault 26.
 		name:     "a sync fails",
 		needs:    lacksFUSE,
 		prepare:  onOwnDisks,
@@ -83,7 +77,6 @@ func (p *process) endsWith(words ...string) {
 // allLosePower simulates a power failure of all nodes, which loses all unsynced data. Killing
 // the processes would not lose it, because the operating system still writes it to disk.
 var allLosePower = nemesis{
-	// Fault 12.
 	name:          "power failure of all nodes",
 	needs:         lacksFUSE,
 	prepare:       onOwnDisks,

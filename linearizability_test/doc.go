@@ -41,7 +41,6 @@
 // bug that the suite must detect.
 //
 // A test that lacks a program or a privilege is skipped, and prints what is missing.
-// docs/design/faults.md lists all faults and the tests for them, here and in other packages.
 //
 // Package safeguards runs one table of faults against both the store and a program that embeds balsa.
 //

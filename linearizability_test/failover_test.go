@@ -69,8 +69,6 @@ func TestWritesContinueWithoutFastFailover(t *testing.T) {
 
 // A leader whose disk stalls still sends heartbeats, so the others do not start an election. It
 // must transfer leadership.
-//
-// Fault 30.
 func TestWritesContinueWhileLeaderDiskStalls(t *testing.T) {
 	level.Alone(t)
 	measureGaps(startClusterOnDisks(t, 3), "stalled disk", func(leader *process) (repair func()) {

@@ -32,8 +32,6 @@ var foreignNemeses = []combination{{workload: "mixed", sample: true, nemesis: fo
 // minutes of it, run
 //
 //	go test ./linearizability_test -run /foreign -duration=10m -timeout=20m -v
-//
-// Faults 61, 62 and 63.
 var foreignTraffic = nemesis{
 	name: "foreign traffic",
 	// The limit on connections is low, so that a few hundred reach it.

@@ -37,12 +37,10 @@ func repeat(between time.Duration, do func(context.Context, *testRun)) func(cont
 }
 
 var (
-	// Faults 4 and 5.
 	leaderKilled   = killNemesis("leader killed", theLeader)
 	nodeKilled     = killNemesis("one node killed", func(s *testRun) []*process { return s.randomNodes(1) })
 	majorityKilled = killNemesis("majority killed", func(s *testRun) []*process { return s.randomNodes(len(s.nodes)/2 + 1) }).withoutMajority()
-	// Fault 12.
-	allKilled = killNemesis("all nodes killed", allNodes).withoutMajority()
+	allKilled      = killNemesis("all nodes killed", allNodes).withoutMajority()
 )
 
 // killNemesis repeatedly kills nodes and restarts them.
@@ -68,8 +66,6 @@ func killNemesis(name string, victims func(*testRun) []*process) nemesis {
 
 // restartStorm kills a random node at least twice a second, without waiting until the others
 // have recovered.
-//
-// Fault 13.
 var restartStorm = nemesis{
 	name:          "restart storm",
 	required:      requirement{faults: 6, leaders: 1, elections: 1},
@@ -88,8 +84,6 @@ var restartStorm = nemesis{
 
 // crashLoop kills one follower shortly after each start, as if its configuration was wrong.
 // This must not disturb the other nodes.
-//
-// Fault 14.
 var crashLoop = nemesis{
 	name:     "one node in a crash loop",
 	required: requirement{faults: 3},
@@ -125,8 +119,6 @@ var rollingRestart = nemesis{
 
 // leaderPaused pauses the leader until another one is elected. When it resumes, requests of
 // clients are waiting, and it handles them before it can learn about the new leader.
-//
-// Faults 34 and 50.
 var leaderPaused = nemesis{
 	name:     "leader paused",
 	required: requirement{faults: 2, leaders: 2, elections: 2},
@@ -145,8 +137,6 @@ var leaderPaused = nemesis{
 
 // followerPaused pauses a follower. When it resumes, its election timer may have expired, but
 // it must not depose the leader.
-//
-// Fault 35.
 var followerPaused = nemesis{
 	name:     "follower paused",
 	required: requirement{faults: 2},

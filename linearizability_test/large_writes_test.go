@@ -14,8 +14,6 @@ import (
 // 16 MiB to each follower, which takes longer than an election timeout. The followers must not
 // take it for dead, and no client may time out. Both timeouts are longer than the defaults,
 // because the nodes may get no CPU time for a while.
-//
-// Fault 65.
 func TestLargeWritesOverSlowLinksSucceed(t *testing.T) {
 	level.Alone(t)
 	const clients = 16

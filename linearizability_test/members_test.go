@@ -13,7 +13,6 @@ import (
 // memberNemeses change the members while clients use the cluster.
 var memberNemeses = []combination{
 	{workload: "registers", sample: true, nemesis: nemesis{
-		// Fault 55.
 		name: "leader replaced by a new node", nodes: 3, spares: 6,
 		flags:    []string{"--stabilization-time", "700ms"},
 		required: requirement{faults: 2, leaders: 2, elections: 2},

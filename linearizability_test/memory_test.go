@@ -129,7 +129,6 @@ var writersOfLargeValues = memoryTable{budget: 192, flags: []string{"--max-value
 	}, sample: true},
 }}
 
-// Fault 67.
 func TestNodeStaysWithinItsMemory(t *testing.T) {
 	level.Alone(t)
 	testMemory(t, usualValues)

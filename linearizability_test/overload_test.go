@@ -58,8 +58,6 @@ func batchOf(operation string) []rawRequest {
 
 // While a node rejects data, it rejects no request that a lock needs. The test uses no client of
 // balsa, because that would hide a rejection by trying again.
-//
-// Fault 67.
 func TestLocksAreServedUnderOverload(t *testing.T) {
 	level.Alone(t)
 	for _, o := range overloads {
@@ -87,8 +85,6 @@ func TestLocksAreServedUnderOverload(t *testing.T) {
 }
 
 // A write fills the connection to the leader until that replies, even if its client has given up.
-//
-// Fault 67.
 func TestRenewalUnderOverloadOfConnectionToLeader(t *testing.T) {
 	level.Alone(t)
 	if nodesDetectRaces {

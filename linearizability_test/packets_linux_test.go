@@ -19,8 +19,6 @@ var packetNemeses = []combination{
 
 // onlyGossipCut blocks gossip but not Raft messages, so gossip reports the leader as dead
 // although it still leads.
-//
-// Fault 59.
 var onlyGossipCut = partitionNemesis("only gossip blocked", 0, func(s *testRun) {
 	leader := s.waitForLeader()
 	for _, match := range []string{"udp dport", "tcp dport", "tcp sport"} {
@@ -35,8 +33,6 @@ func throughNamespaces(n nemesis) nemesis {
 }
 
 // packetsLost drops 10 % of all packets. The kernel resends them with growing delays.
-//
-// Fault 38.
 var packetsLost = nemesis{
 	name:     "packets lost",
 	required: requirement{faults: 1, leaders: 1},

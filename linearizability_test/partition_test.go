@@ -18,8 +18,6 @@ import (
 var (
 	// leaderIsolated separates the leader, alone or in a minority, from the other nodes. It
 	// must step down, and the others must elect a new leader.
-	//
-	// Faults 39 and 40.
 	leaderIsolated = partitionNemesis("leader isolated", 1, func(s *testRun) {
 		minority := []*process{s.waitForLeader()}
 		if len(s.nodes) > 3 {
@@ -29,8 +27,6 @@ var (
 	})
 	// leaderReceivesNothing blocks all messages to the leader, but not its heartbeats. It must
 	// step down, or no write would ever succeed again. Its successor commits the writes that it could not answer.
-	//
-	// Fault 42.
 	leaderReceivesNothing = partitionNemesis("leader receives nothing", 1, func(s *testRun) {
 		leader := s.waitForLeader()
 		for _, p := range s.others(leader) {
@@ -46,8 +42,6 @@ var (
 	})
 	// onlyOneReachesAll leaves only the links between one follower and all other nodes. That
 	// follower is the only possible leader, although it still hears from the old one.
-	//
-	// Faults 44 and 45.
 	onlyOneReachesAll = partitionNemesis("all nodes reach only one", 1, func(s *testRun) {
 		rest := s.others(s.others(s.waitForLeader())[0])
 		for i, p := range rest {
@@ -56,8 +50,6 @@ var (
 	})
 	// followerReceivesNothing blocks all messages to a follower, so it starts elections. It
 	// must not disturb the others.
-	//
-	// Fault 41.
 	followerReceivesNothing = partitionNemesis("follower receives nothing", 0, func(s *testRun) {
 		follower := s.others(s.waitForLeader())[0]
 		for _, p := range s.others(follower) {
@@ -75,8 +67,6 @@ var (
 	})
 	// chainOfNodes lets each node reach only its neighbors. The leader is at one end, so it
 	// reaches a majority only in a chain of three.
-	//
-	// Faults 43 and 46.
 	chainOfNodes = partitionNemesis("a chain of nodes", 0, func(s *testRun) {
 		leader := s.waitForLeader()
 		row := append([]*process{leader}, s.others(leader)...)
@@ -87,8 +77,6 @@ var (
 		}
 	})
 	// ring lets each of five nodes reach a different majority.
-	//
-	// Fault 48.
 	ring = partitionNemesis("a ring of majorities", 0, func(s *testRun) {
 		row := s.randomNodes(len(s.nodes))
 		for i, p := range row {
@@ -99,8 +87,6 @@ var (
 
 // onlyRPCCut is for proxies, which block the leader's Raft messages but not gossip. So gossip still
 // reports it as alive, and its connections stay open without an error.
-//
-// Fault 49.
 var onlyRPCCut = partitionNemesis("only rpc blocked", 1, func(s *testRun) {
 	leader := s.waitForLeader()
 	s.split([]*process{leader}, s.others(leader))
@@ -129,8 +115,6 @@ func partitionNemesis(name string, elections int, cut func(*testRun)) nemesis {
 }
 
 // flapping cuts and heals random links, faster than the cluster can recover.
-//
-// Fault 47.
 var flapping = nemesis{
 	name:     "flapping links",
 	required: requirement{faults: 10, leaders: 1},
@@ -177,7 +161,6 @@ var proxyNemeses = []combination{
 	{workload: "registers", nemesis: throughProxies(ring.with(5))},
 	{workload: "counters", nemesis: throughProxies(flapping)},
 	{workload: "followers", nemesis: throughProxies(slowLinks)},
-	// Fault 65.
 	{workload: "mixed", nemesis: throughProxies(narrowLink("leader with a link of 32 Mbit/s", 32, theLeader))},
 	{workload: "registers", nemesis: throughProxies(narrowLink("links of 32 Mbit/s", 32, allNodes))},
 	{workload: "lists", nemesis: throughProxies(narrowLink("leader with a link of 100 Mbit/s", 100, theLeader))},
@@ -192,8 +175,6 @@ var (
 	slowLinks = badLinkNemesis("slow links", linkQuality{delay: latency{5, 60}})
 	// damagingLinks flip a bit in some chunks. The receiver detects it by the frame's checksum
 	// and closes the connection.
-	//
-	// Fault 51.
 	damagingLinks = badLinkNemesis("bytes corrupted", linkQuality{damage: 0.01})
 )
 

@@ -11,7 +11,6 @@ import (
 // affected leader.
 var slowDiskNemeses = []combination{
 	{workload: "registers", sample: true, nemesis: nemesis{
-		// Fault 30.
 		name:     "leader's disk hangs",
 		needs:    lacksFUSE,
 		prepare:  onOwnDisks,
@@ -19,7 +18,6 @@ var slowDiskNemeses = []combination{
 		inject:   slowDisks(theLeader, diskHangs),
 	}},
 	{workload: "counters", nemesis: nemesis{
-		// Fault 30.
 		name:     "follower's disk hangs",
 		needs:    lacksFUSE,
 		prepare:  onOwnDisks,
@@ -27,7 +25,6 @@ var slowDiskNemeses = []combination{
 		inject:   slowDisks(oneFollower, diskHangs),
 	}},
 	{workload: "lists", nemesis: nemesis{
-		// Fault 28.
 		name:     "leader's disk syncs slowly",
 		needs:    lacksFUSE,
 		prepare:  onOwnDisks,
@@ -36,7 +33,6 @@ var slowDiskNemeses = []combination{
 		inject:   slowDisks(theLeader, diskSyncsSlowly),
 	}},
 	{workload: "followers", nemesis: nemesis{
-		// Fault 29.
 		name:     "follower's disk syncs slowly",
 		needs:    lacksFUSE,
 		prepare:  onOwnDisks,
@@ -45,7 +41,6 @@ var slowDiskNemeses = []combination{
 		inject:   slowDisks(oneFollower, diskSyncsSlowly),
 	}},
 	{workload: "registers", nemesis: nemesis{
-		// Faults 28 and 29.
 		name:     "all disks sync slowly",
 		needs:    lacksFUSE,
 		prepare:  onOwnDisks,

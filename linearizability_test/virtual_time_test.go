@@ -12,8 +12,6 @@ import (
 
 // Whole nodes run in this process, on disks in memory. Their time is virtual, so a scenario can hit a window of a
 // millisecond on any machine.
-//
-// Faults 12 and 40.
 func TestGuaranteesHoldInVirtualTime(t *testing.T) {
 	var mu sync.Mutex
 	answers := map[string]int{}
@@ -43,8 +41,6 @@ func TestGuaranteesHoldInVirtualTime(t *testing.T) {
 // The scenarios find what they were written for. These runs search for other situations: their seeds choose the
 // size of the cluster, the faults, and the events at which the faults strike. The order of goroutines differs
 // from run to run, so only the longer runs in internal/simulation demand that certain things happen.
-//
-// Faults 12 and 36.
 func TestRandomFaultsInVirtualTime(t *testing.T) {
 	var seen simulation.Coverage
 	gcPercent := debug.SetGCPercent(400) // the runs have small heaps, and allocate much

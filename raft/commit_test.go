@@ -116,7 +116,6 @@ func TestStatusReportsLatestTerms(t *testing.T) {
 //
 // Pitfall 37.
 // Rules: apply.order.
-// Fault 6.
 func TestEntriesAreAppliedOnceAcrossRestarts(t *testing.T) {
 	bootstrap, err := BootstrapEntry(testConfiguration(3))
 	if err != nil {

@@ -138,7 +138,6 @@ func TestLeaderIsElectedForAnyLogsAndTerms(t *testing.T) {
 //
 // Pitfall 17.
 // Rules: timer.random.
-// Faults 44 and 45.
 func TestCommitWithPartiallyConnectedMajority(t *testing.T) {
 	rng := rand.New(rand.NewPCG(7, 8))
 	for graph := range uint(1 << 6) {

@@ -9,8 +9,6 @@ import (
 // most contain numbers that are close to those of the server, so that they get far. The
 // server may follow, vote, or refuse, but its state must stay consistent, and it must not
 // panic.
-//
-// Fault 66.
 func FuzzGuard(f *testing.F) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 300 {

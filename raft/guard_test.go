@@ -51,8 +51,6 @@ func TestNewServerAcceptsAnyTerm(t *testing.T) {
 
 // Each of these messages would make the core panic, or leave it in a state from which it
 // cannot recover.
-//
-// Fault 66.
 func TestImpossibleMessagesAreRefused(t *testing.T) {
 	for _, test := range []struct {
 		name string

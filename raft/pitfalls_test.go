@@ -297,7 +297,6 @@ func TestCommitIndexIsNotWritten(t *testing.T) {
 // machine must not fill their memory with new commands. When that is over, they accept as
 // many as before.
 //
-// Fault 64.
 // Pitfall 40.
 func TestUnappliedBytesAreLimited(t *testing.T) {
 	for _, stalled := range []string{"followers", "disk", "state machine"} {

@@ -68,7 +68,6 @@ func TestWaitingFramesShareOneWrite(t *testing.T) {
 	}
 }
 
-// Fault 64.
 func TestPendingWritesAreBounded(t *testing.T) {
 	client, server := net.Pipe()
 	defer server.Close()

@@ -219,7 +219,6 @@ func TestOversizedMessageIsDropped(t *testing.T) {
 	}
 }
 
-// Fault 50.
 func TestStalledPeerDoesNotBlockOthers(t *testing.T) {
 	d := newDirectory()
 	d.set(3, rawServer(t, identityOf(3), func(net.Conn) {}))
@@ -243,7 +242,6 @@ func TestStalledPeerDoesNotBlockOthers(t *testing.T) {
 	}
 }
 
-// Fault 50.
 func TestPeerThatStopsReadingIsDisconnected(t *testing.T) {
 	d := newDirectory()
 	d.set(3, rawServer(t, identityOf(3), func(net.Conn) {}))
@@ -255,7 +253,6 @@ func TestPeerThatStopsReadingIsDisconnected(t *testing.T) {
 	})
 }
 
-// Fault 49.
 func TestPeerWithoutAcknowledgementsIsDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, network := newDirectory(), new(pipes)

@@ -119,7 +119,6 @@ func TestTruncatedFrameIsError(t *testing.T) {
 	}
 }
 
-// Fault 51.
 func TestFrameChecksumDetectsBitFlips(t *testing.T) {
 	whole := mustFrame(t, frameDeliver, 1, &batch{appendEntries(1, 2, 2, 10)})
 	for bit := range 8 * len(whole) {
@@ -202,7 +201,6 @@ func TestOversizedFrameIsNotWritten(t *testing.T) {
 	}
 }
 
-// Fault 63.
 func FuzzFrame(f *testing.F) {
 	messages := batch{numberedMessage(1, 2, 3), appendEntries(1, 2, 2, 5)}
 	for _, content := range []struct {

@@ -37,7 +37,6 @@ func TestHandshakeBytes(t *testing.T) {
 	}
 }
 
-// Fault 58.
 func TestHandshakeRefusals(t *testing.T) {
 	wiped := func(peer Identity) error {
 		if peer.Instance != instanceOf(peer.Node) {

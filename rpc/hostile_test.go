@@ -50,7 +50,6 @@ func rawFrame(kind frameKind, sequence uint64, body []byte) []byte {
 	return b
 }
 
-// Fault 63.
 func TestInvalidBytesCloseOnlyTheirConnection(t *testing.T) {
 	level.Alone(t)
 	// Only connections on which the peer falls silent may end because of a timeout.
@@ -171,7 +170,6 @@ func TestSilentConnectionsAreClosed(t *testing.T) {
 	}
 }
 
-// Fault 63.
 func TestClaimedLengthAllocatesNothing(t *testing.T) {
 	level.Alone(t)
 	if useTLS {
@@ -302,8 +300,6 @@ func TestConnectionLimits(t *testing.T) {
 }
 
 // Processes that are not members hold all places, and do nothing.
-//
-// Fault 62.
 func TestMembersHaveReservedPlaces(t *testing.T) {
 	d := newDirectory()
 	isMember := func(peer Identity) (bool, bool) { return peer == identityOf(peer.Node) && peer.Node <= 3, true }
@@ -423,7 +419,6 @@ func TestMethodsRecoverFromPanics(t *testing.T) {
 // panicking is a Handler whose methods all panic.
 type panicking struct{ Handler }
 
-// Fault 32.
 func TestListenerSurvivesErrors(t *testing.T) {
 	l := &failingListener{Listener: listenLoopback(t), failures: 3}
 	d := newDirectory()

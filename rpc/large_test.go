@@ -16,8 +16,6 @@ import (
 
 // TestLargeSnapshotOverBrokenConnections sends 64 MiB at full speed. Two connections
 // break on the way, while Raft messages are exchanged.
-//
-// Fault 52.
 func TestLargeSnapshotOverBrokenConnections(t *testing.T) {
 	level.Alone(t)
 	const size = 64 << 20

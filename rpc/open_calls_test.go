@@ -75,7 +75,6 @@ func TestReplyTravelsInReplyOfCall(t *testing.T) {
 	})
 }
 
-// Fault 29.
 func TestSlowDiskDelaysNoHeartbeat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const disk = 2 * time.Second
@@ -160,7 +159,6 @@ func TestReplyWithoutOpenCallIsSent(t *testing.T) {
 	})
 }
 
-// Fault 63.
 func TestInvalidReplyClosesConnection(t *testing.T) {
 	valid := replyTo(round(1, 0))
 	inNameOf, toOther := valid, valid
@@ -195,7 +193,6 @@ func TestInvalidReplyClosesConnection(t *testing.T) {
 	}
 }
 
-// Fault 64.
 func TestUnreadRepliesAreBounded(t *testing.T) {
 	client, server := net.Pipe()
 	defer server.Close()

@@ -116,7 +116,6 @@ func timeUntil(condition func() bool) time.Duration {
 	return time.Since(began)
 }
 
-// Fault 65.
 func TestLargeMessageCrossesSlowLink(t *testing.T) {
 	onSlowLinks(t, func(t *testing.T, link *slowLink) {
 		var reports atomic.Int64
@@ -169,7 +168,6 @@ func TestLargeCommandAndReplyCrossSlowLink(t *testing.T) {
 	})
 }
 
-// Fault 49.
 func TestLinkThatDiesWithinMessageIsNoticed(t *testing.T) {
 	onSlowLinks(t, func(t *testing.T, link *slowLink) {
 		a, b := link.pair(t, &host{})
@@ -201,7 +199,6 @@ func TestSilentPeerIsNoticedWhateverTheSize(t *testing.T) {
 	}
 }
 
-// Fault 63.
 func TestStrangerCannotTrickle(t *testing.T) {
 	noMembers := func(c *Config) { c.IsMember = func(Identity) (bool, bool) { return false, true } }
 	for name, sizes := range map[string]struct{ command, reply int }{"request": {large, 0}, "reply": {0, 20 * large}} {

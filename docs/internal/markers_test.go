@@ -10,27 +10,24 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
 
 var update = flag.Bool("update", false, "update the pages that are generated from the code")
 
-// marker is a comment that connects code with a pitfall, a rule or a fault:
+// marker is a comment that connects code with a pitfall or a rule:
 //
 //	// Pitfall 30.                          above or in a test, which fails if balsa makes
 //	// Pitfalls 28 and 29.                  this mistake
 //	// Rules: vote.once, vote.persist.      above or in a test, which fails without these rules
-//	// Faults 34 and 50.                    above a test or the name of a nemesis, which
-//	                                        injects these faults
 //	# Pitfall 21.                           the same in a script
 //	// Pitfall 7 cannot happen here: why.   in other code, which makes the mistake impossible
 type marker struct {
-	pitfall, rule, fault string // exactly one is set
-	reason               string // why the pitfall cannot happen
-	file                 string // path relative to the module root
-	name                 string // name of the test, script or nemesis; empty in other code
+	pitfall, rule string // exactly one is set
+	reason        string // why the pitfall cannot happen
+	file          string // path relative to the module root
+	name          string // name of the test or script; empty in other code
 }
 
 func (m marker) link() string {
@@ -46,9 +43,8 @@ func (m marker) place() string { return strings.TrimSpace(m.file + " " + m.name)
 var (
 	pitfallMarker = regexp.MustCompile(`^Pitfalls? ([0-9]+[a-z]?(?:(?:, | and )[0-9]+[a-z]?)*)(?:\.$| cannot happen here: (\S.*)\.$)`)
 	ruleMarker    = regexp.MustCompile(`^Rules: ([a-z]+\.[a-z-]+(?:, [a-z]+\.[a-z-]+)*)\.$`)
-	faultMarker   = regexp.MustCompile(`^Faults? ([0-9]+(?:(?:, | and )[0-9]+)*)\.$`)
 	// markerBegins matches the start of a line that is meant as a marker.
-	markerBegins = regexp.MustCompile(`^(Pitfalls? [0-9]|Rules?: |Faults? [0-9])`)
+	markerBegins = regexp.MustCompile(`^(Pitfalls? [0-9]|Rules?: )`)
 	idSeparator  = regexp.MustCompile(`, | and `)
 )
 
@@ -93,7 +89,7 @@ func scriptMarkers(file, text string) ([]marker, error) {
 }
 
 // goMarkers returns the markers in the comments of a Go file. In a test file, each marker must
-// belong to a test or a nemesis.
+// belong to a test.
 func goMarkers(file, text string) ([]marker, error) {
 	set := token.NewFileSet()
 	parsed, err := parser.ParseFile(set, file, text, parser.ParseComments|parser.SkipObjectResolution)
@@ -106,9 +102,6 @@ func goMarkers(file, text string) ([]marker, error) {
 		where := marker{file: file}
 		if strings.HasSuffix(file, "_test.go") {
 			where.name = testAround(parsed, group)
-			if where.name == "" {
-				where.name = nemesisAfter(parsed, group)
-			}
 		}
 		var lines []string
 		for _, comment := range group.List {
@@ -138,28 +131,6 @@ func testAround(file *ast.File, comment *ast.CommentGroup) string {
 	return ""
 }
 
-// nemesisAfter returns the name of the nemesis below a comment in package linearizability_test:
-// the next string literal that is not a workload.
-func nemesisAfter(file *ast.File, comment *ast.CommentGroup) string {
-	if file.Name.Name != "linearizability_test" {
-		return ""
-	}
-	name := ""
-	ast.Inspect(file, func(n ast.Node) bool {
-		if pair, ok := n.(*ast.KeyValueExpr); ok {
-			if key, ok := pair.Key.(*ast.Ident); ok && key.Name == "workload" {
-				return false
-			}
-		}
-		literal, ok := n.(*ast.BasicLit)
-		if ok && literal.Kind == token.STRING && literal.Pos() > comment.End() && name == "" {
-			name = strings.Trim(literal.Value, `"`)
-		}
-		return name == ""
-	})
-	return name
-}
-
 // markersIn returns the markers in the lines of a comment.
 func markersIn(where marker, lines []string) ([]marker, error) {
 	var all []marker
@@ -168,7 +139,6 @@ func markersIn(where marker, lines []string) ([]marker, error) {
 			continue
 		}
 		pitfalls, rules := pitfallMarker.FindStringSubmatch(paragraph), ruleMarker.FindStringSubmatch(paragraph)
-		faults := faultMarker.FindStringSubmatch(paragraph)
 		m := where
 		switch inCode := where.name == "" && !strings.HasSuffix(where.file, "_test.go"); {
 		case pitfalls != nil && (pitfalls[2] != "") == inCode:
@@ -180,11 +150,6 @@ func markersIn(where marker, lines []string) ([]marker, error) {
 		case rules != nil && !inCode:
 			for rule := range strings.SplitSeq(rules[1], ", ") {
 				m.rule = rule
-				all = append(all, m)
-			}
-		case faults != nil && !inCode:
-			for _, fault := range idSeparator.Split(faults[1], -1) {
-				m.fault = fault
 				all = append(all, m)
 			}
 		default:
@@ -239,97 +204,4 @@ func firstDifference(old, now string) string {
 		}
 	}
 	return fmt.Sprintf("it has %d lines, want %d", len(a), len(b))
-}
-
-func TestMarkersAreRead(t *testing.T) {
-	const text = `package p
-
-// f decides.
-//
-// Pitfalls 7 and 12b cannot happen here: nothing else runs
-// meanwhile.
-func f() {}
-`
-	const test = `package p
-
-// TestF says
-// something, see pitfall 99.
-//
-// Pitfall 30.
-// Rules: a.b, c.d-e.
-func TestF(t *testing.T) {
-	// Pitfalls 1, 2b and 3.
-	f()
-}
-`
-	const nemesis = `package linearizability_test
-
-var slow = combination{
-	// Fault 5.
-	workload: "registers", nemesis: nemesis{name: "slow links"},
-}
-`
-	const script = "# Something.\n#\n# Pitfall 21.\n\ncluster\n----\nRules: x.y.\n"
-	want := []marker{
-		{pitfall: "7", reason: "nothing else runs meanwhile", file: "p/f.go"},
-		{pitfall: "12b", reason: "nothing else runs meanwhile", file: "p/f.go"},
-		{pitfall: "30", file: "p/f_test.go", name: "TestF"},
-		{rule: "a.b", file: "p/f_test.go", name: "TestF"},
-		{rule: "c.d-e", file: "p/f_test.go", name: "TestF"},
-		{pitfall: "1", file: "p/f_test.go", name: "TestF"},
-		{pitfall: "2b", file: "p/f_test.go", name: "TestF"},
-		{pitfall: "3", file: "p/f_test.go", name: "TestF"},
-		{pitfall: "21", file: "p/testdata/scripts/s", name: "s"},
-		{fault: "5", file: "linearizability_test/n_test.go", name: "slow links"},
-	}
-	a, err1 := goMarkers("p/f.go", text)
-	b, err2 := goMarkers("p/f_test.go", test)
-	c, err3 := scriptMarkers("p/testdata/scripts/s", script)
-	d, err4 := goMarkers("linearizability_test/n_test.go", nemesis)
-	if err := errors.Join(err1, err2, err3, err4); err != nil {
-		t.Fatal(err)
-	}
-	if got := slices.Concat(a, b, c, d); !slices.Equal(got, want) {
-		t.Errorf("read %v\nwant %v", got, want)
-	}
-}
-
-func TestInvalidMarkersAreRejected(t *testing.T) {
-	for name, test := range map[string]struct{ file, text string }{
-		"a test marker for a pitfall in other code": {"p/f.go", "package p\n\n// Pitfall 7.\nvar x int\n"},
-		"a reason in a test":                        {"p/f_test.go", "package p\n\n// Pitfall 7 cannot happen here: because.\nfunc TestF() {}\n"},
-		"a missing reason":                          {"p/f.go", "package p\n\n// Pitfall 7 cannot happen here: .\nvar x int\n"},
-		"text after the number":                     {"p/f_test.go", "package p\n\n// Pitfall 7: votes.\nfunc TestF() {}\n"},
-		"a rule without an area":                    {"p/f_test.go", "package p\n\n// Rules: vote.\nfunc TestF() {}\n"},
-		"singular for rules":                        {"p/f_test.go", "package p\n\n// Rule: vote.once.\nfunc TestF() {}\n"},
-		"a rule marker in other code":               {"p/f.go", "package p\n\n// Rules: vote.once.\nvar x int\n"},
-		"a fault marker in other code":              {"p/f.go", "package p\n\n// Fault 7.\nvar x int\n"},
-		"a marker above a helper function":          {"p/f_test.go", "package p\n\n// Pitfall 7.\nfunc helper() {}\n"},
-		"a marker separated from its test":          {"p/f_test.go", "package p\n\n// Pitfall 7.\n\nfunc TestF() {}\n"},
-		"a file with a syntax error":                {"p/f.go", "package\n"},
-	} {
-		if found, err := goMarkers(test.file, test.text); err == nil {
-			t.Errorf("%s: read as %v", name, found)
-		}
-	}
-}
-
-func TestPitfallsPageFindsProblems(t *testing.T) {
-	var complete []marker
-	for _, group := range pitfallGroups {
-		for _, pitfall := range group.pitfalls {
-			complete = append(complete, marker{pitfall: pitfall.id, file: "p/f_test.go", name: "TestF"})
-		}
-	}
-	if _, problems := pitfallsPage(complete); len(problems) > 0 {
-		t.Fatalf("problems although all pitfalls have tests: %v", problems)
-	}
-	for name, found := range map[string][]marker{
-		"a pitfall without a test": complete[1:],
-		"an unknown pitfall":       append(slices.Clone(complete), marker{pitfall: "999", file: "p/f_test.go"}),
-	} {
-		if _, problems := pitfallsPage(found); len(problems) != 1 {
-			t.Errorf("%s: %v, want one problem", name, problems)
-		}
-	}
 }

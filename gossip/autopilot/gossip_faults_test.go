@@ -79,8 +79,6 @@ func anything(c *cluster, viewer raft.NodeID, second int, members []gossip.Membe
 // TestFalseGossipCannotBreakQuorum runs clusters of real cores with failures, while
 // gossip is correct or false. In every resulting configuration a majority of the voters
 // must be up, no voter that is up may be demoted, and in the end the cluster must work.
-//
-// Fault 59.
 func TestFalseGossipCannotBreakQuorum(t *testing.T) {
 	level.CI(t)
 	cfg := Config{StabilizationTime: 2 * time.Second, RemoveDeadAfter: 4 * time.Second, Interval: 200 * time.Millisecond}

@@ -67,7 +67,6 @@ func TestLeaderStaysDuringRoutineWork(t *testing.T) {
 	}
 }
 
-// Fault 68.
 func TestLeaderWhoseMarshalBinaryHangsTransfersLeadership(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		all := startCluster(t, 3, nil)

@@ -27,8 +27,6 @@ func (c slowConn) Read(b []byte) (int, error) {
 }
 
 // The snapshot's only chunk takes 20 s to arrive. Until then, the replica's configuration lacks the leader.
-//
-// Fault 65.
 func TestSlowReplicaCatchesUpWithLeaderThatItDoesNotKnow(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		settings := map[raft.NodeID]Config{}

@@ -111,7 +111,6 @@ func expiredRead(t *testing.T, r *Replica) error {
 	}
 }
 
-// Fault 68.
 func TestBlockedReadOnLeaderDoesNotStopWrites(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		g, log := newGate(), new(warningLog)

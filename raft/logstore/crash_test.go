@@ -27,7 +27,6 @@ import (
 //
 // Pitfall 2.
 // Rules: vote.persist.
-// Faults 1, 3, 8 and 11.
 func TestPowerFailureAtEveryWrite(t *testing.T) {
 	level.CI(t)
 	seeds := uint64(2)

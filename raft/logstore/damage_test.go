@@ -223,7 +223,6 @@ func fileContaining(t testing.TB, fs *vfs.MemFS, suffix string, b []byte) (data 
 	return nil, 0, ""
 }
 
-// Fault 22.
 func TestBitFlipErrorNamesEntryAndFile(t *testing.T) {
 	fs := vfs.NewMem()
 	s := mustOpen(t, fs)
@@ -320,7 +319,6 @@ func TestDamageInsideNewestWALIsReported(t *testing.T) {
 // error (see the package comment).
 //
 // Pitfall 63.
-// Fault 16.
 func TestAnyDamageIsDetected(t *testing.T) {
 	level.CI(t)
 	entries := append(commands(1, 1, 300), commands(2, 301, 600)...)

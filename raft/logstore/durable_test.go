@@ -14,7 +14,6 @@ import (
 //
 // Pitfalls 2, 5 and 31.
 // Rules: vote.persist, log.persist.
-// Fault 15.
 func TestSavedStateSurvivesPowerFailure(t *testing.T) {
 	disk := vfs.NewCrashableMem()
 	s := openForTest(t, disk)

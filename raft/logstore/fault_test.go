@@ -36,7 +36,6 @@ func failNthSync(disk vfs.FS, n int64, mended *atomic.Bool) vfs.FS {
 // process. Even if Fatal returns or panics instead, all later Saves must fail.
 //
 // Pitfall 19.
-// Fault 26.
 func TestSavesFailAfterFailedSync(t *testing.T) {
 	for name, fatal := range map[string]func(message string){
 		"Fatal returns": func(string) {},

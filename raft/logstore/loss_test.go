@@ -208,8 +208,6 @@ func everyNth() int {
 // Pebble takes damage in the newest write-ahead log for the end that a crash has left.
 // Wherever this log is damaged, either the store refuses to open, or the core learns
 // which entries are lost. No vote is ever lost.
-//
-// Fault 17.
 func TestDamagedNewestWALIsDetected(t *testing.T) {
 	r := newLossyRun(t)
 	last := r.images[len(r.images)-1]
@@ -246,8 +244,6 @@ func TestDamagedNewestWALIsDetected(t *testing.T) {
 
 // An older copy of the log's directory lacks votes and entries. The marker reveals
 // this, because it is not in that directory.
-//
-// Fault 18.
 func TestOldCopyOfLogIsDetected(t *testing.T) {
 	r := newLossyRun(t)
 	last := r.images[len(r.images)-1]

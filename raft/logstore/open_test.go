@@ -243,8 +243,6 @@ func TestStoreUsesChecksummedWALFormat(t *testing.T) {
 // This test lets all writing operations fail from the nth one on, for every n that Open
 // reaches. It opens a new store, and one with a write-ahead log to replay and flush.
 // Without our checks, Pebble would retry this flush forever.
-//
-// Fault 27.
 func TestOpenOnFailingDisk(t *testing.T) {
 	for name, test := range map[string]struct {
 		image *vfs.MemFS

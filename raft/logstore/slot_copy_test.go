@@ -109,8 +109,6 @@ func TestAppendSyncsBothFilesAtOnce(t *testing.T) {
 }
 
 // The log lacks its last write after a crash, or because the disk has lost it.
-//
-// Fault 17.
 func TestLastWriteIsCompletedFromCopy(t *testing.T) {
 	inSlot := slotSize - slotLength - slotHeader - copyFields - checksumSize
 	for _, size := range []int{100, inSlot, inSlot + 1, maxCopy} {
@@ -135,8 +133,6 @@ func TestLossBeyondCopyIsDetected(t *testing.T) {
 }
 
 // A power failure keeps any of the sectors that were being written. The older copy in the same place has the same size.
-//
-// Fault 3.
 func TestTornCopyIsNoLoss(t *testing.T) {
 	const sector, size = 512, slotSize + 700
 	r := newAppendRun(t, size, size, size, size)

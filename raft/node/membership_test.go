@@ -124,8 +124,6 @@ func TestRejectedChangeReturnsReason(t *testing.T) {
 }
 
 // An isolated leader's change and a change of the next leader have the same index.
-//
-// Fault 56.
 func TestOverwrittenChangeIsDropped(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 3).start(nil)

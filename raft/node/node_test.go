@@ -143,7 +143,6 @@ func TestCanceledProposalHasUnknownOutcome(t *testing.T) {
 //
 // Pitfall 41.
 // Rules: client.match.
-// Fault 5.
 func TestOverwrittenProposalIsDropped(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 3).start(nil)

@@ -132,8 +132,6 @@ func TestReadDoesNotJoinEarlierRequest(t *testing.T) {
 // A leader process is paused. Meanwhile another leader is elected and accepts writes.
 // When the old leader continues, it must not serve reads from its outdated state,
 // whether they arrived during the pause or after it.
-//
-// Fault 34.
 func TestPausedLeaderServesNoStaleRead(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 3)

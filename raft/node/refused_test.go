@@ -36,8 +36,6 @@ func (b *logBuffer) lines(with string) int {
 
 // A process that is not a member sends messages that no server can send. Without a check, the
 // first one would end all elections, and the others would stop the nodes.
-//
-// Fault 66.
 func TestClusterSurvivesImpossibleMessages(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		var logs logBuffer

@@ -48,8 +48,6 @@ func TestFullNodesDoNotStopCluster(t *testing.T) {
 }
 
 // No further command arrives that could make the log reach its limit.
-//
-// Fault 25.
 func TestFullDiskMakesNodeCompactItsLog(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 1)

@@ -98,7 +98,6 @@ func (c *slowCluster) proposeWithin(limit time.Duration) error {
 	return err
 }
 
-// Fault 68.
 func TestLeaderWithStalledMachineTransfersLeadership(t *testing.T) {
 	for name, test := range map[string]struct {
 		stalled, full []raft.NodeID

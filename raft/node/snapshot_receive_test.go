@@ -191,7 +191,6 @@ func TestSnapshotAlreadyInLogOnlyCommits(t *testing.T) {
 //
 // Pitfall 53.
 // Rules: snap.order.
-// Fault 10.
 func TestInterruptedInstallIsCompletedAtStart(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c, leader, behind := lagBehind(t, shortTail)

@@ -159,8 +159,6 @@ func TestSendingSnapshotSurvivesLeaderChange(t *testing.T) {
 }
 
 // A temporarily full disk only delays the snapshot.
-//
-// Fault 25.
 func TestReceiverCatchesUpAfterDiskFull(t *testing.T) {
 	for name, full := range map[string]time.Duration{"shortly": 2 * time.Second, "for longer than one snapshot is tried": 30 * time.Second} {
 		t.Run(name, func(t *testing.T) {

@@ -11,8 +11,6 @@ import (
 // election. A follower with a fast clock quickly elects another leader, while a deposed
 // leader with a slow clock believes for a long time that it still leads. It must not
 // answer reads.
-//
-// Fault 37.
 func TestClocksMayRunAtAnySpeed(t *testing.T) {
 	seeds := uint64(level.Pick(3, 10, 80))
 	var total Statistics

@@ -37,7 +37,6 @@ func TestSeed(t *testing.T) {
 	}
 }
 
-// Faults 13, 38 and 57.
 func TestSeeds(t *testing.T) {
 	first, count := uint64(1), cmp.Or(*seedsFlag, level.Pick(10, 200, 5000))
 	if *seedsFlag > 0 || level.Pick(false, false, true) {

@@ -85,7 +85,6 @@ func throttled(bytes int, ids ...raft.NodeID) []string {
 	return actions
 }
 
-// Faults 28, 29, 30 and 65.
 func TestSlownessDoesNotStopWrites(t *testing.T) {
 	level.CI(t)
 	table := "| | writes/s | failed | longest pause, ms | elections |\n|---|---|---|---|---|\n"

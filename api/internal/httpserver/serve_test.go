@@ -13,7 +13,6 @@ import (
 	"balsa/api/internal/httpserver"
 )
 
-// Fault 61.
 func TestShutdownCancelsSlowRequests(t *testing.T) {
 	entered, left := make(chan struct{}), make(chan struct{})
 	handler := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

@@ -177,7 +177,7 @@ func TestScriptsShowTheirComments(t *testing.T) {
 
 var (
 	commentLine = regexp.MustCompile(`(?m)^# (?:[=!] )?(.+)$`)
-	reference   = regexp.MustCompile(`^(@|Rules:|Mutant:|Pitfall|Fault)`)
+	reference   = regexp.MustCompile(`^(@|Rules:|Mutant:|Pitfall)`)
 )
 
 func TestViewsOfElectionAreComplete(t *testing.T) {

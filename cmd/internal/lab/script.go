@@ -172,7 +172,7 @@ func (r *Run) readIntro(comment string) {
 				r.Mutant = value
 			case name == "Rules":
 				r.Rules = strings.Split(value, ", ")
-			case !strings.HasPrefix(line, "Pitfall") && !strings.HasPrefix(line, "Fault"):
+			case !strings.HasPrefix(line, "Pitfall"):
 				r.Intro = strings.TrimSpace(r.Intro + " " + line)
 			}
 		}

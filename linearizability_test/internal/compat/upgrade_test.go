@@ -22,8 +22,6 @@ import (
 
 // A cluster of the last release is upgraded node by node under load. While it is mixed, a node of each
 // version leads once and sends a snapshot to one of the other version.
-//
-// Fault 60.
 func TestRollingUpgrade(t *testing.T) {
 	level.CI(t)
 	t.Parallel()

@@ -34,8 +34,6 @@ var testCluster = [16]byte{0xba, 0x15, 0xa}
 
 // This test damages each file of a data directory in each way. The node is the only voter, so no
 // other one can hide a loss. It must serve every acknowledged write, or report what it lacks.
-//
-// Faults 16, 17 and 22.
 func TestDamagedFileIsNeverSilent(t *testing.T) {
 	level.CI(t)
 	var run writtenDirectory

@@ -26,8 +26,6 @@ func init() {
 
 // Complete servers survive faults of disks, networks and processes. Unlike the random runs of the parent package,
 // these also fail if too little has happened.
-//
-// Faults 12 and 36.
 func TestServers(t *testing.T) {
 	if *hostSeeds == 0 && *hostSeed == 0 {
 		level.Night(t)

@@ -9,7 +9,6 @@ import (
 	"balsa/kv"
 )
 
-// Fault 68.
 func TestStoreOutlastsStalledStateMachine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(1, randomPlan, Bugs{}, nil)

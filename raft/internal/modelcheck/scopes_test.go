@@ -29,8 +29,6 @@ var maxDepth = map[string]int{"four-servers": 23}
 //
 //	go test ./raft/internal/modelcheck -run TestScope/figure-8 -v -effort=quick
 //	go test ./raft/internal/modelcheck -run TestScope -v -effort=thorough -timeout 30m
-//
-// Fault 38.
 func TestScope(t *testing.T) {
 	efforts := map[string]effortLevel{"quick": quick, "thorough": thorough, "nightly": nightly}
 	most, known := efforts[cmp.Or(*effort, "thorough")]

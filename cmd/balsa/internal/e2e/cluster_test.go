@@ -194,8 +194,6 @@ func killAllNodesUnderLoad(t *testing.T, nodes []*node) (acknowledged []string) 
 
 // A single node of three rejects linearizable reads within the request timeout, and still serves
 // stale reads.
-//
-// Fault 39.
 func TestMinorityRejectsWithinTimeout(t *testing.T) {
 	level.Alone(t)
 	nodes := startCluster(t, "--request-timeout", "500ms")

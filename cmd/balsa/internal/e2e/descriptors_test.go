@@ -10,8 +10,6 @@ import (
 )
 
 // Silent connections to any port must leave the node enough descriptors for its own files.
-//
-// Fault 32.
 func TestSilentConnectionsDoNotEndNode(t *testing.T) {
 	level.Alone(t)
 	n := &node{id: 1, dir: filepath.Join(t.TempDir(), "n1"), api: anyPort, rpc: anyPort, gossip: anyPort}

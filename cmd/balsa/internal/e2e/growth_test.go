@@ -74,7 +74,6 @@ func TestNodesJoinAndBecomeVoters(t *testing.T) {
 // same ID.
 //
 // Pitfall 42.
-// Fault 19.
 func TestWipedNodeIsRejectedUntilRemoved(t *testing.T) {
 	level.CI(t)
 	t.Parallel()

@@ -76,8 +76,6 @@ func wantKeys(t *testing.T, to int, nodes ...*node) {
 
 // A node whose disk has lost the end of the log reports that, recovers the entries from the
 // leader, and is a full voter again.
-//
-// Fault 17.
 func TestNodeRecoversLostLogTail(t *testing.T) {
 	level.CI(t)
 	t.Parallel()

@@ -76,7 +76,6 @@ func replaced(args []string, flag, value string) []string {
 	return args
 }
 
-// Fault 21.
 func TestForeignDataDirectoryIsRejected(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
@@ -87,7 +86,6 @@ func TestForeignDataDirectoryIsRejected(t *testing.T) {
 	wantValue(t, clientOf(t, n), "key 0", strings.Repeat("v", 2000))
 }
 
-// Fault 20.
 func TestDataDirectoryInUseIsRejected(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, 1, filepath.Join(t.TempDir(), "n1"))
@@ -123,7 +121,6 @@ func TestLogWithoutMarkerIsRejected(t *testing.T) {
 	wantRejected(t, n.serve(t), "log.marker", "is missing", "balsa recover")
 }
 
-// Fault 16.
 func TestDamagedLogIsRejected(t *testing.T) {
 	level.CI(t)
 	t.Parallel()

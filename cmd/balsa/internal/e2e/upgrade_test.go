@@ -42,8 +42,6 @@ func startPrograms(t *testing.T, programs ...string) []*node {
 
 // A cluster is upgraded node by node while clients write. No node stops at a command that it does
 // not know: transactions are refused until the last node is upgraded.
-//
-// Fault 60.
 func TestNewCommandsWaitForLastUpgradedNode(t *testing.T) {
 	level.CI(t)
 	t.Parallel()

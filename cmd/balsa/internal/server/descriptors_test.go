@@ -12,7 +12,6 @@ import (
 	"balsa/api"
 )
 
-// Fault 32.
 func TestConnectionsLeaveDescriptorsForFiles(t *testing.T) {
 	for _, available := range []int{1024, 2048, 4096, 8192, 16384, 1 << 20, math.MaxInt} {
 		var log bytes.Buffer

@@ -178,7 +178,6 @@ func (w *world) simulate(mayWipe bool, calls ...[]uint64) {
 }
 
 // Pitfall 52.
-// Fault 58.
 func TestSimulatedCallsAndFaults(t *testing.T) {
 	var interrupted, blocked int
 	for seed := range level.Pick[uint64](1000, 5000, 200_000) {
