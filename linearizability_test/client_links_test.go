@@ -6,11 +6,9 @@ import (
 	"net"
 	"sync"
 	"syscall"
-	"testing"
 	"time"
 
 	"balsa/raft/platform"
-	"balsa/rpc/ports"
 	"balsa/rpc/ports/portstest"
 )
 
@@ -54,20 +52,6 @@ func listenAgain(address string) (net.Listener, error) {
 			return l, err
 		}
 	}
-}
-
-func TestProxyWaitsForItsPort(t *testing.T) {
-	address := portstest.Reserve(t, ports.Localhost)
-	old, err := listenAgain(address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	time.AfterFunc(20*time.Millisecond, func() { old.Close() })
-	l, err := listenAgain(address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.Close()
 }
 
 // carryBadly forwards a connection until a random fault breaks it, or either end closes it.

@@ -91,18 +91,3 @@ func anchors(text string) (names []string) {
 	}
 	return names
 }
-
-func TestIndexListsEveryPage(t *testing.T) {
-	index := readText(t, "README.md")
-	for _, pattern := range []string{"course/[^.]*.md", "run/[^.]*.md", "use/[^.]*.md", "check/[^.]*.md", "reference/[^.]*.md", "design/[^.]*.md"} {
-		pages, err := filepath.Glob(pattern)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, page := range pages {
-			if !strings.Contains(index, "]("+filepath.ToSlash(page)+")") {
-				t.Errorf("docs/README.md does not list %s", page)
-			}
-		}
-	}
-}

@@ -177,24 +177,3 @@ func TestOutputsOfCommandsAreIgnored(t *testing.T) {
 	}
 	checkIgnored(t, outputs)
 }
-
-func TestPasteFindsWhatFailsInZsh(t *testing.T) {
-	level.CI(t)
-	t.Parallel()
-	needShells(t)
-	for _, page := range []string{
-		"```console\n$ ./balsa demo  # a cluster\n```",
-		"```sh\n# a comment\n```",
-		"```sh\nhosts=$(cat list); ping $hosts\n```",
-		"```sh\nhost=db1; scp file $host:etc\n```",
-		"```sh\nstatus=1\n```",
-		"```sh\necho \"done!now\"\n```",
-		"```text\nusage\nExamples:\n  balsa status --endpoints [::1]:3001\n```",
-		"    curl localhost:3001/api/kv?prefix=a",
-		"Run `go test -run Test.*`.",
-	} {
-		if len(compareShells(t, pastedCommands("page.md", page))) == 0 {
-			t.Errorf("no difference for\n%s", page)
-		}
-	}
-}

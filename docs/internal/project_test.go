@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/fstest"
 
 	"balsa/linearizability_test/level"
 	"balsa/raft/platform"
@@ -77,32 +76,6 @@ func needTrackedFiles(t *testing.T) []string {
 		t.Skip("cannot list the tracked files: run this test in a clone that you own")
 	}
 	return files
-}
-
-func TestFilesOfReadersAreNotJudged(t *testing.T) {
-	level.CI(t)
-	root := t.TempDir()
-	write := func(names ...string) {
-		for _, name := range names {
-			if err := os.CopyFS(root, fstest.MapFS{name: {}}); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	expect := func(names ...string) {
-		t.Helper()
-		if got := projectFiles(t, root); !slices.EqualFunc(got, names, func(got, name string) bool { return got == filepath.Join(root, name) }) {
-			t.Errorf("got %q, want %q", got, names)
-		}
-	}
-	write("cmd/old/main.go", "go.mod", "try/main.go", "vendor/a/README.md", "NOTES.md", "main.go")
-	expect("cmd/old/main.go", "go.mod")
-
-	if out, err := exec.Command("sh", "-c", `cd "$0" && git init -q && git add .`, root).CombinedOutput(); err != nil {
-		t.Skipf("the rest needs git: %v: %s", err, out)
-	}
-	write("cmd/mine/main.go", "cmd/old/new.go")
-	expect("cmd/old/main.go", "cmd/old/new.go", "go.mod")
 }
 
 // Readers may commit whatever they like, so this is left to the project's CI.

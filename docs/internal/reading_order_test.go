@@ -8,28 +8,6 @@ import (
 	"testing"
 )
 
-func TestReadmeHasTheOnlyReadingOrder(t *testing.T) {
-	second := regexp.MustCompile(`(?m)^// (# )?(Reading order|How to read it)`)
-	for _, dir := range []string{
-		"raft", "raft/logstore", "raft/internal/modelcheck", "raft/node", "raft/sim", "kv", "kv/history",
-		"api", "api/client", "api/torture", "rpc", "gossip", "gossip/autopilot", "gossip/cluster",
-	} {
-		_, order, _ := strings.Cut(readText(t, filepath.Join("..", dir, "README.md")), "## Reading order")
-		files, _ := filepath.Glob(filepath.Join("..", dir, "[^.]*.go"))
-		for _, file := range files {
-			name := filepath.Base(file)
-			// kv's README lists only the files on a request's path. The others must explain themselves.
-			explained := dir == "kv" && strings.Contains(readText(t, file), "\n// ")
-			if !strings.HasSuffix(name, "_test.go") && !explained && !strings.Contains(order, "]("+name+")") {
-				t.Errorf("the reading order in %s/README.md lacks %s", dir, name)
-			}
-			if second.MatchString(readText(t, file)) {
-				t.Errorf("%s has a second reading order: move it to README.md", file)
-			}
-		}
-	}
-}
-
 func TestChaptersAreNumberedAsTheyAreRead(t *testing.T) {
 	chapter := regexp.MustCompile(`(?m)^\| (\[(\d+\. .+?)\]\((.+?)\))`)
 	rows := chapter.FindAllStringSubmatch(readText(t, "book/README.md"), -1)

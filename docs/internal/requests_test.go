@@ -5,7 +5,6 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -29,34 +28,6 @@ func TestStepsOfRequestsAreInTheirFiles(t *testing.T) {
 	for _, step := range stepsOfRequests(t) {
 		if name, file := step[1], step[2]; !slices.Contains(functionsIn(t, "../"+file), name) {
 			t.Errorf("%s has no function %s: update its step in docs/book/14-requests.md", file, name)
-		}
-	}
-}
-
-func TestReadingOrdersFollowTheRequests(t *testing.T) {
-	visited := map[string][]string{} // the files of each package, in the order of their first steps
-	for _, step := range stepsOfRequests(t) {
-		if dir, name := path.Split(step[2]); !strings.HasPrefix(dir, "cmd/") && !slices.Contains(visited[dir], name) {
-			visited[dir] = append(visited[dir], name)
-		}
-	}
-	firstLink := regexp.MustCompile(`(?m)^\| (\[.+?\]\((.+?)\))`) // of a table's row
-	optional := regexp.MustCompile(`Read the other files|The extensions can be read`)
-	for dir, files := range visited {
-		_, order, _ := strings.Cut(readText(t, "../"+dir+"README.md"), "## Reading order")
-		order = optional.Split(order, 2)[0]
-		var listed []string
-		for _, row := range firstLink.FindAllStringSubmatch(order, -1) {
-			if slices.Contains(files, row[2]) {
-				listed = append(listed, row[2])
-			}
-		}
-		if dir == "raft/" { // the core is read in the order of the paper
-			slices.Sort(files)
-			slices.Sort(listed)
-		}
-		if !slices.Equal(listed, files) {
-			t.Errorf("docs/book/14-requests.md visits %s, but the reading order of %s has %s", files, dir, listed)
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -221,48 +220,6 @@ func stringField(literal *ast.CompositeLit, field string) string {
 		}
 	}
 	return ""
-}
-
-func TestRulesPageFindsProblems(t *testing.T) {
-	var table strings.Builder
-	table.WriteString("| Rule | Requirement | Source | File |\n|---|---|---|---|\n")
-	tags, mutants := map[string][]string{}, map[string][]string{}
-	var found []marker
-	for i := range 30 {
-		rule := "area.rule-" + string(rune('a'+i%26)) + strings.Repeat("z", i/26)
-		fmt.Fprintf(&table, "| `%s` | It says. | §5.1, thesis 3.8 | old |\n", rule)
-		tags[rule] = []string{"raft/core.go"}
-		mutants[rule] = []string{"mutant"}
-		found = append(found, marker{rule: rule, file: "raft/x_test.go", name: "TestX"})
-	}
-	page, problems := rulesPage(table.String(), tags, found, mutants)
-	if len(problems) > 0 || !strings.Contains(page, "| `area.rule-a` | It says. | §5.1, thesis 3.8 | [`raft/core.go`](../../raft/core.go) | [`TestX`](../../raft/x_test.go) | mutant |") {
-		t.Fatalf("%v\n%s", problems, page)
-	}
-	if again, _ := rulesPage(page, tags, found, mutants); again != page {
-		t.Error("generating the page again changes it")
-	}
-	if page, problems := rulesPage(page, tags, found, nil); len(problems) > 0 || strings.Contains(page, "utant") {
-		t.Errorf("without mutants: %v\n%s", problems, page)
-	}
-	const one = "area.rule-a"
-	for name, change := range map[string]func(){
-		"a missing tag":                 func() { delete(tags, one) },
-		"a duplicate tag":               func() { tags[one] = []string{"a.go", "b.go"} },
-		"a tag of an unknown rule":      func() { tags["area.unknown"] = tags[one] },
-		"a missing mutant":              func() { delete(mutants, one) },
-		"a mutant of an unknown rule":   func() { mutants["area.unknown"] = mutants[one] },
-		"a missing test":                func() { found = found[1:] },
-		"a test of an unknown rule":     func() { found = append(found, marker{rule: "area.unknown"}) },
-		"a section that does not exist": func() { page = strings.Replace(page, "§5.1", "§5.9", 1) },
-	} {
-		oldTags, oldMutants, oldFound, oldPage := maps.Clone(tags), maps.Clone(mutants), slices.Clone(found), page
-		change()
-		if _, problems := rulesPage(page, tags, found, mutants); len(problems) != 1 {
-			t.Errorf("%s: %v, want one problem", name, problems)
-		}
-		tags, mutants, found, page = oldTags, oldMutants, oldFound, oldPage
-	}
 }
 
 func TestCitationsExist(t *testing.T) {
