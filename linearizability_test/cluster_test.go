@@ -79,7 +79,7 @@ func (c *cluster) bootstrap(n int) {
 
 // readyTimeout limits how long a cluster without faults may take until all nodes serve
 // requests. It normally takes a second or two, but much longer on a busy machine.
-const readyTimeout = time.Minute
+const readyTimeout = testcluster.Timeout
 
 // waitReady waits until a write through every running node succeeds, and the node has applied it.
 func (c *cluster) waitReady() {
@@ -129,18 +129,13 @@ func (c *cluster) leader() *process {
 }
 
 // waitForLeader waits for a leader and returns it.
-func (c *cluster) waitForLeader() *process {
+func (c *cluster) waitForLeader() (leader *process) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), readyTimeout)
-	defer cancel()
-	for ctx.Err() == nil {
-		if leader := c.leader(); leader != nil {
-			return leader
-		}
-		load.Pause(ctx, 20*time.Millisecond)
-	}
-	c.t.Fatalf("no leader after %v", readyTimeout)
-	return nil
+	testcluster.Until(c.t, "there is a leader", func() bool {
+		leader = c.leader()
+		return leader != nil
+	})
+	return leader
 }
 
 // electionsWon returns how often a node has become leader.

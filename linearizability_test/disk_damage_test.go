@@ -13,6 +13,7 @@ import (
 
 	"balsa/api/load"
 	"balsa/api/wire"
+	"balsa/linearizability_test/testcluster"
 )
 
 // damageNemeses damage the data of a stopped node while the others keep running.
@@ -187,18 +188,12 @@ func (p *process) wipe() {
 // waitForStatus waits until the status message of a node contains the given words.
 func (s *testRun) waitForStatus(p *process, words string) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), readyTimeout)
-	defer cancel()
-	for {
-		status, err := p.status(ctx)
-		if err == nil && strings.Contains(status.Message, words) {
-			return
+	testcluster.Eventually(s.t, fmt.Sprintf("n%d reports %q", p.ID, words), func(ctx context.Context) error {
+		if status, err := p.status(ctx); err != nil || !strings.Contains(status.Message, words) {
+			return fmt.Errorf("its status is %q (error %v)", status.Message, err)
 		}
-		if ctx.Err() != nil {
-			s.t.Fatalf("the status of n%d is %q (error %v), want %q", p.ID, status.Message, err, words)
-		}
-		load.Pause(ctx, 20*time.Millisecond)
-	}
+		return nil
+	})
 }
 
 // olderCopy returns a function that replaces a part of a follower's data directory with a copy

@@ -3,12 +3,13 @@ package linearizability_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"strings"
 	"time"
 
 	"balsa/api/client"
-	"balsa/api/load"
+	"balsa/linearizability_test/testcluster"
 )
 
 // diskNemeses inject disk failures into running nodes.
@@ -189,18 +190,12 @@ func diskFull(choose func(*testRun) []*process) func(context.Context, *testRun) 
 // waitForResult repeats an operation on any node until it ends with the error want, or with nil.
 func (s *testRun) waitForResult(want error, do func(context.Context, *client.Client) error) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), readyTimeout)
-	defer cancel()
-	for {
-		err := do(ctx, s.randomNodes(1)[0].client)
-		if errors.Is(err, want) {
-			return
+	testcluster.Eventually(s.t, "an operation on a full cluster", func(ctx context.Context) error {
+		if err := do(ctx, s.randomNodes(1)[0].client); !errors.Is(err, want) {
+			return fmt.Errorf("it ends with %v, want %v", err, want)
 		}
-		if ctx.Err() != nil {
-			s.t.Fatalf("an operation on a full cluster ends with %v, want %v", err, want)
-		}
-		load.Pause(ctx, 20*time.Millisecond)
-	}
+		return nil
+	})
 }
 
 // failingSync makes one sync of a node fail. The node must exit at once, because it is unknown

@@ -8,6 +8,7 @@ import (
 
 	"balsa/api/load"
 	"balsa/api/wire"
+	"balsa/linearizability_test/testcluster"
 )
 
 // memberNemeses change the members while clients use the cluster.
@@ -78,18 +79,14 @@ func (c *cluster) members(ctx context.Context) (wire.Membership, error) {
 // in the error message.
 func (c *cluster) waitForMembers(goal string, want func(wire.Membership) bool) wire.Membership {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
-	defer cancel()
-	for {
-		m, err := c.members(ctx)
-		if err == nil && m.LeaderID != 0 && want(m) {
-			return m
+	var m wire.Membership
+	testcluster.Eventually(c.t, goal, func(ctx context.Context) (err error) {
+		if m, err = c.members(ctx); err != nil || m.LeaderID == 0 || !want(m) {
+			return fmt.Errorf("voters %v, learners %v, change %+v, error %v", m.Voters, m.Learners, m.Change, err)
 		}
-		if ctx.Err() != nil {
-			c.t.Fatalf("waiting for %s: voters %v, learners %v, change %+v, error %v", goal, m.Voters, m.Learners, m.Change, err)
-		}
-		load.Pause(ctx, 50*time.Millisecond)
-	}
+		return nil
+	})
+	return m
 }
 
 // remove removes a node from the cluster. It retries if another change is in progress. It

@@ -68,7 +68,7 @@ func (l language) start(t *testing.T, endpoints []string, healthy *process) (con
 	}
 	return func() {
 		next := printed("counted ") + 1
-		awaitState(t, "the counter and the watch in "+l.name, func() bool {
+		testcluster.Until(t, "the counter and the watch in "+l.name, func() bool {
 			select {
 			case <-p.Exited():
 				t.Fatalf("the program in %s has ended", l.name)

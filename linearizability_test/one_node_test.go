@@ -31,7 +31,7 @@ var oneNodeFaults = []struct {
 	}},
 	{name: "disk full", needs: lacksFUSE, prepare: onOwnDisks, inject: func(c *cluster, p *process) {
 		p.tellDisk(diskIsFull)
-		awaitState(c.t, "the full disk", func() bool {
+		testcluster.Until(c.t, "the full disk", func() bool {
 			status, _ := p.status(c.t.Context())
 			return status.Full != ""
 		})
@@ -94,7 +94,7 @@ func outlive(c *cluster, victim *process, languages []language, inject func()) {
 	balsa := func(args ...string) *testcluster.Process { return c.command(endpoints, args...) }
 	healthy, revisionOf := c.others(victim)[0].client, c.others(victim)[0].awaitRevision
 	prints := func(p *testcluster.Process, text string) {
-		awaitState(t, "the output "+text, func() bool { return strings.Contains(p.Output().String(), text) })
+		p.Output().Await(t, text)
 	}
 	put := func(key string) {
 		if _, err := healthy.Put(t.Context(), []byte(key), []byte("v")); err != nil {
@@ -159,7 +159,7 @@ func (c *cluster) command(endpoints []string, args ...string) *testcluster.Proce
 
 // awaitLifetimes waits until a new cluster has raised its state version, so that sessions can have a lifetime.
 func (c *cluster) awaitLifetimes() {
-	awaitState(c.t, "sessions with a lifetime", func() bool {
+	testcluster.Until(c.t, "sessions with a lifetime", func() bool {
 		_, err := c.nodes[0].client.PutExpiring(c.t.Context(), []byte("expiring"), nil, time.Hour)
 		return err == nil
 	})
@@ -167,7 +167,7 @@ func (c *cluster) awaitLifetimes() {
 
 // awaitRevision waits until a key exists, and returns its revision.
 func (p *process) awaitRevision(key string) (revision uint64) {
-	awaitState(p.t, "the key "+key, func() bool {
+	testcluster.Until(p.t, "the key "+key, func() bool {
 		item, err := p.client.Get(p.t.Context(), []byte(key))
 		revision = item.Revision
 		return err == nil
@@ -204,17 +204,5 @@ func keepWriting(t *testing.T, endpoints []string) (stop func() time.Duration) {
 		cancel()
 		writing.Wait()
 		return longest
-	}
-}
-
-// awaitState waits until a condition holds.
-func awaitState(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), readyTimeout)
-	defer cancel()
-	for !holds() {
-		if load.Pause(ctx, 50*time.Millisecond); ctx.Err() != nil {
-			t.Fatalf("still waiting for %s after %v", what, readyTimeout)
-		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"balsa/api/load"
 	"balsa/api/wire"
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
 
 // overloads are loads with which one client fills a queue of the cluster.
@@ -75,7 +76,7 @@ func TestLocksAreServedUnderOverload(t *testing.T) {
 			for _, p := range []*process{leader, follower} {
 				// Only a round in which data was rejected proves something.
 				before := rejected.Load()
-				awaitState(t, "more rejected data", func() bool {
+				testcluster.Until(t, "more rejected data", func() bool {
 					passLockOn(t, raw, p)
 					return rejected.Load() > before
 				})
@@ -119,7 +120,7 @@ func overload(p *process, connections int, requests ...rawRequest) (rejected *at
 			}
 		})
 	}
-	awaitState(p.t, "rejected data", func() bool { return rejected.Load() > 0 })
+	testcluster.Until(p.t, "rejected data", func() bool { return rejected.Load() > 0 })
 	return rejected
 }
 

@@ -12,9 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
-	"balsa/api/load"
 	"balsa/api/wire"
 	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
@@ -25,18 +23,12 @@ import (
 func waitForOverview(t *testing.T, goal string, want func(wire.Overview) bool, nodes ...*process) (o wire.Overview) {
 	t.Helper()
 	for _, p := range nodes {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		for {
-			var err error
-			if o, err = p.client.View(ctx); err == nil && want(o) {
-				break
+		testcluster.Eventually(t, fmt.Sprintf("n%d reports %s", p.ID, goal), func(ctx context.Context) (err error) {
+			if o, err = p.client.View(ctx); err != nil || !want(o) {
+				return fmt.Errorf("it reports %s %s (%v)", o.Heading, o.Text, err)
 			}
-			if ctx.Err() != nil {
-				t.Fatalf("n%d does not report %s, but: %s %s (%v)", p.ID, goal, o.Heading, o.Text, err)
-			}
-			load.Pause(ctx, 50*time.Millisecond)
-		}
-		cancel()
+			return nil
+		})
 	}
 	return o
 }

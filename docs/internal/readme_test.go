@@ -308,20 +308,14 @@ func TestServiceWaitsForClusterAtBoot(t *testing.T) {
 // number of voters.
 func waitForVoters(t *testing.T, dir string, env []string, want int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	for {
+	testcluster.Eventually(t, fmt.Sprintf("there are %d voters", want), func(ctx context.Context) error {
 		command := exec.CommandContext(ctx, "./balsa", "members", "--output", "json")
 		command.Dir, command.Env = dir, append(os.Environ(), env...)
 		out, err := command.Output()
 		var members struct{ Voters []uint64 }
-		if err == nil && json.Unmarshal(out, &members) == nil && len(members.Voters) == want {
-			return
+		if err != nil || json.Unmarshal(out, &members) != nil || len(members.Voters) != want {
+			return fmt.Errorf("%v\n%s", err, out)
 		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
-			t.Fatalf("the cluster does not have %d voters: %v\n%s", want, err, out)
-		}
-	}
+		return nil
+	})
 }

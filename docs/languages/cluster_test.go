@@ -50,27 +50,17 @@ func startCluster(t *testing.T, flags ...string) *cluster {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	c.waitUntilReady()
-	waitFor(t, "keys can expire", func() bool {
+	testcluster.AwaitReady(c.nodes...)
+	testcluster.Until(t, "keys can expire", func() bool {
 		_, err := c.PutExpiring(t.Context(), []byte("ready"), nil, time.Hour)
 		return err == nil
 	})
 	return c
 }
 
-func (c *cluster) waitUntilReady() {
-	c.t.Helper()
-	for _, address := range c.urls {
-		waitFor(c.t, address+" is ready", func() bool {
-			response, err := http.Get(address + "/readyz")
-			return err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK
-		})
-	}
-}
-
 func (c *cluster) leader() (leader *testcluster.Node) {
 	c.t.Helper()
-	waitFor(c.t, "there is a leader", func() bool {
+	testcluster.Until(c.t, "there is a leader", func() bool {
 		if status, err := c.Status(c.t.Context()); err == nil && status.LeaderID != 0 {
 			leader = c.nodes[status.LeaderID-1]
 		}
@@ -132,7 +122,7 @@ func (c *cluster) failingURL(failed http.HandlerFunc) (address string, fail func
 // closeSessionOf closes the session that owns a key.
 func (c *cluster) closeSessionOf(key string) {
 	c.t.Helper()
-	waitFor(c.t, "the session is closed", func() bool {
+	testcluster.Until(c.t, "the session is closed", func() bool {
 		item, err := c.Get(c.t.Context(), []byte(key))
 		if err == nil {
 			request, _ := http.NewRequest(http.MethodDelete, fmt.Sprintf("%s/api/sessions/%d", c.urls[0], item.Session), nil)
@@ -143,13 +133,4 @@ func (c *cluster) closeSessionOf(key string) {
 		}
 		return errors.Is(err, client.ErrNotFound)
 	})
-}
-
-func waitFor(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(90 * time.Second); !holds(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("gave up waiting until %s", what)
-		}
-	}
 }

@@ -160,7 +160,7 @@ func checkPrograms(t *testing.T, c *cluster, run language) {
 		leader.Kill()
 		advance()
 		leader.Start()
-		c.waitUntilReady()
+		testcluster.AwaitReady(c.nodes...)
 	}
 
 	c.put("stop", "")
@@ -172,7 +172,7 @@ func checkPrograms(t *testing.T, c *cluster, run language) {
 		counted, guarded = append(counted, numbers(t, p, "counted")...), append(guarded, numbers(t, p, "guarded")...)
 	}
 	count := c.number("counter")
-	waitFor(t, "the watch has seen the last change", func() bool { return slices.Contains(numbers(t, watcher, "saw"), count) })
+	testcluster.Until(t, "the watch has seen the last change", func() bool { return slices.Contains(numbers(t, watcher, "saw"), count) })
 	wantSequence(t, "the increments", slices.Sorted(slices.Values(counted)), count)
 	wantSequence(t, "the changes", numbers(t, watcher, "saw"), count)
 	wantSequence(t, "the writes under the lock", slices.Sorted(slices.Values(guarded)), c.number("guarded"))
@@ -186,7 +186,7 @@ func loseLocks(t *testing.T, c *cluster, run language) (wantReports func()) {
 	var holders []*testcluster.Process
 	hold := func(key string, urls ...string) {
 		p := testcluster.Start(t, c.with(urls, run("testdata/outlive", key)))
-		waitFor(t, "the program has the lock", func() bool { return p.Output().String() != "" }) // it prints only then
+		testcluster.Until(t, "the program has the lock", func() bool { return p.Output().String() != "" }) // it prints only then
 		holders = append(holders, p)
 	}
 	address, fail := c.failingURL(func(http.ResponseWriter, *http.Request) { <-t.Context().Done() })
@@ -264,7 +264,7 @@ func numbers(t *testing.T, p *testcluster.Process, word string) (found []int) {
 // waitForLines waits until a program, which must keep running, has printed n lines with a word.
 func waitForLines(t *testing.T, p *testcluster.Process, word string, n int) {
 	t.Helper()
-	waitFor(t, fmt.Sprintf("a program has printed %q %d times", word, n), func() bool {
+	testcluster.Until(t, fmt.Sprintf("a program has printed %q %d times", word, n), func() bool {
 		select {
 		case <-p.Exited():
 			t.Fatal("a program has ended early")
@@ -303,7 +303,7 @@ func checkWithoutNodes(t *testing.T, run language) {
 	cmd := run("example")
 	cmd.Env = append(cmd.Environ(), "NODES="+node.URL, "http_proxy="+proxy.URL, "HTTP_PROXY="+proxy.URL, "no_proxy=", "NO_PROXY=")
 	p := testcluster.Start(t, cmd)
-	waitFor(t, "the program prints something", func() bool { return proxied.Load() || strings.Contains(p.Output().String(), "\n") })
+	testcluster.Until(t, "the program prints something", func() bool { return proxied.Load() || strings.Contains(p.Output().String(), "\n") })
 	if proxied.Load() {
 		t.Fatal("the program sends its requests to the proxy")
 	}

@@ -10,7 +10,7 @@
 //			n.Terminate()
 //			n.Program = released
 //			n.Start()
-//			// Wait until the node serves requests.
+//			testcluster.AwaitReady(n)
 //		}
 //	}
 //

@@ -12,10 +12,6 @@ import (
 	"time"
 )
 
-// exitTimeout limits how long a process may take to exit. It is long because the machine may
-// be busy.
-const exitTimeout = time.Minute
-
 // Process is a started program. Call its methods on the goroutine of the test, except for
 // Exited, Output and Pid.
 type Process struct {
@@ -91,8 +87,8 @@ func (p *Process) Wait() int {
 	p.t.Helper()
 	select {
 	case <-p.exited:
-	case <-time.After(exitTimeout):
-		p.t.Fatalf("the process, or a child that shares its output, still runs after %v: %s", exitTimeout, p.describe())
+	case <-time.After(Timeout):
+		p.t.Fatalf("the process, or a child that shares its output, still runs after %v: %s", Timeout, p.describe())
 	}
 	return p.cmd.ProcessState.ExitCode()
 }

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
@@ -78,7 +77,7 @@ func (p *process) request(ctx context.Context, method, path string) (int64, erro
 
 func (p *process) read(t *testing.T, path string) (value int64) {
 	t.Helper()
-	eventually(t, "a read", func() bool {
+	testcluster.Until(t, "a read", func() bool {
 		var err error
 		value, err = p.request(t.Context(), http.MethodGet, path)
 		return err == nil
@@ -94,7 +93,7 @@ func (p *process) createCluster(t *testing.T, voters string) (status int, text s
 		t.Fatal(err)
 	}
 	var response *http.Response
-	eventually(t, "a response", func() bool {
+	testcluster.Until(t, "a response", func() bool {
 		response, err = http.DefaultClient.Do(request)
 		return err == nil
 	})
@@ -104,31 +103,6 @@ func (p *process) createCluster(t *testing.T, voters string) (status int, text s
 		t.Fatal(err)
 	}
 	return response.StatusCode, string(body)
-}
-
-func eventually(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); <-time.After(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("waited in vain for " + what)
-		}
-	}
-}
-
-// leader returns the node that has become the leader of the highest term.
-func leader(t *testing.T, nodes []*process) (found *process) {
-	highest := 0
-	for _, p := range nodes {
-		for _, m := range regexp.MustCompile(`raft: is leader term=(\d+)`).FindAllStringSubmatch(p.Output().String(), -1) {
-			if term, _ := strconv.Atoi(m[1]); term > highest {
-				highest, found = term, p
-			}
-		}
-	}
-	if found == nil {
-		t.Fatal("no node has logged that it leads")
-	}
-	return found
 }
 
 // increments adds 1 to a counter of its own, until ctx ends. So each result shows whether an increment
@@ -215,7 +189,7 @@ func TestIncrementsSurviveKills(t *testing.T) {
 	awaitIncrements := func(n int64) {
 		t.Helper()
 		n += acknowledged.Load()
-		eventually(t, "increments", func() bool { return acknowledged.Load() >= n })
+		testcluster.Until(t, "increments", func() bool { return acknowledged.Load() >= n })
 	}
 
 	awaitIncrements(700) // more than the log keeps
@@ -224,10 +198,10 @@ func TestIncrementsSurviveKills(t *testing.T) {
 		t.Fatal("the fourth node lacks the increments")
 	}
 	// The log may arrive after the response.
-	eventually(t, "a snapshot on the fourth node", func() bool { return strings.Contains(fourth.Output().String(), "receiving a snapshot") })
+	fourth.Output().Await(t, "receiving a snapshot")
 	nodes = append(nodes, fourth)
 
-	old := leader(t, nodes)
+	old, _ := testcluster.AwaitLeader(t, nodes)
 	old.Kill()
 	awaitIncrements(100)
 	old.start(t)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"balsa/gossip/cluster"
+	"balsa/linearizability_test/testcluster"
 	"balsa/raft"
 )
 
@@ -70,7 +71,7 @@ func TestFunctionsOfThePage(t *testing.T) {
 	defer replica.Close()
 	ended := make(chan error, 1)
 	go func() { ended <- countSeconds(ctx, replica) }()
-	eventually(t, "a second", func() (counted bool) {
+	testcluster.Until(t, "a second", func() (counted bool) {
 		must(replica.ReadLocal(ctx, func() { counted = c["/seconds"] > 0 }))
 		return counted
 	})

@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"net/http"
@@ -145,7 +146,7 @@ func (s names) addSchema(name string, schema *openapi3.Schema) {
 // addResponses adds the headers that a follower really sends.
 func (s names) addResponses(t *testing.T, nodes []*testcluster.Node) {
 	for _, request := range []string{"PUT /api/kv/k", "GET /api/consistent_read/k", "GET /api/read/k", "GET /api/kv/k", "GET /api/kv/missing"} {
-		eventually(t, "a follower responds to "+request, func() error {
+		testcluster.Eventually(t, "a follower responds to "+request, func(context.Context) error {
 			follower := nodes[int(statusOf(t, nodes[0]).LeaderID)%len(nodes)]
 			r := send(t, follower.API, request, "")
 			if status := statusOf(t, follower); r.status > 404 || status.LeaderID == 0 || status.LeaderID == status.NodeID {

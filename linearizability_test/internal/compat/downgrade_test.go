@@ -22,7 +22,7 @@ func TestLastReleaseOpensTodaysDirectory(t *testing.T) {
 			stop()
 			n.Program = program
 			n.Start()
-			waitUntilReady(t, n)
+			testcluster.AwaitReady(n)
 			check(t, c.verify(t, n))
 		}
 	}
@@ -50,6 +50,6 @@ func restoreWith(t *testing.T, program string, n *testcluster.Node) *testcluster
 	back.Program = program
 	mustRun(t, "", program, "restore", file, "--id", "1", "--data-dir", back.Dir)
 	back.Start()
-	waitUntilReady(t, back)
+	testcluster.AwaitReady(back)
 	return back
 }

@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -101,7 +102,7 @@ func runCourse(t *testing.T, program, module, dir, exercise string, command ...s
 			endpoints = banner.FindStringSubmatch(p.Output().String())
 		}
 	}
-	eventually(t, "the cluster answers", func() error {
+	testcluster.Eventually(t, "the cluster answers", func(context.Context) error {
 		r := run(t, "", program, append(command, "--endpoints", endpoints[1])...)
 		if output = r.stdout; r.code != 0 {
 			return errors.New(r.stderr)

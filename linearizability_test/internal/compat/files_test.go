@@ -34,7 +34,7 @@ func TestDataDirectoriesOpen(t *testing.T) {
 				c.write(t, n, "new/")
 				n.Kill()
 				n.Start()
-				waitUntilReady(t, n)
+				testcluster.AwaitReady(n)
 				check(t, c.verify(t, n))
 			})
 		}

@@ -67,7 +67,7 @@ func TestInitChangesNothingDuringUpgrade(t *testing.T) {
 	c.write(t, nodes[0], "")
 	for _, n := range nodes {
 		restartWith(n, "")
-		waitUntilReady(t, nodes...)
+		testcluster.AwaitReady(nodes...)
 		// Old nodes do not answer init, but gossip shows that they belong to the cluster.
 		r := run(t, "", testcluster.Program(t), "init", "1", "2", "3", "--endpoints", n.API, "--timeout", "10s")
 		if r.code != 0 || !strings.Contains(r.stdout, id+" exists already") {

@@ -3,6 +3,7 @@
 package compat
 
 import (
+	"context"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -34,7 +35,7 @@ func TestOldAndNewWaitersAreServedInOrder(t *testing.T) {
 			cmd := exec.Command(programs[program], "lock", "job", "--endpoints", n.API, "--ttl", "1m", "--", "sh", "-c", fmt.Sprintf("printf %d >>order", i))
 			cmd.Dir = dir
 			jobs = append(jobs, testcluster.Start(t, cmd))
-			eventually(t, "the job waits", func() error {
+			testcluster.Eventually(t, "the job waits", func(context.Context) error {
 				if page := decode[wire.Page](t, send(t, n.API, "GET /api/kv?prefix="+wire.WaitersPrefix("job"), "").body); len(page.Items) != len(jobs) {
 					return fmt.Errorf("there are %d waiters", len(page.Items))
 				}

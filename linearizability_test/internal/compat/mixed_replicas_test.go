@@ -7,8 +7,6 @@ import (
 	"log/slog"
 	"net/http"
 	"os/exec"
-	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -33,45 +31,17 @@ func (c counters) Apply(command []byte) []byte {
 func (c counters) MarshalBinary() ([]byte, error) { return json.Marshal(c) }
 func (c counters) UnmarshalBinary(b []byte) error { clear(c); return json.Unmarshal(b, &c) }
 
-// logLines is the log of replicas.
-type logLines struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *logLines) Write(line []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(line)
-}
-
-func (l *logLines) count(text string) int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return strings.Count(l.text.String(), text)
-}
-
-func (l *logLines) await(t *testing.T, text string) {
-	t.Helper()
-	eventually(t, "the log contains "+text, func() error {
-		if l.count(text) == 0 {
-			return fmt.Errorf("it has %d other lines", l.count("\n"))
-		}
-		return nil
-	})
-}
-
 // mixedReplicas is a cluster of today's nodes 1 and 3, and node 2 of the last release. Node 1 leads.
 type mixedReplicas struct {
 	first, third *cluster.Replica
-	logs         map[raft.NodeID]*logLines
+	logs         map[raft.NodeID]*testcluster.Output
 	old          *testcluster.Process
 	oldAddress   string
 }
 
 func startMixedReplicas(ctx context.Context, t *testing.T) mixedReplicas {
 	program := buildCounter(t, lastRelease().source(t))
-	a, logs := testcluster.FreeAddresses(t, 7), map[raft.NodeID]*logLines{1: {}, 3: {}}
+	a, logs := testcluster.FreeAddresses(t, 7), map[raft.NodeID]*testcluster.Output{1: {}, 3: {}}
 	start := func(id raft.NodeID, c counters, rpc, gossip string, seeds ...string) *cluster.Replica {
 		cfg := cluster.Config{ID: id, DataDir: t.TempDir(), RPCAddr: rpc, GossipAddr: gossip, Seeds: seeds, Logger: slog.New(slog.NewTextHandler(logs[id], nil))}
 		cfg.Node.Election, cfg.Autopilot.StabilizationTime = time.Second, 2*time.Second // so that the leader stays on a busy machine
@@ -82,7 +52,7 @@ func startMixedReplicas(ctx context.Context, t *testing.T) mixedReplicas {
 	}
 	first, third, old := start(1, counters{"/a": 100}, a[0], a[1]), start(3, counters{}, a[2], a[3], a[1]), a[4]
 	process := testcluster.Start(t, exec.Command(program, "-id", "2", "-dir", t.TempDir(), "-http", old, "-rpc", a[5], "-gossip", a[6], "-seed", a[1]))
-	logs[3].await(t, `voters="[n1 n2 n3]" old_voters=[]`)
+	logs[3].Await(t, `voters="[n1 n2 n3]" old_voters=[]`)
 	return mixedReplicas{first, third, logs, process, old}
 }
 

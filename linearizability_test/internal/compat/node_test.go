@@ -1,9 +1,9 @@
 package compat
 
 import (
+	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -17,18 +17,6 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(testcluster.Main(m)) }
 
-// eventually waits until f returns nil. The limit is long because the machine may be busy.
-func eventually(t *testing.T, what string, f func() error) {
-	t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for err := f(); err != nil; err = f() {
-		if time.Now().After(deadline) {
-			t.Fatalf("waiting until %s: %v", what, err)
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-}
-
 // startCluster bootstraps a cluster, and waits until it is ready.
 func startCluster(t *testing.T, program string, size int, flags ...string) []*testcluster.Node {
 	t.Helper()
@@ -37,7 +25,7 @@ func startCluster(t *testing.T, program string, size int, flags ...string) []*te
 		n.Program = program
 	}
 	bootstrap(t, nodes)
-	waitUntilReady(t, nodes...)
+	testcluster.AwaitReady(nodes...)
 	return nodes
 }
 
@@ -73,36 +61,15 @@ func startAlone(t *testing.T, dir string) *testcluster.Node {
 	n := testcluster.New(t, 1)[0]
 	n.Dir = dir
 	n.Start()
-	waitUntilReady(t, n)
+	testcluster.AwaitReady(n)
 	return n
-}
-
-func waitUntilReady(t *testing.T, nodes ...*testcluster.Node) {
-	t.Helper()
-	web := http.Client{Timeout: 10 * time.Second}
-	for _, n := range nodes {
-		eventually(t, fmt.Sprintf("node %d is ready", n.ID), func() error {
-			if !n.Running() {
-				t.Fatalf("node %d has ended", n.ID)
-			}
-			r, err := web.Get("http://" + n.API + "/readyz")
-			if err != nil {
-				return err
-			}
-			defer r.Body.Close()
-			if r.StatusCode != http.StatusOK {
-				return errors.New(r.Status)
-			}
-			return nil
-		})
-	}
 }
 
 // waitForTransactions waits until the state version allows them.
 func waitForTransactions(t *testing.T, n *testcluster.Node) {
 	t.Helper()
 	c := clientOf(t, n)
-	eventually(t, "transactions work", func() error {
+	testcluster.Eventually(t, "transactions work", func(context.Context) error {
 		_, err := c.Txn(t.Context(), client.Txn{Then: []client.Op{client.DeleteOp([]byte("missing"))}})
 		return err
 	})
@@ -138,7 +105,7 @@ func connect(t *testing.T, n *testcluster.Node, dir, token string) *client.Clien
 
 func waitUntilWritable(t *testing.T, c *client.Client, key string) {
 	t.Helper()
-	eventually(t, key+" is written", func() error {
+	testcluster.Eventually(t, key+" is written", func(context.Context) error {
 		_, err := c.Put(t.Context(), []byte(key), []byte("v"))
 		return err
 	})
@@ -147,6 +114,17 @@ func waitUntilWritable(t *testing.T, c *client.Client, key string) {
 func statusOf(t *testing.T, n *testcluster.Node) wire.ClusterStatus {
 	t.Helper()
 	return decode[wire.ClusterStatus](t, send(t, n.API, "GET /api/cluster", "").body)
+}
+
+func makeLeader(t *testing.T, n *testcluster.Node) {
+	t.Helper()
+	testcluster.Eventually(t, fmt.Sprintf("node %d leads", n.ID), func(context.Context) error {
+		r := send(t, n.API, "POST /api/leader", fmt.Sprintf(`{"to":%d}`, n.ID))
+		if statusOf(t, n).LeaderID != uint64(n.ID) {
+			return errors.New(r.body)
+		}
+		return nil
+	})
 }
 
 // hasCommand reports whether a release has a command that an earlier one lacks.

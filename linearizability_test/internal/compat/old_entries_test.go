@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -104,7 +105,7 @@ func TestUpgradeFinishesPendingDeletion(t *testing.T) {
 	forEachRelease(t, withOldEffects, func(t *testing.T, r release) {
 		n := startAlone(t, filepath.Join(r.extract(t, oldEntriesArchive), "pending"))
 		waitForStateVersion(t, n, kv.NewestVersion)
-		eventually(t, "the keys of the sessions are deleted", func() error {
+		testcluster.Eventually(t, "the keys of the sessions are deleted", func(context.Context) error {
 			if hasOwnedKeys(t, n) {
 				return errors.New("some are left")
 			}
@@ -123,7 +124,7 @@ func (e effects) write(t *testing.T, n *testcluster.Node) int {
 
 func waitForStateVersion(t *testing.T, n *testcluster.Node, want kv.StateVersion) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("the state version is %d", want), func() error {
+	testcluster.Eventually(t, fmt.Sprintf("the state version is %d", want), func(context.Context) error {
 		if got := decode[wire.Overview](t, send(t, n.API, "GET /api/view", "").body); got.StateVersion != uint32(want) {
 			return errors.New(got.Text)
 		}

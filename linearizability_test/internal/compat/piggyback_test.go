@@ -4,7 +4,6 @@ package compat
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -23,15 +22,9 @@ func TestFollowersOfOtherVersionCompactEarly(t *testing.T) {
 	level.CI(t)
 	nodes := startCluster(t, "", 3)
 	restartWith(nodes[0], lastRelease().program(t))
-	waitUntilReady(t, nodes...)
+	testcluster.AwaitReady(nodes...)
 	for _, leader := range nodes[:2] {
-		eventually(t, "leadership has moved", func() error {
-			r := send(t, leader.API, "POST /api/leader", fmt.Sprintf(`{"to":%d}`, leader.ID))
-			if statusOf(t, leader).LeaderID != uint64(leader.ID) {
-				return fmt.Errorf("node %d does not lead: %s", leader.ID, r.body)
-			}
-			return nil
-		})
+		makeLeader(t, leader)
 		last := statusOf(t, leader).LastIndex
 		keepsLog := func(n *testcluster.Node) bool { return statusOf(t, n).FirstIndex <= last }
 		for range node.DefaultTailBytes >> 20 * 3 / 4 { // enough to make the state flush
@@ -59,7 +52,7 @@ func TestLeaderKnowsWhatFollowerOfOtherVersionHasApplied(t *testing.T) {
 	defer unblockThird()
 	blockAndWrite(blocking, c.third)
 	blockAndWrite(ctx, c.first)
-	c.logs[1].await(t, "transferring leadership")
+	c.logs[1].Await(t, "transferring leadership")
 	add(t, c.oldAddress, 101)
 
 	// The old leader must hand over to node 3, which has applied more. Judging by the logs alone, it would choose node

@@ -63,7 +63,7 @@ func recordDirectory(t *testing.T, program, archive string, end func(*testcluste
 	c.write(t, n, "first/")
 	n.Terminate() // flushes the state, so that the log can be compacted
 	n.Start()
-	waitUntilReady(t, n)
+	testcluster.AwaitReady(n)
 	c.write(t, n, "second/")
 	if status := statusOf(t, n); status.FirstIndex < 100 {
 		t.Fatalf("the log is not compacted: it begins at %d", status.FirstIndex)

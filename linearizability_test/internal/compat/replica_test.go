@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -51,11 +49,8 @@ func buildCounter(t *testing.T, module string) (program string) {
 
 func awaitCounter(t *testing.T, address string) {
 	t.Helper()
-	eventually(t, "the counter responds", func() error {
-		r, err := http.Get("http://" + address + "/a")
-		if err == nil && (r.Body.Close() != nil || r.StatusCode != http.StatusOK) {
-			return errors.New(r.Status)
-		}
+	testcluster.Eventually(t, "the counter responds", func(ctx context.Context) error {
+		_, err := testcluster.Get(ctx, "http://"+address+"/a")
 		return err
 	})
 }
@@ -74,7 +69,7 @@ func recordReplica(t *testing.T, module, archive string) {
 	for i := range additions {
 		add(t, address, i+1)
 	}
-	eventually(t, "there is a snapshot", func() error {
+	testcluster.Eventually(t, "there is a snapshot", func(context.Context) error {
 		_, err := os.Stat(filepath.Join(dir, "snapshot"))
 		return err
 	})
@@ -157,7 +152,7 @@ func TestReplicasOfReleaseAreReplaced(t *testing.T) {
 		r = replicate(t, cfg, int(old))
 		check(t, r.Remove(ctx, old))
 		removed := time.Now()
-		eventually(t, "there are three voters", func() error {
+		testcluster.Eventually(t, "there are three voters", func(context.Context) error {
 			status, err := r.Status(ctx)
 			if voters := status.Configuration.Voters(); err == nil && len(voters) < 3 {
 				err = fmt.Errorf("the voters are %v", voters)

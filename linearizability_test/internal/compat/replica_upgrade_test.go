@@ -135,7 +135,7 @@ func (l *adding) await(address string, more int) {
 		return l.acknowledged[address]
 	}
 	want := count() + more
-	eventually(l.t, "the node has acknowledged additions", func() error {
+	testcluster.Eventually(l.t, "the node has acknowledged additions", func(context.Context) error {
 		if got := count(); got < want {
 			return fmt.Errorf("%d are missing", want-got)
 		}

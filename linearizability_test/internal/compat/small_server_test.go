@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -27,7 +28,7 @@ func startSmallServer(t *testing.T, module, dir string) (p *testcluster.Process,
 	// The advertised RPC address must stay the same across restarts. A fixed port is safe, because no peer dials it.
 	p = testcluster.Start(t, exec.Command(program, "--id", "1", "--data-dir", dir,
 		"--api-addr", a[0], "--rpc-addr", a[1], "--gossip-addr", a[2], "--advertise-rpc-addr", "127.0.0.1:21001"))
-	eventually(t, "the small server leads", func() error {
+	testcluster.Eventually(t, "the small server leads", func(context.Context) error {
 		r, err := http.Get("http://" + a[0] + "/api/consistent_read/missing")
 		if err == nil && (r.Body.Close() != nil || r.StatusCode != http.StatusNotFound) {
 			return errors.New(r.Status)

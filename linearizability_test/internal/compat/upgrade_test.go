@@ -4,6 +4,7 @@ package compat
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -35,7 +36,7 @@ func TestRollingUpgrade(t *testing.T) {
 		load.lead(leader)
 		n.Terminate()
 		last := statusOf(t, leader).LastIndex
-		eventually(t, "the leader has compacted its log", func() error {
+		testcluster.Eventually(t, "the leader has compacted its log", func(context.Context) error {
 			// A large write fills the memory table of the state, whose flush allows compaction.
 			send(t, leader.API, "PUT /api/kv/filler", strings.Repeat("x", 1<<20))
 			if first := statusOf(t, leader).FirstIndex; first <= last+1 {
@@ -45,7 +46,7 @@ func TestRollingUpgrade(t *testing.T) {
 		})
 		n.Program = program
 		n.Start()
-		waitUntilReady(t, nodes...)
+		testcluster.AwaitReady(nodes...)
 		load.compareReplicas()
 	}
 	restart(nodes[0], nodes[2], "")
@@ -53,7 +54,7 @@ func TestRollingUpgrade(t *testing.T) {
 	for _, n := range nodes[1:] {
 		load.lead(n)
 		restartWith(n, "")
-		waitUntilReady(t, nodes...)
+		testcluster.AwaitReady(nodes...)
 		load.compareReplicas()
 	}
 	load.finish()
@@ -77,10 +78,10 @@ func TestUpgradeOfStoppedCluster(t *testing.T) {
 		// The killed node and the one that is behind must have all data without the third.
 		nodes[2].Start()
 		nodes[1].Start()
-		waitUntilReady(t, nodes[1:]...)
+		testcluster.AwaitReady(nodes[1:]...)
 		check(t, c.verify(t, nodes[2]))
 		nodes[0].Start()
-		waitUntilReady(t, nodes...)
+		testcluster.AwaitReady(nodes...)
 		waitForTransactions(t, nodes[0])
 
 		load := startTorture(t, nodes)
@@ -112,7 +113,7 @@ func startTorture(t *testing.T, nodes []*testcluster.Node) *torture {
 func (l *torture) waitForWrites() {
 	l.t.Helper()
 	want := statusOf(l.t, l.nodes[0]).CommitIndex + 200
-	eventually(l.t, "balsa torture has written", func() error {
+	testcluster.Eventually(l.t, "balsa torture has written", func(context.Context) error {
 		select {
 		case <-l.process.Exited():
 			l.t.Fatalf("balsa torture has ended early: %s", &l.report)
@@ -128,13 +129,7 @@ func (l *torture) waitForWrites() {
 // lead makes a node the leader, and lets it commit some of the load.
 func (l *torture) lead(n *testcluster.Node) {
 	l.t.Helper()
-	eventually(l.t, fmt.Sprintf("node %d leads", n.ID), func() error {
-		r := send(l.t, n.API, "POST /api/leader", fmt.Sprintf(`{"to":%d}`, n.ID))
-		if statusOf(l.t, n).LeaderID != uint64(n.ID) {
-			return errors.New(r.body)
-		}
-		return nil
-	})
+	makeLeader(l.t, n)
 	l.waitForWrites()
 }
 
@@ -152,7 +147,7 @@ func (l *torture) compareReplicas() {
 // compareStates compares the whole states of nodes, once they are at the same revision.
 func compareStates(t *testing.T, nodes []*testcluster.Node) {
 	t.Helper()
-	eventually(t, "all nodes are at the same revision", func() error {
+	testcluster.Eventually(t, "all nodes are at the same revision", func(context.Context) error {
 		revision, want, err := stateOf(t, nodes[0])
 		if err != nil {
 			return err

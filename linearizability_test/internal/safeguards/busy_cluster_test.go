@@ -3,6 +3,7 @@
 package safeguards
 
 import (
+	"context"
 	"errors"
 	"math/rand/v2"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"testing"
 
 	"balsa/api/wire"
+	"balsa/linearizability_test/testcluster"
 )
 
 // busyCluster is a cluster to which clients write all the time. Two routines can use it at once.
@@ -152,5 +154,5 @@ func (n member) restart() {
 
 func (c *busyCluster) eventually(what string, try func() error) {
 	c.Helper()
-	eventually(c, "the cluster "+what, try)
+	testcluster.Eventually(c, "the cluster "+what, func(context.Context) error { return try() })
 }

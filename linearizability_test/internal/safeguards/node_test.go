@@ -11,7 +11,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -200,12 +199,7 @@ func (n *node) hasLogged(text string) bool { return strings.Contains(n.Output().
 
 func (n *node) wantLog(text string) {
 	n.f.Helper()
-	n.eventually("logs "+strconv.Quote(text), func() error {
-		if !n.hasLogged(text) {
-			return errors.New("it has not")
-		}
-		return nil
-	})
+	n.Output().Await(n.f, text)
 }
 
 // wantExit waits until the node has ended with an error that contains the text.
@@ -218,43 +212,7 @@ func (n *node) wantExit(text string) {
 
 func (n *node) eventually(what string, try func() error) {
 	n.f.Helper()
-	eventually(n.f, fmt.Sprintf("node %d %s", n.id, what), try)
-}
-
-func eventually(t testing.TB, what string, try func() error) {
-	t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for err := try(); err != nil; err = try() {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited in vain until %s: %v", what, err)
-		}
-		<-time.After(20 * time.Millisecond)
-	}
-}
-
-// highestTerm returns the highest term that follows the prefix in the log of the latest run.
-func (n *node) highestTerm(prefix string) (highest int) {
-	for _, m := range regexp.MustCompile(prefix+`.*\bterm=(\d+)`).FindAllStringSubmatch(n.Output().String(), -1) {
-		term, _ := strconv.Atoi(m[1])
-		highest = max(highest, term)
-	}
-	return highest
-}
-
-// termLed returns the last term that the node has led in its latest run, or 0.
-func (n *node) termLed() int { return n.highestTerm("raft: is leader") }
-
-// splitByLeader returns the node that has led the highest term, and the others.
-func splitByLeader(nodes []*node) (leader *node, others []*node) {
-	nodes[0].f.Helper()
-	nodes[0].eventually("has a leader that has logged it", func() error {
-		leader = slices.MaxFunc(nodes, func(a, b *node) int { return a.termLed() - b.termLed() })
-		if leader.termLed() == 0 {
-			return errors.New("there is none")
-		}
-		return nil
-	})
-	return leader, slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == leader })
+	testcluster.Eventually(n.f, fmt.Sprintf("node %d %s", n.id, what), func(context.Context) error { return try() })
 }
 
 func check(t testing.TB, errs ...error) {

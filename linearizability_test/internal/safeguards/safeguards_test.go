@@ -35,6 +35,7 @@ import (
 	"time"
 
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
 
 var faults = []struct {
@@ -148,7 +149,7 @@ func compactLogs(nodes []*node) {
 
 // The connections of a frozen leader stay open. A write that was forwarded to it must not wait for them.
 func leaderIsFrozen(f fixture) {
-	leader, others := splitByLeader(f.cluster(3))
+	leader, others := testcluster.AwaitLeader(f, f.cluster(3))
 	others[0].write("before") // the other follower has no connection for requests yet
 	leader.Signal(syscall.SIGSTOP)
 	for _, n := range others {
@@ -244,7 +245,8 @@ func fork(f fixture) (lost *node, others []*node) {
 		copied.start()
 		down.start()
 		copied.write("new")
-		if leader, _ := splitByLeader(others); leader.termLed() > lost.highestTerm("raft: ") {
+		leader, _ := testcluster.AwaitLeader(f, others)
+		if leader.Output().HighestTerm(testcluster.IsLeader) > lost.Output().HighestTerm("raft: ") {
 			break
 		}
 		copied.Kill()
@@ -311,11 +313,11 @@ func directoryIsMovedBack(f fixture) {
 }
 
 func leadersDirectoryIsDeleted(f fixture) {
-	leader, others := splitByLeader(f.cluster(3))
+	leader, others := testcluster.AwaitLeader(f, f.cluster(3))
 	check(f, os.RemoveAll(leader.dir))
 	leader.wantLog(filesMissing)
 	others[0].eventually("has another leader", func() error { // without a write, which would show a stalled disk
-		if next, _ := splitByLeader(append(others, leader)); next == leader {
+		if next, _ := testcluster.AwaitLeader(f, append(others, leader)); next == leader {
 			return errors.New("it is the same")
 		}
 		return nil

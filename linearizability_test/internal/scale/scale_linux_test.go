@@ -123,10 +123,7 @@ func awaitServing(b *testing.B, nodes []*node) {
 	b.Logf("%d nodes have served within %.0f s", len(nodes), time.Since(began).Seconds())
 }
 
-func isReady(ctx context.Context, n *node) error {
-	_, err := request(ctx, n, http.MethodGet, "/readyz", "")
-	return err
-}
+func isReady(ctx context.Context, n *node) error { return testcluster.Ready(ctx, n.API) }
 
 // serves holds if a write and a linearizable read succeed. It does not use the Go client, which
 // would turn to the leader.

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
 
 func TestNodeServesBeforeItsNameResolves(t *testing.T) {
@@ -17,7 +18,7 @@ func TestNodeServesBeforeItsNameResolves(t *testing.T) {
 	n.rpc, n.gossip = "node1.invalid:21001", "node1.invalid:20001" // no name in .invalid ever resolves
 	n.args = []string{"--insecure"}
 	n.restart(t)
-	eventually(t, "it serves its data", func(ctx context.Context) error {
+	testcluster.Eventually(t, "it serves its data", func(ctx context.Context) error {
 		_, err := clientOf(t, n).GetStale(ctx, []byte("hello"))
 		return err
 	})

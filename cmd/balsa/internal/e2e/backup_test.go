@@ -17,6 +17,7 @@ import (
 	"balsa/api/client"
 	"balsa/kv"
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
 
 // inspected is the description of a backup, as balsa prints it in JSON.
@@ -67,7 +68,7 @@ func TestBackupUnderLoadIsRestored(t *testing.T) {
 		}
 		return values
 	}
-	eventually(t, "all clients have written", func(context.Context) error {
+	testcluster.Eventually(t, "all clients have written", func(context.Context) error {
 		for _, n := range read(&acknowledged) {
 			if n == 0 {
 				return errors.New("not yet")
@@ -91,7 +92,7 @@ func TestBackupUnderLoadIsRestored(t *testing.T) {
 			t.Errorf("backup %d has %d keys", i, saved.Keys)
 		}
 	}
-	eventually(t, "a client has written after the last backup", func(context.Context) error {
+	testcluster.Eventually(t, "a client has written after the last backup", func(context.Context) error {
 		if read(&acknowledged)[0] <= most[0] {
 			return errors.New("not yet")
 		}

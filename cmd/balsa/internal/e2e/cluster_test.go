@@ -80,7 +80,7 @@ func initCluster(t *testing.T, nodes []*node) {
 // splitByLeader waits until the nodes agree on a leader. It returns the leader and the others.
 func splitByLeader(t *testing.T, nodes []*node) (leader *node, others []*node) {
 	t.Helper()
-	eventually(t, "all nodes follow one leader", func(ctx context.Context) error {
+	testcluster.Eventually(t, "all nodes follow one leader", func(ctx context.Context) error {
 		leader, others = nil, nil
 		var term uint64
 		for _, n := range nodes {
@@ -127,7 +127,7 @@ func TestClusterOfThreeSurvivesKills(t *testing.T) {
 	// The old leader restarts on other ports, which the others learn through gossip.
 	leader.api, leader.rpc = anyPort, anyPort
 	leader.restart(t)
-	eventually(t, "the restarted node catches up", func(ctx context.Context) error {
+	testcluster.Eventually(t, "the restarted node catches up", func(ctx context.Context) error {
 		item, err := clientOf(t, leader).GetStale(ctx, []byte("without the leader 49"))
 		if err == nil && string(item.Value) != "49" {
 			err = fmt.Errorf("it reads %q", item.Value)
@@ -199,7 +199,7 @@ func TestMinorityRejectsWithinTimeout(t *testing.T) {
 	nodes := startCluster(t, "--request-timeout", "500ms")
 	leader, others := splitByLeader(t, nodes)
 	put(t, clientOf(t, leader), "hello", "world")
-	eventually(t, "the follower has the key", func(ctx context.Context) error {
+	testcluster.Eventually(t, "the follower has the key", func(ctx context.Context) error {
 		_, err := clientOf(t, others[0]).GetStale(ctx, []byte("hello"))
 		return err
 	})
@@ -234,7 +234,7 @@ func TestCommandsReportMissingMajority(t *testing.T) {
 	nodes[1].kill()
 	waitForHeading(t, noMajority, nodes[2])
 	// If it led, it accepts changes of unknown outcome until it steps down.
-	eventually(t, "the last node knows no leader", func(ctx context.Context) error {
+	testcluster.Eventually(t, "the last node knows no leader", func(ctx context.Context) error {
 		s, err := nodes[2].status(ctx)
 		if err == nil && s.LeaderID != 0 {
 			err = fmt.Errorf("it follows node %d", s.LeaderID)
@@ -262,7 +262,7 @@ func TestClusterStatusMergesRaftAndGossip(t *testing.T) {
 	nodes := startCluster(t)
 	put(t, clientOf(t, nodes...), "hello", "world")
 	for _, n := range nodes {
-		eventually(t, fmt.Sprintf("node %d lists all members", n.id), func(ctx context.Context) error {
+		testcluster.Eventually(t, fmt.Sprintf("node %d lists all members", n.id), func(ctx context.Context) error {
 			leader, _ := splitByLeader(t, nodes)
 			s, err := n.status(ctx)
 			if err != nil {
@@ -271,7 +271,7 @@ func TestClusterStatusMergesRaftAndGossip(t *testing.T) {
 			return checkMembers(s, nodes, leader)
 		})
 	}
-	eventually(t, "the leader sees that the follower has caught up", func(ctx context.Context) error {
+	testcluster.Eventually(t, "the leader sees that the follower has caught up", func(ctx context.Context) error {
 		leader, others := splitByLeader(t, nodes)
 		s, err := leader.status(ctx)
 		if err != nil {
@@ -383,12 +383,7 @@ func TestSecondSignalKillsNode(t *testing.T) {
 		t.Fatalf("the node answered %q, %v; want 100 Continue", line, err)
 	}
 	n.signal(syscall.SIGTERM)
-	eventually(t, "the node logs that it is stopping", func(context.Context) error {
-		if !strings.Contains(n.out.String(), "stopping") {
-			return errors.New("it does not")
-		}
-		return nil
-	})
+	n.out.Await(t, "stopping")
 	n.signal(syscall.SIGTERM)
 	if code := n.exitCode(); code != -1 {
 		t.Errorf("exit code %d, want the process to end by the signal", code)

@@ -54,14 +54,14 @@ func TestCommandsSurviveNewCredentials(t *testing.T) {
 	}
 	c.balsa(alice("put", "k", "first")...)
 	leader := start(t, alice("elect", "leader", "a", "--", "sh", "-c", "echo leading; exec sleep 1000")...)
-	leader.printed(t, "leading")
+	leader.out.Await(t, "leading")
 	next := start(t, web("elect", "leader", "b")...)
-	next.printed(t, "waiting")
+	next.out.Await(t, "waiting")
 	service := start(t, alice("register", "web", "--address", "a:1", "--ttl", "2s")...)
-	service.printed(t, "registered")
+	service.out.Await(t, "registered")
 	watches := []*process{start(t, alice("watch", "k", "--after", "1")...), start(t, web("watch", "k", "--after", "1", "--", "cat")...)}
 	for _, watch := range watches {
-		watch.printed(t, "first")
+		watch.out.Await(t, "first")
 	}
 
 	both := read("old/ca.crt") + read("new/ca.crt")
@@ -82,10 +82,10 @@ func TestCommandsSurviveNewCredentials(t *testing.T) {
 
 	c.balsa(alice("put", "k", "second")...)
 	for _, watch := range watches {
-		watch.printed(t, "second")
+		watch.out.Await(t, "second")
 	}
 	c.balsa(alice("del", "services/web/a:1")...)
-	eventually(t, "the service is registered again", func(context.Context) error {
+	testcluster.Eventually(t, "the service is registered again", func(context.Context) error {
 		if out := c.balsa(alice("services")...); !strings.Contains(out, "a:1") {
 			return errors.New(out)
 		}
@@ -101,9 +101,9 @@ func TestCommandsSurviveNewCredentials(t *testing.T) {
 	if code := leader.exitCode(); code != 128+int(syscall.SIGKILL) {
 		t.Errorf("exit code %d of a leader whose key was deleted", code)
 	}
-	next.printed(t, "elected")
+	next.out.Await(t, "elected")
 
 	write("tokens", strings.Replace(read("tokens"), "alice write certificate\n", "", 1))
 	reload()
-	service.printed(t, "may not be registered")
+	service.out.Await(t, "may not be registered")
 }

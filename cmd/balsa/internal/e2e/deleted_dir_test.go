@@ -19,6 +19,7 @@ import (
 
 	"balsa/api/client"
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
 
 // commandIn returns the first command in backquotes that begins with the given words.
@@ -53,7 +54,7 @@ func (n *node) follow(t *testing.T, command string) {
 // followEventually repeats a change of the members while the cluster is not ready for it.
 func (n *node) followEventually(t *testing.T, command string) {
 	t.Helper()
-	eventually(t, command, func(context.Context) error {
+	testcluster.Eventually(t, command, func(context.Context) error {
 		if out, code := n.inShell(t, command); code != exitOK && code != exitNotFound {
 			return errors.New(out)
 		}
@@ -109,7 +110,7 @@ func TestSingleNodeIsRescuedFromDeletedDirectory(t *testing.T) {
 
 			n.follow(t, command)
 			n.wantNoAcknowledgement(t)
-			n.waitForMessage(t, filesMissing)
+			n.out.Await(t, filesMissing)
 			if out, code := runUntilResponse(t, "put", "key", "value", "--timeout", "500ms", "--endpoints", n.api); code != exitUnavailable || !strings.Contains(out, filesMissing) {
 				t.Errorf("put: exit code %d: %s", code, out)
 			}
@@ -141,13 +142,13 @@ func TestLimitedClientLearnsThatDirectoryIsMissing(t *testing.T) {
 	c, err := client.New(client.Config{Addresses: []string{n.api}, Token: words[len(words)-1], Timeout: time.Second})
 	noErrors(t, err)
 	defer c.Close()
-	eventually(t, "the node accepts a write", func(ctx context.Context) error {
+	testcluster.Eventually(t, "the node accepts a write", func(ctx context.Context) error {
 		_, err := c.Put(ctx, []byte("shop/a"), nil)
 		return err
 	})
 	n.follow(t, "mv n1 moved")
-	n.waitForMessage(t, filesMissing)
-	eventually(t, "the node refuses a session", func(context.Context) error {
+	n.out.Await(t, filesMissing)
+	testcluster.Eventually(t, "the node refuses a session", func(context.Context) error {
 		_, err := c.OpenSession(t.Context(), time.Minute)
 		if err == nil || !strings.Contains(err.Error(), filesMissing) {
 			return fmt.Errorf("the error is %w", err)
@@ -167,7 +168,7 @@ func TestClusterIsRescuedFromDeletedDirectories(t *testing.T) {
 	// The others continue without the leader, which is replaced.
 	leader, others := splitByLeader(t, nodes)
 	noErrors(t, os.RemoveAll(leader.dir))
-	leader.waitForMessage(t, filesMissing)
+	leader.out.Await(t, filesMissing)
 	writeKeys(t, 10, 20, nodes...)
 	leader.follow(t, commandIn(t, leader.out.String(), "balsa backup"))
 	out, _ := leader.inShell(t, commandIn(t, leader.out.String(), "balsa status"))
@@ -189,10 +190,10 @@ func TestClusterIsRescuedFromDeletedDirectories(t *testing.T) {
 	}
 	for _, n := range nodes {
 		n.wantNoAcknowledgement(t)
-		n.waitForMessage(t, filesMissing)
+		n.out.Await(t, filesMissing)
 	}
 	operator := others[0]
-	eventually(t, "balsa status shows all nodes", func(ctx context.Context) error {
+	testcluster.Eventually(t, "balsa status shows all nodes", func(ctx context.Context) error {
 		o, err := operator.overview(ctx)
 		if err == nil && !strings.Contains(o.Heading, "files of node 1, node 2 and node 3") {
 			err = errors.New(o.Heading)

@@ -17,6 +17,7 @@ import (
 
 	"balsa/api/client"
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 	"balsa/rpc/certs"
 )
 
@@ -59,7 +60,7 @@ func startDemo(t *testing.T, args ...string) *demoProcess {
 // waitFor waits until the output matches, and returns the groups of the match.
 func (d *demoProcess) waitFor(t *testing.T, pattern *regexp.Regexp) (groups []string) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("the demo prints %v", pattern), func(context.Context) error {
+	testcluster.Eventually(t, fmt.Sprintf("the demo prints %v", pattern), func(context.Context) error {
 		select {
 		case <-d.exited:
 			t.Fatalf("the demo ended:\n%s", d.out)
@@ -312,7 +313,7 @@ func TestDemoDoesNotRestartRemovedNode(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	d := startDemo(t, "--restart")
-	eventually(t, "node 3 is removed", func(context.Context) error {
+	testcluster.Eventually(t, "node 3 is removed", func(context.Context) error {
 		if out, code := runBalsa(t, "remove", "3", "--endpoints", d.apis[0]); code != exitOK && code != exitNotFound {
 			return errors.New(out)
 		}
@@ -347,7 +348,7 @@ func TestNodesExitWithDemo(t *testing.T) {
 	t.Cleanup(func() { _ = os.RemoveAll(d.dir) })
 	d.kill()
 	for _, pid := range d.pids {
-		eventually(t, fmt.Sprintf("process %d ends", pid), func(context.Context) error { return processGone(pid) })
+		testcluster.Eventually(t, fmt.Sprintf("process %d ends", pid), func(context.Context) error { return processGone(pid) })
 	}
 }
 

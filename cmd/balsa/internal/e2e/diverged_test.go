@@ -15,6 +15,7 @@ import (
 
 	"balsa/api/wire"
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
 
 // wantDiverged waits until the node reports that it has diverged, checks that it serves nothing,
@@ -22,7 +23,7 @@ import (
 func wantDiverged(t *testing.T, n *node) string {
 	t.Helper()
 	var status wire.ClusterStatus
-	eventually(t, "the node has diverged", func(ctx context.Context) (err error) {
+	testcluster.Eventually(t, "the node has diverged", func(ctx context.Context) (err error) {
 		if status, err = n.status(ctx); err == nil && status.State != "diverged" {
 			err = fmt.Errorf("it is %s: %s", status.State, status.Message)
 		}
@@ -73,7 +74,7 @@ func forkedCluster(t *testing.T) []*node {
 	down.args = append(down.args, "--seed-gossip-addrs", copied.gossip)
 	down.restart(t)
 	// With the highest term, the old leader could win, and the other two would be the ones to stop.
-	eventually(t, "the other nodes reach a later term", func(ctx context.Context) error {
+	testcluster.Eventually(t, "the other nodes reach a later term", func(ctx context.Context) error {
 		leader, others := splitByLeader(t, []*node{copied, down})
 		if s, err := leader.status(ctx); err != nil || s.Term > before.Term {
 			return err
@@ -93,9 +94,9 @@ func TestDivergedNodeStopsAndItsRemedySavesBothHistories(t *testing.T) {
 	old, copied, down := nodes[0], nodes[1], nodes[2]
 	old.restart(t)
 	wantDiverged(t, old)
-	old.waitForMessage(t, "Do not delete its data")
+	old.out.Await(t, "Do not delete its data")
 	for _, n := range []*node{old, down} {
-		eventually(t, "balsa status shows the diverged node", func(context.Context) error {
+		testcluster.Eventually(t, "balsa status shows the diverged node", func(context.Context) error {
 			out, _ := runBalsa(t, "status", "--endpoints", n.api)
 			if !strings.Contains(out, "If another voter fails, they stop.") || !strings.Contains(out, "The log of node 1 has diverged") {
 				return fmt.Errorf("it prints:\n%s", out)
@@ -118,7 +119,7 @@ func TestDivergedNodeStopsAndItsRemedySavesBothHistories(t *testing.T) {
 	down.restart(t)
 	copied.ready(t)
 	var message string
-	eventually(t, "the message has the addresses of the other nodes", func(context.Context) error {
+	testcluster.Eventually(t, "the message has the addresses of the other nodes", func(context.Context) error {
 		if message = wantDiverged(t, old); strings.Contains(message, "OTHER_NODES") {
 			return fmt.Errorf("it is %q", message)
 		}

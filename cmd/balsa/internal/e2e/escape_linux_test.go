@@ -16,7 +16,7 @@ func TestStoredEscapeCodesDoNotReachTerminal(t *testing.T) {
 	n := aloneNode(t)
 	const code = "\x1b[2K\u009b"
 	n.write(t, "", "put", "services/web/"+code, `{"address":"a\nweb \u001b[2K\u009b"}`)
-	start(t, "elect", "lock", code, "--endpoints", n.api).printed(t, "elected")
+	start(t, "elect", "lock", code, "--endpoints", n.api).out.Await(t, "elected")
 	user, terminal := ptytest.Open(t)
 	shown := bufio.NewReader(user)
 	onTerminal := func(args ...string) string {

@@ -14,6 +14,7 @@ import (
 	"balsa/api/client"
 	"balsa/api/wire"
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
 
 // grow starts node 1 without seeds and the others with node 1 as their seed, as the manual
@@ -37,7 +38,7 @@ func grow(t *testing.T, nodes int) []*node {
 // change in progress.
 func (n *node) waitForVoters(t *testing.T, want int) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("node %d reports %d voters", n.id, want), func(ctx context.Context) error {
+	testcluster.Eventually(t, fmt.Sprintf("node %d reports %d voters", n.id, want), func(ctx context.Context) error {
 		s, err := n.status(ctx)
 		if err == nil && (len(s.Voters) != want || s.Change != nil) {
 			err = fmt.Errorf("voters %v, learners %v, change %v: %s", s.Voters, s.Learners, s.Change, s.Message)
@@ -84,7 +85,7 @@ func TestWipedNodeIsRejectedUntilRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	lost.restart(t)
-	eventually(t, "node 3 reports why it was rejected", func(ctx context.Context) error {
+	testcluster.Eventually(t, "node 3 reports why it was rejected", func(ctx context.Context) error {
 		s, err := lost.status(ctx)
 		if err == nil && !strings.Contains(s.Message, "with another data directory") {
 			err = fmt.Errorf("it reports %q", s.Message)
@@ -111,7 +112,7 @@ func TestRemoveExchangesVoterForWaitingNode(t *testing.T) {
 		t.Fatalf("exit code %d: %s", code, out)
 	}
 	added.waitForVoters(t, 3)
-	eventually(t, "the leader has logged the exchange", func(context.Context) error {
+	testcluster.Eventually(t, "the leader has logged the exchange", func(context.Context) error {
 		if !strings.Contains(nodes[0].out.String()+nodes[1].out.String()+nodes[2].out.String(), ", n4 is promoted to voter in its place") {
 			return errors.New("not yet")
 		}
@@ -196,7 +197,7 @@ func TestRecoverClusterFromLastNode(t *testing.T) {
 	old := nodes[0]
 	old.args = []string{"--stabilization-time", "1s", "--seed-gossip-addrs", left.gossip}
 	old.restart(t)
-	eventually(t, "both nodes report that two clusters have met", func(ctx context.Context) error {
+	testcluster.Eventually(t, "both nodes report that two clusters have met", func(ctx context.Context) error {
 		for _, n := range []*node{left, old} {
 			if s, err := n.status(ctx); err != nil || !strings.Contains(s.Message, "two clusters meet in gossip") {
 				return fmt.Errorf("node %d reports %q, %v", n.id, s.Message, err)

@@ -20,6 +20,7 @@ import (
 
 	"balsa/api/client"
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
 
 // awkwardKeys contains every byte, and keys that are special in paths, in JSON or in the output.
@@ -87,7 +88,7 @@ func TestTTLSurvivesExportAndImport(t *testing.T) {
 	t.Parallel()
 	n := aloneNode(t)
 	c := clientOf(t, n)
-	eventually(t, "keys can expire", func(ctx context.Context) error {
+	testcluster.Eventually(t, "keys can expire", func(ctx context.Context) error {
 		_, err := c.PutExpiring(ctx, []byte("a"), []byte("v"), 720*time.Hour)
 		return err
 	})
@@ -168,7 +169,7 @@ func TestCopiesAreCompleteAndHaveNoLocks(t *testing.T) {
 	n := aloneNode(t)
 	c := clientOf(t, n)
 	var session *client.Session
-	eventually(t, "keys can expire", func(ctx context.Context) (err error) {
+	testcluster.Eventually(t, "keys can expire", func(ctx context.Context) (err error) {
 		session, err = c.OpenSession(ctx, time.Hour)
 		return err
 	})

@@ -32,7 +32,7 @@ func (n *node) wantWaiting(t *testing.T) {
 // cluster returns the ID of the node's cluster, or "".
 func (n *node) cluster(t *testing.T) (id string) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("node %d reports its status", n.id), func(ctx context.Context) error {
+	testcluster.Eventually(t, fmt.Sprintf("node %d reports its status", n.id), func(ctx context.Context) error {
 		s, err := n.status(ctx)
 		id = s.ClusterID
 		return err
@@ -43,7 +43,7 @@ func (n *node) cluster(t *testing.T) (id string) {
 // waitUntilInitLists waits until balsa init without IDs prints a text.
 func (n *node) waitUntilInitLists(t *testing.T, text string) {
 	t.Helper()
-	eventually(t, "init prints "+text, func(context.Context) error {
+	testcluster.Eventually(t, "init prints "+text, func(context.Context) error {
 		if out, code := runBalsa(t, "init", "--endpoints", n.api); code != exitOK || !strings.Contains(out, text) {
 			return errors.New(out)
 		}
@@ -83,7 +83,7 @@ func TestNodeWithoutSeedsWaitsUnlessOnLoopback(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	n := startNode(t, 1, t.TempDir(), "--advertise-rpc-addr", "192.0.2.1:21001")
-	n.waitForMessage(t, waitingToJoin)
+	n.out.Await(t, waitingToJoin)
 	n.wantWaiting(t)
 	initCluster(t, []*node{n})
 }
@@ -114,7 +114,7 @@ func TestInitWaitsForAllNamedNodes(t *testing.T) {
 	nodes := newFounders(t, 3)
 	nodes[0].restart(t)
 	nodes[1].restart(t)
-	eventually(t, "init misses node 3", func(context.Context) error {
+	testcluster.Eventually(t, "init misses node 3", func(context.Context) error {
 		out, code := runBalsa(t, "init", "1", "2", "3", "--endpoints", nodes[0].api, "--timeout", "1s")
 		if code != exitUnavailable || !strings.Contains(out, "cannot reach node 3") {
 			return errors.New(out)
@@ -138,7 +138,7 @@ func TestRepeatedInitAdmitsNoWipedDisk(t *testing.T) {
 	empty(t, wiped)
 	for _, n := range nodes {
 		// Until gossip has found the new directory, a member only says that the cluster exists.
-		eventually(t, fmt.Sprintf("init at node %d refuses", n.id), func(context.Context) error {
+		testcluster.Eventually(t, fmt.Sprintf("init at node %d refuses", n.id), func(context.Context) error {
 			p := n.startInit(t, nodes)
 			if p.exitCode() != exitError || !strings.Contains(p.out.String(), "another data directory for node 1") {
 				return errors.New(p.out.String())
@@ -186,7 +186,7 @@ func TestClusterDoesNotAbsorbNodeAtOldAddress(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	old := startCluster(t)
-	eventually(t, "node 3 is removed", func(context.Context) error {
+	testcluster.Eventually(t, "node 3 is removed", func(context.Context) error {
 		if out, code := runBalsa(t, "remove", "3", "--endpoints", old[0].api); code != exitOK && code != exitNotFound {
 			return errors.New(out)
 		}
@@ -201,7 +201,7 @@ func TestClusterDoesNotAbsorbNodeAtOldAddress(t *testing.T) {
 	first.restart(t)
 	first.waitUntilExplains(t, "so to join that cluster") // so the old cluster has found it
 	first.wantWaiting(t)
-	eventually(t, "the old cluster refuses node 7", func(context.Context) error {
+	testcluster.Eventually(t, "the old cluster refuses node 7", func(context.Context) error {
 		if out, _ := runBalsa(t, "members", "--endpoints", old[0].api); !strings.Contains(out, "none of its seeds") {
 			return errors.New(out)
 		}
@@ -223,7 +223,7 @@ func TestInitNeedsRightAdmin(t *testing.T) {
 	flags := " --endpoints " + c.nodes[1].api + " --certs-dir " + c.clientsDir
 	try := func(token, command string, wantCode int, want string) {
 		t.Helper()
-		eventually(t, command+" prints "+want, func(context.Context) error { // the node may not have read the token yet
+		testcluster.Eventually(t, command+" prints "+want, func(context.Context) error { // the node may not have read the token yet
 			p := startProgram(t, "env", append([]string{"BALSA_TOKEN=" + token}, strings.Fields(command)...)...)
 			if p.exitCode() != wantCode || !strings.Contains(p.out.String(), want) {
 				return errors.New(p.out.String())

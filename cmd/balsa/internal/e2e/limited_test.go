@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 	"balsa/rpc/certs"
 )
 
@@ -35,7 +36,7 @@ func TestTwoApplicationsShareCluster(t *testing.T) {
 	}
 	prints := func(args []string, want string) {
 		t.Helper()
-		eventually(t, args[0]+" prints "+want, func(context.Context) error {
+		testcluster.Eventually(t, args[0]+" prints "+want, func(context.Context) error {
 			if out, code := runBalsa(t, args...); code != exitOK || !strings.Contains(out, want) {
 				return errors.New(out)
 			}
@@ -56,7 +57,7 @@ func TestTwoApplicationsShareCluster(t *testing.T) {
 	refused(as(shop, "backup "+filepath.Join(t.TempDir(), "backup")), "limited to prefixes")
 
 	leader := start(t, as(shop, "elect shop/leader first", "--", "sh", "-c", "echo leading; exec sleep 1000")...)
-	leader.printed(t, "leading")
+	leader.out.Await(t, "leading")
 	waiter := start(t, as(shop, "lock shop/leader", "--", "true")...)
 	prints(as(shop, "list .balsa/waiters/shop%2F"), "shop%2Fleader/")
 	leader.signal(syscall.SIGTERM)
@@ -64,7 +65,7 @@ func TestTwoApplicationsShareCluster(t *testing.T) {
 		t.Errorf("the waiter has ended with code %d: %s", code, waiter.Output())
 	}
 
-	start(t, as(blog, "register blog/web --address 10.0.0.5:80")...).printed(t, "registered blog/services/web/10.0.0.5:80")
+	start(t, as(blog, "register blog/web --address 10.0.0.5:80")...).out.Await(t, "registered blog/services/web/10.0.0.5:80")
 	for _, name := range []string{"blog/", "blog/web"} {
 		prints(as(blog, "services --output json "+name), `{"service":"blog/web","instance":"10.0.0.5:80"`)
 	}

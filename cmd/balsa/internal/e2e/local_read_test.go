@@ -10,13 +10,14 @@ import (
 
 	"balsa/api/wire"
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
 
 // localRead reads a key from the local state of a node as soon as the node has opened it. It
 // returns the status, the type of the problem, and whether the node has heard from a leader.
 func localRead(t *testing.T, n *node, key string) (status int, problem string, contact bool) {
 	t.Helper()
-	eventually(t, "the node has opened its state", func(context.Context) error {
+	testcluster.Eventually(t, "the node has opened its state", func(context.Context) error {
 		response, err := http.Get("http://" + n.api + "/api/read/" + key + "?consistency=stale")
 		if err != nil {
 			return err

@@ -13,18 +13,8 @@ import (
 	"time"
 
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
-
-// printed waits until a process has printed a text.
-func (p *process) printed(t *testing.T, text string) {
-	t.Helper()
-	eventually(t, fmt.Sprintf("the command prints %q", text), func(context.Context) error {
-		if !strings.Contains(p.out.String(), text) {
-			return fmt.Errorf("it has printed %q", p.out)
-		}
-		return nil
-	})
-}
 
 func TestLockCommand(t *testing.T) {
 	level.CI(t)
@@ -54,7 +44,7 @@ func TestLockCommand(t *testing.T) {
 	}
 
 	leader := start(t, "elect", "leaders/web", "10.0.0.5:8080")
-	leader.printed(t, "elected, revision")
+	leader.out.Await(t, "elected, revision")
 	if out, _, _ := n.balsa(t, "", "get", "leaders/web"); out != "10.0.0.5:8080" {
 		t.Errorf("the leader is %q", out)
 	}
@@ -75,7 +65,7 @@ func TestLockCommand(t *testing.T) {
 		t.Errorf("--wait expires after a failed request: exit code %d, stderr %q; want a conflict", code, errs)
 	}
 	waiting := start(t, "lock", "leaders/web", "--", "echo", "started")
-	waiting.printed(t, "10.0.0.5:8080; waiting")
+	waiting.out.Await(t, "10.0.0.5:8080; waiting")
 	waiting.signal(syscall.SIGTERM)
 	if code := waiting.exitCode(); code != 128+15 || strings.Contains(waiting.out.String(), "started") {
 		t.Errorf("SIGTERM while waiting: exit code %d, output %q", code, waiting.out)
@@ -94,9 +84,9 @@ func TestLockOfKilledHolderIsPassedOn(t *testing.T) {
 	n := aloneNode(t)
 	args := []string{"lock", "a", "--ttl", "2s", "--endpoints", n.api, "--", "sh", "-c"}
 	holder := start(t, append(args, "echo pid $$; sleep 1000 & wait")...)
-	holder.printed(t, "\n")
+	holder.out.Await(t, "\n")
 	next := start(t, append(args, "kill -0 "+strings.TrimPrefix(strings.TrimSpace(holder.out.String()), "pid ")+" || echo alone")...)
-	next.printed(t, "waiting")
+	next.out.Await(t, "waiting")
 	holder.kill()
 	if next.exitCode(); !strings.Contains(next.out.String(), "alone") {
 		t.Errorf("the next holder printed %q", next.out)
@@ -110,15 +100,15 @@ func TestLockCommandWaitsInNewSession(t *testing.T) {
 	n := aloneNode(t)
 	c := clientOf(t, n)
 	holder := start(t, "elect", "a", "first", "--endpoints", n.api)
-	holder.printed(t, "elected")
+	holder.out.Await(t, "elected")
 	waiting := start(t, "lock", "a", "--ttl", "2s", "--endpoints", n.api, "--", "echo", "started")
-	waiting.printed(t, "waiting")
+	waiting.out.Await(t, "waiting")
 	// A session has the revision at which it was opened. That of the holder is the older one.
 	latest, err := c.Put(t.Context(), []byte("k"), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the session of the waiting command has ended", func(ctx context.Context) error {
+	testcluster.Eventually(t, "the session of the waiting command has ended", func(ctx context.Context) error {
 		for id := latest; id > 0; id-- {
 			var session struct{ TTL string }
 			url := fmt.Sprintf("http://%s/api/sessions/%d", n.api, id)
@@ -137,7 +127,7 @@ func TestLockCommandWaitsInNewSession(t *testing.T) {
 		}
 		return errors.New("it was not found")
 	})
-	waiting.printed(t, "waiting for the cluster")
+	waiting.out.Await(t, "waiting for the cluster")
 	holder.signal(syscall.SIGINT)
 	if code := waiting.exitCode(); code != exitOK || !strings.Contains(waiting.out.String(), "started") {
 		t.Errorf("exit code %d, output %q", code, waiting.out)
@@ -154,7 +144,7 @@ func TestJobThatIsCutShortDoesNotSucceed(t *testing.T) {
 		t.Errorf("exit code 0 for a job that has lost its lock at its end: %s", out)
 	}
 	holder := start(t, "lock", "a", "--ttl", "3s", "--endpoints", n.api, "--", "sh", "-c", "trap 'exit 0' TERM; (echo ready; exec sleep 1000) & wait")
-	holder.printed(t, "ready")
+	holder.out.Await(t, "ready")
 	n.kill()
 	if code := holder.exitCode(); code != exitConflict || !strings.Contains(holder.out.String(), "cut short") || !strings.Contains(holder.out.String(), n.api) {
 		t.Errorf("exit code %d, output %q; want a conflict and its cause", code, holder.out)

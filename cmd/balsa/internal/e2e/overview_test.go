@@ -16,6 +16,7 @@ import (
 
 	"balsa/api/wire"
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
 
 // overview returns the overview that the node has made.
@@ -40,7 +41,7 @@ const (
 func waitForHeading(t *testing.T, heading string, nodes ...*node) {
 	t.Helper()
 	for _, n := range nodes {
-		eventually(t, fmt.Sprintf("node %d reports %q", n.id, heading), func(ctx context.Context) error {
+		testcluster.Eventually(t, fmt.Sprintf("node %d reports %q", n.id, heading), func(ctx context.Context) error {
 			o, err := n.overview(ctx)
 			if err == nil && o.Heading != heading {
 				err = fmt.Errorf("it reports %q: %s", o.Heading, o.Text)
@@ -53,7 +54,7 @@ func waitForHeading(t *testing.T, heading string, nodes ...*node) {
 // advice waits until the node gives the advice with this title.
 func (n *node) advice(t *testing.T, title string) (found wire.Advice) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("node %d advises %q", n.id, title), func(ctx context.Context) error {
+	testcluster.Eventually(t, fmt.Sprintf("node %d advises %q", n.id, title), func(ctx context.Context) error {
 		o, err := n.overview(ctx)
 		if err != nil {
 			return err
@@ -179,7 +180,7 @@ func TestAdviceReplacesAutopilot(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, "--autopilot=false")
 	spare := startNode(t, 4, filepath.Join(t.TempDir(), "n4"), "--autopilot=false", "--seed-gossip-addrs", nodes[0].gossip)
-	eventually(t, "node 4 can be added", func(context.Context) error {
+	testcluster.Eventually(t, "node 4 can be added", func(context.Context) error {
 		if out, code := runBalsa(t, "add", "4", "--endpoints", nodes[0].api); code != exitOK {
 			return errors.New(out)
 		}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
 
 // The root of a new file system has a lost+found that only root may read.
@@ -36,7 +37,7 @@ func TestStorageMetricsWithOwnDisk(t *testing.T) {
 			n.process = asServiceUser(t, home, "balsa", n.serve(t)...)
 			n.waitUntilListening(t)
 			want := regexp.MustCompile(`(?s)\nbalsa_storage_available_bytes [1-9].*\nbalsa_storage_size_bytes 1\.0\d+e\+09`)
-			eventually(t, "the node reports its disk", func(context.Context) error {
+			testcluster.Eventually(t, "the node reports its disk", func(context.Context) error {
 				if metrics := metricsOf(t, n); !want.MatchString(metrics) {
 					return fmt.Errorf("the metrics are %q", regexp.MustCompile(`\nbalsa_storage.*`).FindAllString(metrics, -1))
 				}

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"balsa/api/client"
 	"balsa/api/wire"
@@ -19,29 +18,7 @@ import (
 	"balsa/rpc/ports/portstest"
 )
 
-// testTimeout is how long tests wait for an event that must happen. It is long because the
-// machine may be busy. Passing tests do not wait that long.
-const testTimeout = 60 * time.Second
-
-// eventually waits until try returns nil.
-func eventually(t *testing.T, what string, try func(ctx context.Context) error) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
-	defer cancel()
-	ticker := time.NewTicker(20 * time.Millisecond)
-	defer ticker.Stop()
-	for {
-		err := try(ctx)
-		if err == nil {
-			return
-		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			t.Fatalf("%s: not in %v: %v", what, testTimeout, err)
-		}
-	}
-}
+const testTimeout = testcluster.Timeout
 
 // process is a running balsa command. It is killed at the end of the test.
 type process struct {
@@ -91,7 +68,7 @@ func runBalsa(t *testing.T, args ...string) (string, int) {
 // responded. On a slow machine, that can happen with any timeout.
 func runUntilResponse(t *testing.T, args ...string) (out string, code int) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("balsa %v gets a response", args), func(context.Context) error {
+	testcluster.Eventually(t, fmt.Sprintf("balsa %v gets a response", args), func(context.Context) error {
 		out, code = runBalsa(t, args...)
 		// With --retry, the request whose time runs out may be the one that opens the session. The code is then 5.
 		timedOut := strings.Contains(out, context.DeadlineExceeded.Error()) || strings.Contains(out, "(504)")
@@ -137,7 +114,7 @@ func (n *node) restart(t *testing.T) {
 func (n *node) waitUntilListening(t *testing.T) {
 	t.Helper()
 	var listening struct{ Msg, API, RPC, Gossip string }
-	eventually(t, fmt.Sprintf("node %d listens", n.id), func(context.Context) error {
+	testcluster.Eventually(t, fmt.Sprintf("node %d listens", n.id), func(context.Context) error {
 		for line := range strings.Lines(n.out.String()) {
 			if json.Unmarshal([]byte(line), &listening) == nil && listening.Msg == "listening" {
 				return nil
@@ -202,26 +179,15 @@ func wantValue(t *testing.T, c *client.Client, key, want string) {
 	}
 }
 
-// status returns the cluster status that the node reports.
-func (n *node) status(ctx context.Context) (wire.ClusterStatus, error) {
-	var s wire.ClusterStatus
-	code, err := getJSON(ctx, "http://"+n.api+"/api/cluster", &s)
-	if err == nil && code != http.StatusOK {
-		err = fmt.Errorf("status %d", code)
-	}
-	return s, err
-}
-
 func (n *node) ready(t *testing.T) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("node %d is ready", n.id), func(ctx context.Context) error {
-		var answer struct{ Detail string }
-		code, err := getJSON(ctx, "http://"+n.api+"/readyz", &answer)
-		if err == nil && code != http.StatusOK {
-			err = errors.New(answer.Detail)
-		}
-		return err
+	testcluster.Eventually(t, fmt.Sprintf("node %d is ready", n.id), func(ctx context.Context) error {
+		return testcluster.Ready(ctx, n.api)
 	})
+}
+
+func (n *node) status(ctx context.Context) (wire.ClusterStatus, error) {
+	return testcluster.Status(ctx, n.api)
 }
 
 func getJSON(ctx context.Context, url string, into any) (code int, err error) {

@@ -3,7 +3,6 @@ package e2e
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"testing"
 
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
 
 // warnings returns the lines of a node's log that need an operator, except for those about a disk of
@@ -70,17 +70,12 @@ func TestLostMajorityIsLoggedOnce(t *testing.T) {
 	nodes[0].kill()
 	nodes[1].kill()
 	before := len(survivor.out.String())
-	eventually(t, "the survivor warns", func(context.Context) error {
-		if !strings.Contains(survivor.out.String(), "this node is not ready: no leader: an election needs 2 of 3 voters; unreachable voters: node 1") {
-			return errors.New("it does not")
-		}
-		return nil
-	})
+	survivor.out.Await(t, "this node is not ready: no leader: an election needs 2 of 3 voters; unreachable voters: node 1")
 	if lines := strings.Count(survivor.out.String()[before:], "\n"); lines > 12 {
 		t.Errorf("%d lines about one event:\n%s", lines, survivor.out.String()[before:])
 	}
 	nodes[0].restart(t)
-	eventually(t, "the survivor reports that it is ready", func(context.Context) error {
+	testcluster.Eventually(t, "the survivor reports that it is ready", func(context.Context) error {
 		_, after, _ := strings.Cut(survivor.out.String(), "this node is not ready")
 		if !strings.Contains(after, "this node is ready") {
 			return fmt.Errorf("it does not: %s", after)

@@ -16,6 +16,7 @@ import (
 
 	"balsa/api/wire"
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
 
 // truncateLog simulates a disk that loses the end of the log: it truncates the newest
@@ -38,17 +39,6 @@ func (n *node) truncateLog(t *testing.T, text string) {
 	if err := os.Truncate(newest, int64(at)); err != nil {
 		t.Fatal(err)
 	}
-}
-
-// waitForMessage waits until the node has logged the text.
-func (n *node) waitForMessage(t *testing.T, text string) {
-	t.Helper()
-	eventually(t, fmt.Sprintf("node %d logs %q", n.id, text), func(context.Context) error {
-		if !strings.Contains(n.out.String(), text) {
-			return errors.New("it does not")
-		}
-		return nil
-	})
 }
 
 // valueOf returns the value of a key in these tests.
@@ -94,8 +84,8 @@ func TestNodeRecoversLostLogTail(t *testing.T) {
 			writeKeys(t, 40, 60, others...)
 			lost.truncateLog(t, "value-20")
 			lost.restart(t)
-			lost.waitForMessage(t, "the disk has lost the end of the log; recovering it from the leader")
-			lost.waitForMessage(t, "recovered the entries that the disk had lost")
+			lost.out.Await(t, "the disk has lost the end of the log; recovering it from the leader")
+			lost.out.Await(t, "recovered the entries that the disk had lost")
 			lost.ready(t)
 			wantKeys(t, 60, lost)
 
@@ -124,7 +114,7 @@ func TestRecoveringNodeReportsWhatItNeeds(t *testing.T) {
 	lost.truncateLog(t, "value-20")
 	lost.restart(t)
 
-	eventually(t, "the node is recovering", func(ctx context.Context) error {
+	testcluster.Eventually(t, "the node is recovering", func(ctx context.Context) error {
 		s, err := lost.status(ctx)
 		if err == nil && (s.State != "recovering" || s.RecoveryTargetIndex <= s.LastIndex || !strings.Contains(s.Message, "until the next leader has resent")) {
 			err = fmt.Errorf("it reports %q: %s; lost up to %d, has %d", s.State, s.Message, s.RecoveryTargetIndex, s.LastIndex)
@@ -181,7 +171,7 @@ func TestOnlyVoterReportsHowToContinue(t *testing.T) {
 	n.kill()
 	n.truncateLog(t, "value-20")
 	n.restart(t)
-	eventually(t, "the node reports a remedy", func(ctx context.Context) error {
+	testcluster.Eventually(t, "the node reports a remedy", func(ctx context.Context) error {
 		s, err := n.status(ctx)
 		if err == nil && !strings.Contains(s.Message, "run balsa recover") {
 			err = errors.New(s.Message)

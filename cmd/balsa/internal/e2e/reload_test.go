@@ -13,12 +13,13 @@ import (
 
 	"balsa/api/access"
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
 
 // waitForStatus repeats balsa status --wait until it has the exit code, and its output contains the text.
 func (c *secureCluster) waitForStatus(wantCode int, text string) {
 	c.t.Helper()
-	eventually(c.t, "the status contains "+text, func(context.Context) error {
+	testcluster.Eventually(c.t, "the status contains "+text, func(context.Context) error {
 		out, code := runBalsa(c.t, "status", "--wait", "1ms",
 			"--endpoints", c.nodes[0].api, "--certs-dir", c.clientsDir, "--token", c.token)
 		if code != wantCode || !strings.Contains(out, text) {
@@ -90,10 +91,10 @@ func TestCertificateWithoutTheNodesAddressIsLogged(t *testing.T) {
 		t.Errorf("a warning although nothing is missing: %s", n.out)
 	}
 	renew()
-	n.waitForMessage(t, `"hosts":"db1.example.com, 10.0.0.1"`)
+	n.out.Await(t, `"hosts":"db1.example.com, 10.0.0.1"`)
 
 	n.kill()
 	n.api = anyPort // it was the advertised address
 	n.restart(t)
-	n.waitForMessage(t, warning)
+	n.out.Await(t, warning)
 }

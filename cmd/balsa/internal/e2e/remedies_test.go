@@ -92,7 +92,7 @@ func (n *node) damageRecord(t *testing.T, key string) {
 func (n *node) reportedDamage(t *testing.T) string {
 	t.Helper()
 	const warning = "cannot read some of its data"
-	n.waitForMessage(t, warning)
+	n.out.Await(t, warning)
 	status, err := n.status(t.Context())
 	noErrors(t, err)
 	out, _ := runBalsa(t, "status", "--endpoints", n.api)
@@ -269,7 +269,7 @@ func TestRemediesForSingleNode(t *testing.T) {
 	run("damaged restart counter", func(t *testing.T, n *node) {
 		n.damage(t, "echo x > generation")
 		n.restart(t)
-		n.waitForMessage(t, "delete the file and start again")
+		n.out.Await(t, "delete the file and start again")
 		n.stopCleanly(t)
 		n.damage(t, "rm generation")
 	})

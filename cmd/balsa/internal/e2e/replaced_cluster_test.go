@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
 
 // restartWith replaces the data directory of a node.
@@ -74,7 +75,7 @@ func TestServiceAndItsJobFollowOnlyRestoredCluster(t *testing.T) {
 	restored := n.restoredDir(t)
 	service := start(t, "register", "web", "--address", "a:1", "--ttl", "2s", "--endpoints", n.api, "--",
 		"sh", "-c", `echo "$BALSA_PARENT_CLUSTER"; exec sleep 1000`)
-	service.printed(t, "@"+n.api+"\n")
+	service.out.Await(t, "@"+n.api+"\n")
 	inherited, _, _ := strings.Cut(service.out.String(), "\n")
 	wantInJob := func(command, want string) {
 		t.Helper()
@@ -88,7 +89,7 @@ func TestServiceAndItsJobFollowOnlyRestoredCluster(t *testing.T) {
 	wantInJob("BALSA_ENDPOINTS="+other.api+" balsa get key", "theirs")
 
 	n.restartWith(t, t.TempDir())
-	service.printed(t, "belongs to cluster")
+	service.out.Await(t, "belongs to cluster")
 	wantInJob("balsa put key wrong", "belongs to cluster")
 	if out, errs, code := n.balsa(t, "", "list", ""); out != "" || code != exitOK {
 		t.Errorf("the unrelated cluster lists %q, %q", out, errs)
@@ -97,7 +98,7 @@ func TestServiceAndItsJobFollowOnlyRestoredCluster(t *testing.T) {
 	n.restartWith(t, restored)
 	wantInJob("balsa get key", "ours")
 	wantInJob("balsa put key new", "ok, revision")
-	eventually(t, "the service is registered again", func(context.Context) error {
+	testcluster.Eventually(t, "the service is registered again", func(context.Context) error {
 		if out, _, _ := n.balsa(t, "", "services"); !strings.Contains(out, "a:1") {
 			return errors.New(out)
 		}

@@ -57,7 +57,7 @@ func TestRestoresThatStartTogetherDoNotServe(t *testing.T) {
 	serves := func(n *node) bool { return strings.Contains(n.out.String(), "this node is ready") }
 	var chosen *node
 	for _, n := range nodes {
-		eventually(t, "the node serves or ends", func(context.Context) error {
+		testcluster.Eventually(t, "the node serves or ends", func(context.Context) error {
 			select {
 			case <-n.exited:
 			default:
@@ -116,12 +116,7 @@ func TestOnlyFreshRestoreStopsForAnother(t *testing.T) {
 	third.restart(t)
 	third.ready(t)
 	first.restart(t)
-	eventually(t, "the clusters meet", func(context.Context) error {
-		if !strings.Contains(first.out.String(), "two clusters meet") {
-			return errors.New(first.out.String())
-		}
-		return nil
-	})
+	first.out.Await(t, "two clusters meet")
 	for _, n := range []*node{first, third} {
 		put(t, clientOf(t, n), "key", "new")
 	}
@@ -146,7 +141,7 @@ func TestRestoreWithoutSeedsStopsBesideOldCluster(t *testing.T) {
 func restoreBesideOldNodes(t *testing.T, first *node, file, dir string) {
 	second := startNode(t, 2, filepath.Join(dir, "2"), "--seed-gossip-addrs", first.gossip)
 	third := startNode(t, 3, filepath.Join(dir, "3"), "--seed-gossip-addrs", first.gossip)
-	eventually(t, "all nodes vote", func(ctx context.Context) error {
+	testcluster.Eventually(t, "all nodes vote", func(ctx context.Context) error {
 		status, err := second.status(ctx)
 		if err == nil && len(status.Voters) < 3 {
 			err = fmt.Errorf("the voters are %v", status.Voters)

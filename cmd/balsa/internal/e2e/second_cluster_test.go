@@ -15,12 +15,13 @@ import (
 	"time"
 
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
 
 // waitUntilExplains waits until both the log and balsa status contain a text.
 func (n *node) waitUntilExplains(t *testing.T, text string) {
 	t.Helper()
-	eventually(t, "the node explains: "+text, func(context.Context) error {
+	testcluster.Eventually(t, "the node explains: "+text, func(context.Context) error {
 		if !strings.Contains(n.out.String(), text) {
 			return errors.New(n.out.String())
 		}
@@ -83,7 +84,7 @@ func (n *node) beginWrite(t *testing.T) net.Conn {
 func resetAtOnce(t *testing.T, nodes []*node) {
 	t.Helper()
 	var leader *node
-	eventually(t, "node 1 knows the leader", func(ctx context.Context) error {
+	testcluster.Eventually(t, "node 1 knows the leader", func(ctx context.Context) error {
 		status, err := nodes[0].status(ctx)
 		if err != nil || status.LeaderID == 0 {
 			return errors.Join(err, errors.New("it knows none"))
@@ -98,7 +99,7 @@ func resetAtOnce(t *testing.T, nodes []*node) {
 		n.kill()
 	}
 	leader.signal(syscall.SIGTERM)
-	leader.waitForMessage(t, "stopping")
+	leader.out.Await(t, "stopping")
 	for _, n := range append(others, leader) {
 		n.exitCode()
 		n.dir = t.TempDir()
@@ -137,7 +138,7 @@ func TestResetDoesNotStopNewFounder(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	nodes := grow(t, 3)
-	eventually(t, "node 3 leads", func(context.Context) error {
+	testcluster.Eventually(t, "node 3 leads", func(context.Context) error {
 		if out, code := runBalsa(t, "transfer", "3", "--endpoints", nodes[0].api); code != exitOK {
 			return errors.New(out)
 		}
@@ -160,7 +161,7 @@ func stoppingLearner(t *testing.T) (founder *node, finish func() int) {
 	learner.ready(t)
 	write := learner.beginWrite(t)
 	learner.signal(syscall.SIGTERM)
-	learner.waitForMessage(t, "stopping")
+	learner.out.Await(t, "stopping")
 	return founder, func() int {
 		_, err := io.WriteString(write, "x")
 		noErrors(t, err)

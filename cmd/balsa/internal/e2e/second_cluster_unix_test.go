@@ -33,7 +33,7 @@ func TestJointFoundersOnlyLogCallsOfAnotherCluster(t *testing.T) {
 	}
 
 	for _, n := range founders {
-		n.waitForMessage(t, "has created its cluster by mistake")
+		n.out.Await(t, "has created its cluster by mistake")
 	}
 	for _, n := range founders {
 		put(t, clientOf(t, n), "key", "another value")

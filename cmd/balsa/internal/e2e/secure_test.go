@@ -113,7 +113,7 @@ func (c *secureCluster) reload(n *node, line string) {
 // waitForLog waits until the output of a node contains a text after the first bytes.
 func waitForLog(t *testing.T, n *node, after int, text string) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("node %d logs %q", n.id, text), func(context.Context) error {
+	testcluster.Eventually(t, fmt.Sprintf("node %d logs %q", n.id, text), func(context.Context) error {
 		if !strings.Contains(n.out.String()[after:], text) {
 			return errors.New("it has not")
 		}
@@ -134,7 +134,7 @@ func TestSecureCluster(t *testing.T) {
 		c.balsa("cert", "node", "4", "--certs-dir", other)
 		n := startNode(t, 4, filepath.Join(t.TempDir(), "n4"), "--seed-gossip-addrs", c.nodes[0].gossip, "--certs-dir", filepath.Join(other, "node4"))
 		waitForLog(t, n, 0, "comes from another CA: create it with the CA of this cluster")
-		eventually(t, "a member logs it, too", func(context.Context) error {
+		testcluster.Eventually(t, "a member logs it, too", func(context.Context) error {
 			for _, member := range c.nodes {
 				if strings.Contains(member.out.String(), "the other side rejects the certificate of this one") {
 					return nil
@@ -215,7 +215,7 @@ func (c *secureCluster) dropOldCATooEarly(t *testing.T) {
 	askNode3("transfer", "3") // the rest must hold with any leader, but only this one is connected to both others
 	c.copy(newCA, c.certsOf(2))
 	c.reload(c.nodes[1], loaded)
-	eventually(t, "balsa status names the certificates", func(context.Context) error {
+	testcluster.Eventually(t, "balsa status names the certificates", func(context.Context) error {
 		out, code := askNode3("status", "--wait", "1ms")
 		if code != exitUnavailable || !strings.Contains(out, "Check the certificates of node") {
 			return fmt.Errorf("exit code %d: %s", code, out)
@@ -265,7 +265,7 @@ func (c *secureCluster) replaceCA(t *testing.T) {
 			before := written[0].Load()
 			step(n)
 			c.reload(n, loaded)
-			eventually(t, "clients can write", func(context.Context) error {
+			testcluster.Eventually(t, "clients can write", func(context.Context) error {
 				if written[0].Load() <= before {
 					return errors.New("no write has completed")
 				}

@@ -12,6 +12,7 @@ import (
 
 	"balsa/api/client"
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
 
 func TestRegisterCommand(t *testing.T) {
@@ -19,9 +20,9 @@ func TestRegisterCommand(t *testing.T) {
 	t.Parallel()
 	n := aloneNode(t)
 	first := start(t, "register", "web", "--address", "10.0.0.5:8080", "--endpoints", n.api, "--", "sh", "-c", "trap 'exit 7' TERM; echo ready; while :; do sleep 0.01; done")
-	first.printed(t, "ready")
+	first.out.Await(t, "ready")
 	second := start(t, "register", "web", "--address", "[::1]:80", "--instance", "b", "--ttl", "2s", "--endpoints", n.api)
-	second.printed(t, "registered")
+	second.out.Await(t, "registered")
 	out, _, _ := n.balsa(t, "", "services", "web", "--output", "json")
 	const want = `{"service":"web","instance":"10.0.0.5:8080","address":"10.0.0.5:8080"}
 {"service":"web","instance":"b","address":"[::1]:80"}
@@ -32,7 +33,7 @@ func TestRegisterCommand(t *testing.T) {
 	if _, errs, code := n.balsa(t, "", "del", "services/web/b"); code != exitOK {
 		t.Fatal(errs)
 	}
-	eventually(t, "an instance that still runs is registered again", func(context.Context) error {
+	testcluster.Eventually(t, "an instance that still runs is registered again", func(context.Context) error {
 		if out, _, _ := n.balsa(t, "", "services", "web", "--output", "json"); out != want {
 			return errors.New(out)
 		}
@@ -61,16 +62,16 @@ func TestEditedRegistrationEndsWithItsProcess(t *testing.T) {
 	}
 	for _, edit := range [][]string{{"put", key, "edited"}, {"put", key, "edited", "--ttl", "1h"}} {
 		service := start(t, "register", "web", "--address", "a:1", "--ttl", "2s", "--endpoints", n.api)
-		service.printed(t, "registered")
+		service.out.Await(t, "registered")
 		n.write(t, "", edit...)
-		eventually(t, "the key is taken back", func(context.Context) error {
+		testcluster.Eventually(t, "the key is taken back", func(context.Context) error {
 			if out, _, _ := n.balsa(t, "", "get", key); out != `{"address":"a:1"}` {
 				return errors.New(out)
 			}
 			return nil
 		})
 		service.kill()
-		eventually(t, "the key expires", wantGone)
+		testcluster.Eventually(t, "the key expires", wantGone)
 
 		// This job ends before the next check.
 		job := start(t, append([]string{"register", "web", "--address", "a:1", "--ttl", "1h", "--endpoints", n.api,
@@ -89,7 +90,7 @@ func TestRegistrationLeavesKeyOfItsSuccessor(t *testing.T) {
 	var services [2]*process
 	for i, address := range []string{"old:1", "new:1"} {
 		services[i] = start(t, "register", "web", "--instance", "a", "--address", address, "--endpoints", n.api)
-		services[i].printed(t, "registered")
+		services[i].out.Await(t, "registered")
 	}
 	services[0].signal(syscall.SIGTERM)
 	services[0].exitCode()
@@ -102,7 +103,7 @@ func TestServiceIsUnlistedBeforeItStops(t *testing.T) {
 	n := aloneNode(t)
 	// The child prints "ready", because one that starts after the signal would miss it.
 	service := start(t, "register", "web", "--address", "a:1", "--endpoints", n.api, "--", "sh", "-c", "trap 'exec balsa get services/web/a:1' TERM; (echo ready; exec sleep 1000) & wait")
-	service.printed(t, "ready")
+	service.out.Await(t, "ready")
 	service.signal(syscall.SIGTERM)
 	if code := service.exitCode(); code != exitNotFound {
 		t.Errorf("the service has found its key after SIGTERM: exit code %d, output %q", code, service.out)

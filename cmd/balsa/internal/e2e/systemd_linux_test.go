@@ -99,7 +99,7 @@ func TestSystemdRestartsNodeThatCrashes(t *testing.T) {
 		cmd.Env = append(cmd.Environ(), variable[1])
 	}
 	p := testcluster.Start(t, cmd)
-	eventually(t, "the node runs", func(context.Context) error {
+	testcluster.Eventually(t, "the node runs", func(context.Context) error {
 		if !strings.Contains(p.Output().String(), "listening") {
 			return errors.New(p.Output().String())
 		}

@@ -1,8 +1,6 @@
 package e2e
 
 import (
-	"context"
-	"errors"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -45,12 +43,7 @@ func tortureWithCrash(t *testing.T, nodes []*node, duration time.Duration) histo
 	leader, others := splitByLeader(t, nodes)
 	record := filepath.Join(t.TempDir(), "history.jsonl")
 	p := start(t, "torture", "--endpoints", others[0].api, "--duration", duration.String(), "--rate", "500", "--seed", "1", "--record", record)
-	eventually(t, "the clients are running", func(context.Context) error {
-		if !strings.Contains(p.out.String(), "16 clients on 3 nodes") {
-			return errors.New(p.out.String())
-		}
-		return nil
-	})
+	p.out.Await(t, "16 clients on 3 nodes")
 	leader.kill()
 	leader.restart(t)
 	if code := p.exitCode(); code != exitOK || !strings.Contains(p.out.String(), "linearizable, no lost writes") {

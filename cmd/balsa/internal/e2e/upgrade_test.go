@@ -14,12 +14,13 @@ import (
 	"balsa/api/client"
 	"balsa/api/wire"
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
 
 // waitForStateVersion waits until a node reports a state version, and a text that explains it.
 func (n *node) waitForStateVersion(t *testing.T, version uint32, explanation string) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("state version %d", version), func(ctx context.Context) error {
+	testcluster.Eventually(t, fmt.Sprintf("state version %d", version), func(ctx context.Context) error {
 		o, err := n.overview(ctx)
 		if err == nil && (o.StateVersion != version || !strings.Contains(o.Text, explanation)) {
 			err = fmt.Errorf("state version %d: %s", o.StateVersion, o.Text)
@@ -99,7 +100,7 @@ func TestVersionRisesToHighestThatAllKnow(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
 	nodes := startPrograms(t, "balsa", "balsa-previous", "balsa-old")
-	eventually(t, "node 1 leads", func(ctx context.Context) error {
+	testcluster.Eventually(t, "node 1 leads", func(ctx context.Context) error {
 		runBalsa(t, "transfer", "1", "--endpoints", nodes[0].api)
 		status, err := nodes[0].status(ctx)
 		if err == nil && status.LeaderID != 1 {
@@ -132,7 +133,7 @@ func wantRefusals(t *testing.T, reason string, nodes []*node) {
 				return err
 			},
 		} {
-			eventually(t, fmt.Sprintf("node %d explains a refused %s", n.id, what), func(ctx context.Context) error {
+			testcluster.Eventually(t, fmt.Sprintf("node %d explains a refused %s", n.id, what), func(ctx context.Context) error {
 				if text := fmt.Sprint(write(ctx)); !strings.HasSuffix(strings.TrimSpace(text), "supports it. "+reason) {
 					return errors.New(text)
 				}
@@ -179,7 +180,7 @@ func TestOldProgramDoesNotJoin(t *testing.T) {
 	second.restart(t)
 
 	const reason = "its version of balsa is too old, because it knows only state version 1, and the leader 4"
-	eventually(t, "the cluster reports the reason", func(ctx context.Context) error {
+	testcluster.Eventually(t, "the cluster reports the reason", func(ctx context.Context) error {
 		o, err := first.overview(ctx)
 		if slices.Contains(o.Learners, 2) {
 			t.Fatal("node 2 has joined")
@@ -189,12 +190,7 @@ func TestOldProgramDoesNotJoin(t *testing.T) {
 		}
 		return err
 	})
-	eventually(t, "the node logs the reason", func(context.Context) error {
-		if !strings.Contains(second.out.String(), reason) {
-			return errors.New(second.out.String())
-		}
-		return nil
-	})
+	second.out.Await(t, reason)
 	if out, code := runBalsa(t, "add", "2", "--endpoints", first.api); code == 0 || !strings.Contains(out, reason) {
 		t.Errorf("balsa add: exit code %d: %s", code, out)
 	}

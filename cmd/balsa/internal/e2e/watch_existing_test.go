@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
 
 // diagnostics matches what balsa prints to stderr, as text or as JSON.
@@ -22,7 +23,7 @@ var diagnostics = regexp.MustCompile(`(?m)^balsa: .*\n|^\{\n  "error":(?s:.*?)^\
 
 func wantOutput(t *testing.T, p *process, want string) {
 	t.Helper()
-	eventually(t, "the watch prints its updates", func(context.Context) error {
+	testcluster.Eventually(t, "the watch prints its updates", func(context.Context) error {
 		got := diagnostics.ReplaceAllString(p.out.String(), "")
 		if got = revisions.ReplaceAllString(got, "N"); got != want {
 			return fmt.Errorf("it has printed %q, want %q", p.out, want)
@@ -34,7 +35,7 @@ func wantOutput(t *testing.T, p *process, want string) {
 // wantNotices waits until a process has printed a text at least n times.
 func wantNotices(t *testing.T, p *process, text string, n int) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("the watch prints %q %d times", text, n), func(context.Context) error {
+	testcluster.Eventually(t, fmt.Sprintf("the watch prints %q %d times", text, n), func(context.Context) error {
 		if strings.Count(p.out.String(), text) < n {
 			return fmt.Errorf("it has printed %q", p.out)
 		}
@@ -116,7 +117,7 @@ func TestExampleOfWatchReloadsUntilFileIsLoaded(t *testing.T) {
 	n, dir := aloneNode(t), t.TempDir()
 	awaitFile := func(name string) {
 		t.Helper()
-		eventually(t, "the example writes "+name, func(context.Context) error {
+		testcluster.Eventually(t, "the example writes "+name, func(context.Context) error {
 			if text, err := os.ReadFile(filepath.Join(dir, name)); len(text) == 0 {
 				return fmt.Errorf("it has no content (error %v)", err)
 			}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
 
 var revisions = regexp.MustCompile("[0-9]+")
@@ -26,7 +27,7 @@ func TestWatchSurvivesNodeFailures(t *testing.T) {
 	want := []string{"app/0 before"}
 	check := func() {
 		t.Helper()
-		eventually(t, "the watch has printed all changes", func(context.Context) error {
+		testcluster.Eventually(t, "the watch has printed all changes", func(context.Context) error {
 			var got []string
 			for line := range strings.Lines(watch.out.String()) {
 				if _, change, ok := strings.Cut(line, " put "); ok {
@@ -82,7 +83,7 @@ func TestWatchRunsCommandForEachRevision(t *testing.T) {
 		{[]string{"--", "false"}, exitError, "balsa: false failed for revision N: exit status N; to repeat it, use --after N\n"},
 	} {
 		watch := start(t, append([]string{"watch", "app/", "--after", "1", "--endpoints", n.api}, s.args...)...)
-		eventually(t, "the watch prints all changes", func(context.Context) error {
+		testcluster.Eventually(t, "the watch prints all changes", func(context.Context) error {
 			if got := revisions.ReplaceAllString(watch.out.String(), "N"); got != s.out {
 				return fmt.Errorf("it has printed %q, want %q", got, s.out)
 			}

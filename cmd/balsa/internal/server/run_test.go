@@ -116,24 +116,10 @@ func TestHealthPortServesNoKeys(t *testing.T) {
 
 func waitReady(t *testing.T, api string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	ticker := time.NewTicker(10 * time.Millisecond)
-	defer ticker.Stop()
-	for {
-		response, err := http.Get(api + "/readyz")
-		if err == nil {
-			_ = response.Body.Close()
-			if response.StatusCode == http.StatusOK {
-				return
-			}
-		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			t.Fatalf("the node is not ready: %v, %v", response, err)
-		}
-	}
+	testcluster.Eventually(t, "the node is ready", func(ctx context.Context) error {
+		_, err := testcluster.Get(ctx, api+"/readyz")
+		return err
+	})
 }
 
 func get(t *testing.T, url string, status int) []byte {

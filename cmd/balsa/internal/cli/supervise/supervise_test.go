@@ -130,18 +130,9 @@ func startCommand(t *testing.T, cmd *exec.Cmd) *run {
 	return &run{testcluster.Start(t, cmd), t, cmd.Dir}
 }
 
-func eventually(t *testing.T, what func() string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("not within a minute: " + what())
-		}
-	}
-}
-
 func (r *run) printed(text string) {
 	r.t.Helper()
-	eventually(r.t, func() string { return "the output contains " + text }, func() bool { return strings.Contains(r.Output().String(), text) })
+	r.Output().Await(r.t, text)
 }
 
 func (r *run) create(name string) {

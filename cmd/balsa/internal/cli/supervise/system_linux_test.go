@@ -13,6 +13,7 @@ import (
 
 	"balsa/cmd/balsa/internal/e2e/ptytest"
 	"balsa/linearizability_test/level"
+	"balsa/linearizability_test/testcluster"
 )
 
 func TestProcessesOutsideOfTheGroupAreKilled(t *testing.T) {
@@ -47,7 +48,7 @@ func TestChildOfSuspendedShellIsKilled(t *testing.T) {
 			t.Fatal(err)
 		}
 		process{pid: pid}.signal(syscall.SIGSTOP)
-		eventually(t, func() string { return "the shell has stopped" }, func() bool {
+		testcluster.Until(t, "the shell has stopped", func() bool {
 			shell, _ := readProcess(pid)
 			return shell.stopped
 		})
@@ -146,7 +147,7 @@ func (s *shell) enter(text string, want ...string) {
 func (s *shell) expect(texts ...string) {
 	s.t.Helper()
 	for _, text := range texts {
-		eventually(s.t, func() string { return "the terminal shows " + text }, func() bool {
+		testcluster.Until(s.t, "the terminal shows "+text, func() bool {
 			at := strings.Index(s.Output().String()[s.seen:], text)
 			if at >= 0 {
 				s.seen += at + len(text)
@@ -169,7 +170,7 @@ func (s *shell) awaitState(process, states string) {
 	s.t.Helper()
 	text, _ := os.ReadFile(filepath.Join(s.dir, process+".pid"))
 	pid, _ := strconv.Atoi(strings.TrimSpace(string(text)))
-	eventually(s.t, func() string { return "the " + process + " has a state of " + states }, func() bool {
+	testcluster.Until(s.t, "the "+process+" has a state of "+states, func() bool {
 		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 		_, state, _ := strings.Cut(string(stat), ") ")
 		return state != "" && strings.Contains(states, state[:1])
