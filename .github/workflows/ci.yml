@@ -26,14 +26,14 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the step compat builds the last release
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version-file: .ci/.go-version
           check-latest: true
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
       # The scripts in .ci use micromamba to install the linters and Kubernetes.
@@ -51,18 +51,18 @@ jobs:
         run: sudo chown -R "$USER" "$RUNNER_TEMP" "$(go env GOCACHE)" "$(go env GOMODCACHE)"
       # The lab is a static site: unpack it on any web server.
       - run: go run ./cmd/balsa-lab --out lab
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with:
           name: lab
           path: lab
       - if: github.event_name == 'schedule'
-        uses: actions/upload-artifact@v6
+        uses: actions/upload-artifact@v7
         with:
           name: release
           path: dist
       # A failed linearizability test saves the history, its timeline and the logs of the nodes.
       - if: failure()
-        uses: actions/upload-artifact@v6
+        uses: actions/upload-artifact@v7
         with:
           name: failed
           path: ${{ runner.temp }}/balsa-failed-*
