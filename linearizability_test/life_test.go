@@ -12,6 +12,7 @@ import (
 	"balsa/api/load"
 	"balsa/kv/history"
 	"balsa/linearizability_test/internal/routes"
+	"balsa/linearizability_test/testcluster"
 )
 
 // lifeNemeses put real processes through the life of a cluster: it is founded, stopped, restarted and enlarged, and
@@ -236,7 +237,9 @@ func (l *life) grow() {
 	newcomers := l.others(l.voters...)
 	l.fault("new", newcomers...)()
 	l.split(l.voters, newcomers)
+	dead := testcluster.FreeAddresses(l.t, 1) // init must heed the other seeds, although this one never answers
 	for _, p := range newcomers {
+		p.Seeds = slices.Concat(p.Seeds, dead)
 		p.start()
 	}
 	l.sample.ask(newcomers...)

@@ -39,7 +39,7 @@ func (vs *versions) addPage(n Node, page wire.Page) {
 }
 
 // ListExactly lets the Go client list a key and its neighbors, with one key on each page. The result must be
-// the state at one revision, which is at least that of its newest key. It also counts as a read of the key, because
+// the state at the revision that it reports. It also counts as a read of the key, because
 // [Clients.CheckLists] does not notice a key that is missing.
 func (cs *Clients) ListExactly(ctx context.Context, c *client.Client, key history.Text) {
 	var items []client.Item
@@ -52,7 +52,7 @@ func (cs *Clients) ListExactly(ctx context.Context, c *client.Client, key histor
 			read.out = noInformation
 			return
 		}
-		items, in.revision = append(items, item), max(in.revision, item.Revision)
+		items, in.revision = append(items, item), max(in.revision, item.Applied)
 	}
 	read.out = notFound
 	for _, item := range items {
