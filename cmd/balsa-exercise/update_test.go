@@ -82,6 +82,7 @@ func TestSolutionsOfReleasesAreCarriedOver(t *testing.T) {
 	level.CI(t)
 	releases := []string{
 		"ce76c38", "fe347baa", "e68a2cf2", "8c431278", "16fe39fd", "98f9eeec", "d5ad7eba", "ff462dbd", "a4aba3ee",
+		"38c68dff",
 	}
 	releases = level.Pick(nil, []string{releases[0], releases[len(releases)-1]}, releases)
 	compared := 0

@@ -43,9 +43,9 @@ func Until(t testing.TB, what string, holds func() bool) {
 	})
 }
 
-// Get returns the body of a response. It is an error if the status is not 200.
-func Get(ctx context.Context, url string) ([]byte, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+// Request returns the body of the response. It is an error if the status reports no success.
+func Request(ctx context.Context, method, url, content string) ([]byte, error) {
+	request, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(content))
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func Get(ctx context.Context, url string) ([]byte, error) {
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
-	if err == nil && response.StatusCode != http.StatusOK {
+	if err == nil && response.StatusCode >= http.StatusMultipleChoices {
 		err = fmt.Errorf("%s: %s", response.Status, body)
 	}
 	return body, err
@@ -63,7 +63,7 @@ func Get(ctx context.Context, url string) ([]byte, error) {
 
 // Status asks the node at an API address for its view of the cluster, without TLS or a token.
 func Status(ctx context.Context, api string) (status wire.ClusterStatus, err error) {
-	body, err := Get(ctx, "http://"+api+"/api/cluster")
+	body, err := Request(ctx, http.MethodGet, "http://"+api+"/api/cluster", "")
 	if err == nil {
 		err = json.Unmarshal(body, &status)
 	}
@@ -72,7 +72,7 @@ func Status(ctx context.Context, api string) (status wire.ClusterStatus, err err
 
 // Ready returns nil if the node at an API address passes /readyz, without TLS.
 func Ready(ctx context.Context, api string) error {
-	_, err := Get(ctx, "http://"+api+"/readyz")
+	_, err := Request(ctx, http.MethodGet, "http://"+api+"/readyz", "")
 	return err
 }
 

@@ -10,13 +10,13 @@ import (
 
 // Clients can be upgraded before the nodes.
 func TestClientWorksWithReleasedNodes(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	t.Parallel()
 	useCommands(t, testcluster.Program(t), startCluster(t, lastRelease().program(t), 1)[0])
 }
 
 func TestReleasedCommandsWorkWithNode(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	t.Parallel()
 	useCommands(t, lastRelease().program(t), startCluster(t, "", 1)[0])
 }

@@ -30,7 +30,7 @@ const (
 	sessionWrite = "PUT /api/kv/once"
 )
 
-// write uses each kind of write that the node knows, with keys that begin with the prefix.
+// write uses each kind of write, with keys that begin with the prefix.
 func (c *contents) write(t *testing.T, n *testcluster.Node, prefix string) {
 	t.Helper()
 	cl := clientOf(t, n)
@@ -61,16 +61,14 @@ func (c *contents) write(t *testing.T, n *testcluster.Node, prefix string) {
 		return r.body
 	}
 	// Lifetimes count only the time during which the cluster runs, so the files do not age.
-	if strings.Contains(post("GET /spec", ""), `"/api/txn"`) {
-		waitForTransactions(t, n)
-		post("PUT /api/kv/"+prefix+"expiring?ttl=720h", "has a lifetime")
-		owner := decode[wire.Session](t, post("POST /api/sessions", `{"ttl":"720h"}`))
-		post(fmt.Sprintf("PUT /api/kv/%sowned?session=%d", prefix, owner.Session), "belongs to a session")
-		_, err = cl.Txn(t.Context(), client.Txn{Then: []client.Op{client.PutOp([]byte(prefix+"txn"), []byte("both")), client.DeleteOp([]byte(prefix + "key-0"))}})
-		check(t, err)
-		keys = append(slices.DeleteFunc(keys, func(key string) bool { return key == prefix+"key-0" }), prefix+"expiring", prefix+"owned", prefix+"txn")
-		c.Deleted = append(c.Deleted, prefix+"key-0")
-	}
+	waitForTransactions(t, n)
+	post("PUT /api/kv/"+prefix+"expiring?ttl=720h", "has a lifetime")
+	owner := decode[wire.Session](t, post("POST /api/sessions", `{"ttl":"720h"}`))
+	post(fmt.Sprintf("PUT /api/kv/%sowned?session=%d", prefix, owner.Session), "belongs to a session")
+	_, err = cl.Txn(t.Context(), client.Txn{Then: []client.Op{client.PutOp([]byte(prefix+"txn"), []byte("both")), client.DeleteOp([]byte(prefix + "key-0"))}})
+	check(t, err)
+	keys = append(slices.DeleteFunc(keys, func(key string) bool { return key == prefix+"key-0" }), prefix+"expiring", prefix+"owned", prefix+"txn")
+	c.Deleted = append(c.Deleted, prefix+"key-0")
 	c.Request = fmt.Sprintf(`"%d-1"`, decode[wire.Session](t, post("POST /api/sessions", "")).Session)
 	c.Response = post(sessionWrite, "once", wire.HeaderIdempotencyKey, c.Request)
 

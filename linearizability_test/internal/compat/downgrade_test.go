@@ -10,7 +10,7 @@ import (
 
 // The node is the only one, so that no other can hide a loss. After a kill, its write-ahead log has no trailer.
 func TestLastReleaseOpensTodaysDirectory(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	t.Parallel()
 	programs := []string{lastRelease().program(t), ""}
 	n := startCluster(t, "", 1)[0]
@@ -30,7 +30,7 @@ func TestLastReleaseOpensTodaysDirectory(t *testing.T) {
 
 // Closing a session with many keys leaves a record in the state, which a restore would reject.
 func TestLastReleaseRestoresTodaysBackup(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	t.Parallel()
 	program := lastRelease().program(t)
 	n := startCluster(t, "", 1)[0]

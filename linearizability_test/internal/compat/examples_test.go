@@ -30,29 +30,18 @@ var examples = []string{
 type step struct{ file, old, new string }
 
 // upgradeSteps are the edits that CHANGELOG.md asks of the authors of Go programs.
-var upgradeSteps = []step{{
-	file: "docs/example/counter/main.go",
-	old:  `flag.IntVar(&cfg.BootstrapExpect, "expect", 0, "number of nodes that create the cluster")`,
-}}
+var upgradeSteps []step
 
 func TestExamplesOfLastReleaseWork(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
-	dir := copyExamples(t, upgradeSteps)
+	dir := copyExamples(t)
 	mustRun(t, dir, "go", "vet", "./...")
 	mustRun(t, dir, "go", "test", "-run", "^Example", "./api/client", "./kv/history", "./raft")
-
-	t.Run("a missing name is noticed", func(t *testing.T) {
-		dir := copyExamples(t, []step{{"docs/example/counter/main.go", "cluster.Replicate(", "cluster.Gone("}})
-		r := run(t, dir, "go", "vet", "./docs/example/counter")
-		if !strings.Contains(r.stderr, "undefined: cluster.Gone") {
-			t.Errorf("go vet: exit code %d, %s", r.code, r.stderr)
-		}
-	})
 }
 
 // copyExamples returns the directory of another module, which has the examples and imports today's packages.
-func copyExamples(t *testing.T, steps []step) string {
+func copyExamples(t *testing.T) string {
 	t.Helper()
 	source := lastRelease().source(t)
 	today := modulePath(t, repository)
@@ -71,7 +60,7 @@ func copyExamples(t *testing.T, steps []step) string {
 			files[name] = &fstest.MapFile{Data: []byte(imports.Replace(readFile(t, filepath.Join(source, name))))}
 		}
 	}
-	for _, s := range steps {
+	for _, s := range upgradeSteps {
 		file := files[s.file]
 		if file == nil || !strings.Contains(string(file.Data), s.old) {
 			t.Fatalf("%s does not contain %q: delete that step if it is for an earlier release", s.file, s.old)

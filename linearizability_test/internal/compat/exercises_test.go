@@ -51,19 +51,15 @@ const solvedArchive = "solved.zip"
 
 func recordSolved(t *testing.T, program, module, archive string) {
 	dir := t.TempDir()
-	started := filepath.Join(module, "exercises") // ce76c38 has no --dir
-	check(t, os.RemoveAll(started))
-	mustRun(t, module, program, "exercise", "start", "vote.once")
-	check(t, os.CopyFS(dir, os.DirFS(started)))
-	check(t, os.RemoveAll(started))
+	mustRun(t, module, program, "exercise", "start", "vote.once", "--dir", dir)
 	solution := readFile(t, filepath.Join(module, "raft/election.go"))
 	writeFile(t, filepath.Join(dir, "vote.once/raft/election.go"), solution)
 	writeFile(t, filepath.Join(dir, "vote.once/progress.json"), `{"Solved":true}`)
-	// By name, because the folders differ between the releases.
-	for name, pattern := range map[string]string{"your-store": "*/testdata/frugal/store.go", "host": "*/balsa_host.py"} {
-		if file := strings.TrimSpace(mustRun(t, module, "find", ".", "-path", pattern)); file != "" {
-			check(t, os.CopyFS(filepath.Join(dir, name), os.DirFS(filepath.Join(module, filepath.Dir(file)))))
-		}
+	for name, folder := range map[string]string{
+		"your-store": "cmd/internal/course/judge/testdata/frugal",
+		"host":       "cmd/internal/course/program/python",
+	} {
+		check(t, os.CopyFS(filepath.Join(dir, name), os.DirFS(filepath.Join(module, folder))))
 	}
 	zipDir(t, dir, archive)
 }
@@ -118,14 +114,13 @@ func recordPython(t *testing.T, program, module, archive string) {
 	mustRun(t, module, program, "exercise", "start", "your-raft", "--language", "python", "--dir", dir)
 	writeFile(t, filepath.Join(dir, "your-raft", "server.py"), readFile(t, filepath.Join(module, "cmd/balsa-exercise/testdata/python/server.py")))
 	runCourse(t, program, module, dir, "your-raft", "put", "key", "kept")
-	if store, err := os.ReadFile(filepath.Join(module, "cmd/balsa-exercise/testdata/python/store.py")); err == nil {
-		mustRun(t, module, program, "exercise", "check", "your-raft", "--dir", dir)
-		mustRun(t, module, program, "exercise", "start", "your-store", "--dir", dir)
-		writeFile(t, filepath.Join(dir, "your-store", "store.py"), string(store))
-		for log := ""; !strings.Contains(log, `"Snapshot"`); {
-			runCourse(t, program, module, dir, "your-store", "put", "key", "kept")
-			log = readFile(t, filepath.Join(dir, "your-store/data/n1/log"))
-		}
+	store := readFile(t, filepath.Join(module, "cmd/balsa-exercise/testdata/python/store.py"))
+	mustRun(t, module, program, "exercise", "check", "your-raft", "--dir", dir)
+	mustRun(t, module, program, "exercise", "start", "your-store", "--dir", dir)
+	writeFile(t, filepath.Join(dir, "your-store", "store.py"), store)
+	for log := ""; !strings.Contains(log, `"Snapshot"`); {
+		runCourse(t, program, module, dir, "your-store", "put", "key", "kept")
+		log = readFile(t, filepath.Join(dir, "your-store/data/n1/log"))
 	}
 	zipDir(t, dir, archive)
 }

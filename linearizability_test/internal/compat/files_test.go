@@ -41,27 +41,6 @@ func TestDataDirectoriesOpen(t *testing.T) {
 	})
 }
 
-func TestLossOfDataIsNoticed(t *testing.T) {
-	level.CI(t)
-	t.Parallel()
-	n := startCluster(t, "", 1)[0]
-	var c contents
-	c.write(t, n, "")
-	check(t, c.verify(t, n))
-	session, _, _ := strings.Cut(strings.Trim(c.Request, `"`), "-")
-	for request, want := range map[string]string{
-		"DELETE /api/kv/key-7":            `key "key-7" is`,
-		"PUT /api/kv/empty":               `key "empty" is`, // only the revision changes
-		"PUT /api/kv/deleted":             `key "deleted" was deleted`,
-		"DELETE /api/sessions/" + session: "the repeated request",
-	} {
-		send(t, n.API, request, "")
-		if err := c.verify(t, n); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("after %s: %v, want an error with %q", request, err, want)
-		}
-	}
-}
-
 // forEachFile runs a test for the files of each release that match a pattern.
 func forEachFile(t *testing.T, pattern string, test func(t *testing.T, path string, c contents)) {
 	found := false

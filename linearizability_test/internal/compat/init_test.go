@@ -14,7 +14,7 @@ import (
 
 // Today's node joins only the cluster of its seeds, so it must recognize a seed of the last release.
 func TestNodeJoinsClusterOfOtherVersion(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	t.Parallel()
 	old := lastRelease().program(t)
 	for name, programs := range map[string][]string{"new node": {old, old, old, ""}, "old node": {"", "", "", old}} {
@@ -32,7 +32,7 @@ func TestNodeJoinsClusterOfOtherVersion(t *testing.T) {
 					words = slices.Concat(words, flags, []string{"--endpoints", n.API, "--timeout", "1m"})
 					return mustRun(t, "", testcluster.Program(t), words...)
 				}
-				bootstrap(t, nodes[:3], flags...)
+				testcluster.Bootstrap(nodes[:3], flags...)
 				balsa(nodes[0], "put", "key", "value")
 
 				nodes[3].Seeds = []string{nodes[2].Gossip}
@@ -59,7 +59,7 @@ func giveCertificates(t *testing.T, nodes []*testcluster.Node) (ca string) {
 }
 
 func TestInitChangesNothingDuringUpgrade(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	t.Parallel()
 	nodes := startCluster(t, lastRelease().program(t), 3)
 	id := statusOf(t, nodes[0]).ClusterID
@@ -68,7 +68,6 @@ func TestInitChangesNothingDuringUpgrade(t *testing.T) {
 	for _, n := range nodes {
 		restartWith(n, "")
 		testcluster.AwaitReady(nodes...)
-		// Old nodes do not answer init, but gossip shows that they belong to the cluster.
 		r := run(t, "", testcluster.Program(t), "init", "1", "2", "3", "--endpoints", n.API, "--timeout", "10s")
 		if r.code != 0 || !strings.Contains(r.stdout, id+" exists already") {
 			t.Errorf("with %d of 3 nodes upgraded: %+v, want success with cluster %s", n.ID, r, id)

@@ -17,7 +17,7 @@ import (
 )
 
 func TestOldAndNewWaitersAreServedInOrder(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	programs := []string{lastRelease().program(t), testcluster.Program(t)}
 	for _, server := range programs {
 		n := startCluster(t, server, 1)[0]

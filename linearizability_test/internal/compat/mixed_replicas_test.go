@@ -65,7 +65,7 @@ func blockAndWrite(ctx context.Context, r *cluster.Replica) {
 }
 
 func TestReplicasOfBothVersionsShareStateAndResults(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()

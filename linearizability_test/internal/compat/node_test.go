@@ -24,28 +24,9 @@ func startCluster(t *testing.T, program string, size int, flags ...string) []*te
 	for _, n := range nodes {
 		n.Program = program
 	}
-	bootstrap(t, nodes)
+	testcluster.Bootstrap(nodes)
 	testcluster.AwaitReady(nodes...)
 	return nodes
-}
-
-// bootstrap is [testcluster.Bootstrap] for the program of any release. One without balsa init gets --bootstrap-expect
-// for this start only, because CHANGELOG.md says to remove it before the upgrade.
-func bootstrap(t *testing.T, nodes []*testcluster.Node, initFlags ...string) {
-	t.Helper()
-	if program := nodes[0].Program; program == "" || hasCommand(t, program, "init") {
-		testcluster.Bootstrap(nodes, initFlags...)
-		return
-	}
-	for _, n := range nodes[1:] {
-		nodes[0].Seeds = append(nodes[0].Seeds, n.Gossip)
-	}
-	for _, n := range nodes {
-		flags := n.Flags
-		n.Flags = append(flags, "--bootstrap-expect", fmt.Sprint(len(nodes)))
-		n.Start()
-		n.Flags = flags
-	}
 }
 
 // restartWith stops a node, and starts it with another program.
@@ -127,15 +108,5 @@ func makeLeader(t *testing.T, n *testcluster.Node) {
 	})
 }
 
-// hasCommand reports whether a release has a command that an earlier one lacks.
-func hasCommand(t *testing.T, program, command string) bool {
-	return strings.Contains(mustRun(t, "", program, "--help"), "\n  "+command+" ")
-}
-
-// shortLog returns the flags that make a node compact its log early.
-func shortLog(t *testing.T, program string) []string {
-	if strings.Contains(mustRun(t, "", program, "serve", "--help"), "--log-retention") {
-		return []string{"--log-retention", "32"}
-	}
-	return []string{"--log-tail", "32"}
-}
+// shortLog is a flag that makes a node compact its log early.
+const shortLog = "--log-retention=32"

@@ -4,12 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 
 	"balsa/api/client"
@@ -39,46 +36,6 @@ type effects struct {
 	// sessions were opened.
 	Request string
 	Status  int
-}
-
-func recordOldEntries(t *testing.T, r release, version kv.StateVersion) {
-	dir := t.TempDir()
-	start := func() *testcluster.Node {
-		n := startCluster(t, r.program(t), 1)[0]
-		waitForStateVersion(t, n, version)
-		return n
-	}
-	kill := func(n *testcluster.Node, name string) {
-		n.Kill()
-		check(t, os.Rename(n.Dir, filepath.Join(dir, name)))
-	}
-
-	n := start()
-	var e effects
-	e.Request = fmt.Sprintf(`"%d-1"`, decode[wire.Session](t, send(t, n.API, "POST /api/sessions", "").body).Session)
-	if status := e.write(t, n); status != http.StatusOK {
-		t.Fatalf("the first write: status %d", status)
-	}
-	openUnusedSessions(t, n, 10_000)
-	e.Status = e.write(t, n)
-	kill(n, "sessions")
-
-	n = start()
-	large, small := largeSession(t, n, 5), largeSession(t, n, 3)
-	e.Before = statusOf(t, n).CommitIndex
-	closeSessions(t, n, small, large)
-	e.Deletions = deletionsOn(t, n, e.Before, 8000)
-	kill(n, "deleted")
-	writeFile(t, filepath.Join(dir, effectsFile), encode(t, e))
-
-	n = start()
-	send(t, n.API, "PUT /api/kv/key", "value")
-	closeSessions(t, n, largeSession(t, n, 12), largeSession(t, n, 12))
-	if !hasOwnedKeys(t, n) {
-		t.Fatal("the node has already deleted all keys: record again")
-	}
-	kill(n, "pending")
-	zipDir(t, dir, r.file(oldEntriesArchive))
 }
 
 // The state was not flushed before the kill, so today's program applies the deletions again, or the watch would fail.
@@ -130,30 +87,6 @@ func waitForStateVersion(t *testing.T, n *testcluster.Node, want kv.StateVersion
 		}
 		return nil
 	})
-}
-
-func openUnusedSessions(t *testing.T, n *testcluster.Node, count int) {
-	const workers = 50
-	web := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: workers}}
-	defer web.CloseIdleConnections()
-	var all sync.WaitGroup
-	for range workers {
-		all.Go(func() {
-			for opened := 0; opened < count/workers; {
-				r, err := web.Post("http://"+n.API+"/api/sessions", "", nil)
-				if err != nil {
-					t.Error(err)
-					return
-				}
-				_, _ = io.Copy(io.Discard, r.Body) // so that the connection is reused
-				r.Body.Close()
-				if r.StatusCode == http.StatusOK {
-					opened++
-				}
-			}
-		})
-	}
-	all.Wait()
 }
 
 // largeSession opens a session that owns the given thousands of keys, which begin with "owned/".

@@ -19,7 +19,7 @@ import (
 
 // Without the leader's announcement, a follower would keep node.DefaultTailBytes of its log.
 func TestFollowersOfOtherVersionCompactEarly(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	nodes := startCluster(t, "", 3)
 	restartWith(nodes[0], lastRelease().program(t))
 	testcluster.AwaitReady(nodes...)
@@ -42,6 +42,7 @@ func TestFollowersOfOtherVersionCompactEarly(t *testing.T) {
 }
 
 func TestLeaderKnowsWhatFollowerOfOtherVersionHasApplied(t *testing.T) {
+	level.Night(t)
 	level.Alone(t) // the old node must stay the leader with the default timeouts
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()

@@ -4,25 +4,18 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
 
-	"balsa/kv"
 	"balsa/linearizability_test/testcluster"
 )
 
-// TestRecord writes testdata/COMMIT and, for the last release, the list of names. It only runs with -record.
+// TestRecord writes testdata/COMMIT and the list of names for the last release. It only runs with -record.
 func TestRecord(t *testing.T) {
-	if *record == "" {
-		t.Skip("add -record COMMIT to write the test data of a release")
+	if !*record {
+		t.Skip("add -record to write the test data of the last release")
 	}
-	i := slices.IndexFunc(releases, func(r release) bool { return strings.HasPrefix(string(r), *record) })
-	if i < 0 {
-		t.Fatalf("%s is not a release: add it to the list in releases_test.go", *record)
-	}
-	r := releases[i]
-	program := r.program(t)
+	r := lastRelease()
+	program, source := r.program(t), r.source(t)
 	check(t, os.MkdirAll(r.file(""), 0o777))
 	t.Run("stopped", func(t *testing.T) {
 		recordDirectory(t, program, r.file("stopped.zip"), (*testcluster.Process).Terminate)
@@ -30,27 +23,13 @@ func TestRecord(t *testing.T) {
 	t.Run("killed", func(t *testing.T) { recordDirectory(t, program, r.file("killed.zip"), (*testcluster.Process).Kill) })
 	t.Run("files", func(t *testing.T) { recordFiles(t, program, r.file("files.zip")) })
 	t.Run("cluster", func(t *testing.T) { recordCluster(t, program, r.file(clusterArchive)) })
-	if r == lastRelease() {
-		t.Run("names", func(t *testing.T) { writeFile(t, namesFile, collectNames(t, program).String()) })
-	}
-	if slices.Contains(withOldEffects, r) {
-		t.Run("entries", func(t *testing.T) { recordOldEntries(t, r, kv.StateVersion(i+1)) })
-	}
-	if i > 0 {
-		t.Run("solved", func(t *testing.T) { recordSolved(t, program, r.source(t), r.file(solvedArchive)) })
-	}
-	if i < 2 {
-		return // the first two releases lack features that the following files need
-	}
+	t.Run("names", func(t *testing.T) { writeFile(t, namesFile, collectNames(t, program).String()) })
+	t.Run("solved", func(t *testing.T) { recordSolved(t, program, source, r.file(solvedArchive)) })
 	t.Run("secure", func(t *testing.T) { recordSecure(t, program, r.file(secureArchive)) })
-	t.Run("replica", func(t *testing.T) { recordReplica(t, r.source(t), r.file(replicaArchive)) })
-	t.Run("exercises", func(t *testing.T) { recordExercises(t, program, r.source(t), r.file(exercisesArchive)) })
-	if i > 2 {
-		t.Run("python", func(t *testing.T) { recordPython(t, program, r.source(t), r.file(pythonArchive)) })
-	}
-	if i > 4 {
-		t.Run("small server", func(t *testing.T) { recordSmallServer(t, r.source(t), r.file(smallServerArchive)) })
-	}
+	t.Run("replica", func(t *testing.T) { recordReplica(t, source, r.file(replicaArchive)) })
+	t.Run("exercises", func(t *testing.T) { recordExercises(t, program, source, r.file(exercisesArchive)) })
+	t.Run("python", func(t *testing.T) { recordPython(t, program, source, r.file(pythonArchive)) })
+	t.Run("small server", func(t *testing.T) { recordSmallServer(t, source, r.file(smallServerArchive)) })
 }
 
 // recordDirectory archives the data directory of node 1, the only one of its cluster. The first
@@ -58,7 +37,7 @@ func TestRecord(t *testing.T) {
 // half is in the log only.
 func recordDirectory(t *testing.T, program, archive string, end func(*testcluster.Process)) {
 	dir := t.TempDir()
-	n := startCluster(t, program, 1, shortLog(t, program)...)[0]
+	n := startCluster(t, program, 1, shortLog)[0]
 	var c contents
 	c.write(t, n, "first/")
 	n.Terminate() // flushes the state, so that the log can be compacted
@@ -76,7 +55,7 @@ func recordDirectory(t *testing.T, program, archive string, end func(*testcluste
 
 func recordCluster(t *testing.T, program, archive string) {
 	dir := t.TempDir()
-	nodes := startCluster(t, program, 3, shortLog(t, program)...)
+	nodes := startCluster(t, program, 3, shortLog)
 	var c contents
 	c.write(t, nodes[0], "first/")
 	nodes[2].Terminate()
@@ -97,14 +76,9 @@ func recordFiles(t *testing.T, program, archive string) {
 	var c contents
 	c.write(t, n, "first/")
 	c.save(t, dir)
-	if hasCommand(t, program, "backup") {
-		mustRun(t, dir, program, "backup", "backup", "--endpoints", n.API)
-		export := []string{"export", "--endpoints", n.API}
-		if all := "--include-expiring"; strings.Contains(mustRun(t, dir, program, "export", "--help"), all) {
-			export = append(export, all)
-		}
-		writeFile(t, filepath.Join(dir, "export.jsonl"), mustRun(t, dir, program, export...))
-	}
+	mustRun(t, dir, program, "backup", "backup", "--endpoints", n.API)
+	export := mustRun(t, dir, program, "export", "--include-expiring", "--endpoints", n.API)
+	writeFile(t, filepath.Join(dir, "export.jsonl"), export)
 	mustRun(t, dir, program, "torture", "--duration", "2s", "--rate", "150", "--record", "history.jsonl", "--endpoints", n.API)
 	writeFile(t, filepath.Join(dir, "check.json"), mustRun(t, dir, program, "check", "history.jsonl", "--output", "json"))
 	for seed := range 3 {

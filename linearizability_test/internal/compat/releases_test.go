@@ -25,12 +25,13 @@ var releases = []release{
 	"d5ad7eba7018f20c429ec10ffea260bf881a09fc",
 	"ff462dbd8b18c446bd1311b8f68321aa173a07f4",
 	"a4aba3ee525b90b3ae1ffafef60ef2a4e5f02e6d",
+	"38c68dff9c7ccd18c324344cbec3376ac2c26ab5",
 }
 
 // release is the hash of a released commit.
 type release string
 
-var record = flag.String("record", "", "write testdata/`COMMIT` again, with the program of that release")
+var record = flag.Bool("record", false, "write the test data of the last release, with its program")
 
 // repository is the root of the module.
 const repository = "../../.."

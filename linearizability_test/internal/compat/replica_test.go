@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -50,7 +51,16 @@ func buildCounter(t *testing.T, module string) (program string) {
 func awaitCounter(t *testing.T, address string) {
 	t.Helper()
 	testcluster.Eventually(t, "the counter responds", func(ctx context.Context) error {
-		_, err := testcluster.Get(ctx, "http://"+address+"/a")
+		_, err := testcluster.Request(ctx, http.MethodGet, "http://"+address+"/a", "")
+		return err
+	})
+}
+
+// initCounters makes the counters 1, 2 and 3 a cluster, through the one at the address.
+func initCounters(t *testing.T, address string) {
+	t.Helper()
+	testcluster.Eventually(t, "the counters have a cluster", func(ctx context.Context) error {
+		_, err := testcluster.Request(ctx, http.MethodPut, "http://"+address+"/cluster?voters=1,2,3", "")
 		return err
 	})
 }
@@ -128,18 +138,19 @@ func TestDirectoriesOfReplicasAreRestored(t *testing.T) {
 
 // Today's replicas replace those of the last release. The first one finds only old voters, so it cannot lead.
 func TestReplicasOfReleaseAreReplaced(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	t.Parallel()
 	program := buildCounter(t, lastRelease().source(t))
-	startOld := func(id int, seed string, flags ...string) (web, gossip string) {
+	startOld := func(id int, seed string) (web, gossip string) {
 		a := testcluster.FreeAddresses(t, 3)
-		testcluster.Start(t, exec.Command(program, append(flags,
-			"-id", strconv.Itoa(id), "-dir", t.TempDir(), "-http", a[0], "-rpc", a[1], "-gossip", a[2], "-seed", cmp.Or(seed, a[2]))...))
+		testcluster.Start(t, exec.Command(program,
+			"-id", strconv.Itoa(id), "-dir", t.TempDir(), "-http", a[0], "-rpc", a[1], "-gossip", a[2], "-seed", cmp.Or(seed, a[2])))
 		return a[0], a[2]
 	}
-	web, seed := startOld(1, "", "-expect", "3")
-	startOld(2, seed, "-expect", "3")
-	startOld(3, seed, "-expect", "3")
+	web, seed := startOld(1, "")
+	startOld(2, seed)
+	startOld(3, seed)
+	initCounters(t, web)
 	awaitCounter(t, web)
 	add(t, web, 1)
 
@@ -181,7 +192,7 @@ func TestReplicasOfReleaseAreReplaced(t *testing.T) {
 
 // Only node 1 has the initial state at first, and the old node knows only node 3.
 func TestReplicaOfReleaseJoinsClusterFromInit(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	t.Parallel()
 	program := buildCounter(t, lastRelease().source(t))
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
@@ -206,7 +217,7 @@ func TestReplicaOfReleaseJoinsClusterFromInit(t *testing.T) {
 
 // The safeguards ask other nodes for facts. So their tests also run with nodes of the last release.
 func TestSafeguardsInMixedClusters(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	source := lastRelease().source(t)
 	programs := t.TempDir()
 	mustRun(t, source, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", programs, "./cmd/balsa", "./docs/example/counter")

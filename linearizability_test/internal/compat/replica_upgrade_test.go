@@ -23,7 +23,7 @@ import (
 // Replicas of the last release are upgraded one at a time under load, and then go back in the same way. Each is down
 // for so long that it needs a snapshot, which the counter takes after 500 entries.
 func TestRollingUpgradeOfReplicas(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	t.Parallel()
 	old := buildCounter(t, lastRelease().source(t))
 	today := buildCounter(t, repository)
@@ -31,14 +31,14 @@ func TestRollingUpgradeOfReplicas(t *testing.T) {
 	web, rpc, gossip := a[:3], a[3:6], a[6:]
 	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
 	processes := make([]*testcluster.Process, len(web))
-	start := func(i int, program string, flags ...string) {
-		flags = append(flags, "-id", strconv.Itoa(i+1), "-dir", dirs[i],
-			"-http", web[i], "-rpc", rpc[i], "-gossip", gossip[i], "-seed", gossip[(i+1)%len(gossip)])
-		processes[i] = testcluster.Start(t, exec.Command(program, flags...))
+	start := func(i int, program string) {
+		processes[i] = testcluster.Start(t, exec.Command(program, "-id", strconv.Itoa(i+1), "-dir", dirs[i],
+			"-http", web[i], "-rpc", rpc[i], "-gossip", gossip[i], "-seed", gossip[(i+1)%len(gossip)]))
 	}
 	for i := range web {
-		start(i, old, "-expect", "3")
+		start(i, old)
 	}
+	initCounters(t, web[0])
 	for _, address := range web {
 		awaitCounter(t, address)
 	}

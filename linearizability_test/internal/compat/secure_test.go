@@ -106,7 +106,7 @@ func TestClientsKeepTheirRights(t *testing.T) {
 
 // A backup has the name of a limited client in the record of its session.
 func TestLastReleaseRestoresSessionsOfLimitedClients(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	t.Parallel()
 	program := lastRelease().program(t)
 	n := startAlone(t, filepath.Join(lastRelease().extract(t, secureArchive), "data"))

@@ -5,7 +5,6 @@ package compat
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -24,10 +23,10 @@ import (
 // A cluster of the last release is upgraded node by node under load. While it is mixed, a node of each
 // version leads once and sends a snapshot to one of the other version.
 func TestRollingUpgrade(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	t.Parallel()
 	program := lastRelease().program(t)
-	nodes := startCluster(t, program, 3, shortLog(t, program)...)
+	nodes := startCluster(t, program, 3, shortLog)
 	var c contents
 	c.write(t, nodes[0], "")
 	load := startTorture(t, nodes)
@@ -170,7 +169,7 @@ func compareStates(t *testing.T, nodes []*testcluster.Node) {
 	})
 }
 
-// stateOf returns the data of a backup of one node: its keys, sessions and replicated clock.
+// stateOf returns the data of a backup of one node: its keys, sessions, replicated clock and state version.
 func stateOf(t *testing.T, n *testcluster.Node) (revision uint64, state []byte, err error) {
 	r, err := backup.NewReader(strings.NewReader(send(t, n.API, "GET /api/backup", "").body))
 	if err != nil {
@@ -183,22 +182,8 @@ func stateOf(t *testing.T, n *testcluster.Node) (revision uint64, state []byte, 
 		} else if err != nil {
 			return 0, nil, err
 		}
-		state = appendRecords(state, chunk)
+		state = append(state, chunk...)
 	}
-}
-
-// appendRecords appends the records of a chunk, except the state version, which a4aba3ee lowers to 2 in a backup.
-func appendRecords(state, chunk []byte) []byte {
-	const checksum, header = 4, 2 + 4
-	for rest := chunk[checksum:]; len(rest) > 0; {
-		keyEnd := header + int(binary.LittleEndian.Uint16(rest))
-		end := keyEnd + int(binary.LittleEndian.Uint32(rest[2:]))
-		if string(rest[header:keyEnd]) != "mversion" {
-			state = append(state, rest[:end]...)
-		}
-		rest = rest[end:]
-	}
-	return state
 }
 
 // finish ends the run, and fails unless the history is linearizable and no write is lost.

@@ -59,19 +59,6 @@ func (f fixture) newNodes(count int) (nodes []*node) {
 func (f fixture) cluster(count int) []*node { return startAll(f.newNodes(count)) }
 
 func startAll(nodes []*node) []*node {
-	if *older == "" {
-		create(nodes)
-	} else {
-		createWithLastRelease(nodes)
-	}
-	nodes[0].write("first")
-	for _, n := range nodes {
-		n.want("first")
-	}
-	return nodes
-}
-
-func create(nodes []*node) {
 	var ids []string
 	for _, n := range nodes {
 		n.start()
@@ -79,22 +66,11 @@ func create(nodes []*node) {
 	}
 	first := nodes[0]
 	first.eventually("creates the cluster", func() error { return first.f.program.init(first, strings.Join(ids, ",")) })
-}
-
-// createWithLastRelease then restarts the nodes with their own programs. The two cannot create a cluster together.
-func createWithLastRelease(nodes []*node) {
-	p := nodes[0].f.program
+	first.write("first")
 	for _, n := range nodes {
-		n.startWith(filepath.Join(*older, p.name), p.expect, strconv.Itoa(len(nodes)))
+		n.want("first")
 	}
-	nodes[0].write("created")
-	for _, n := range nodes {
-		n.want("created")
-	}
-	for _, n := range nodes {
-		n.stop()
-		n.start()
-	}
+	return nodes
 }
 
 // move gives the node new addresses.
@@ -103,10 +79,9 @@ func (n *node) move() {
 	n.http, n.rpc, n.gossip = a[0], a[1], a[2]
 }
 
-func (n *node) start() { n.startWith(n.f.paths[min(n.id, 3)-1], n.flags...) }
-
-func (n *node) startWith(path string, flags ...string) {
-	n.Process = testcluster.Start(n.f.T, exec.Command(path, append(n.f.program.args(n), flags...)...))
+func (n *node) start() {
+	path := n.f.paths[min(n.id, 3)-1]
+	n.Process = testcluster.Start(n.f.T, exec.Command(path, append(n.f.program.args(n), n.flags...)...))
 }
 
 // stop asks the node to end, and waits for that.

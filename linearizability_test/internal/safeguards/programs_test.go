@@ -27,8 +27,6 @@ type program struct {
 	args  func(*node) []string
 	// init makes one attempt to create a cluster through its first node. The IDs are separated by commas.
 	init func(first *node, ids string) error
-	// expect is the flag that the last release has instead.
-	expect string
 	// write returns the method and the path of a request that sets a key to 1, if it is sent once.
 	write func(key string) (method, path string)
 	// read returns the path of a linearizable read, and hasOne matches the response for such a key.
@@ -53,7 +51,6 @@ var programs = []*program{
 			_, err := first.request(first.f.Context(), "POST", "/api/init", `{"ids":[`+ids+`]}`)
 			return err
 		},
-		expect:     "--bootstrap-expect",
 		write:      func(key string) (string, string) { return "PUT", "/api/kv/" + key },
 		read:       func(key string) string { return "/api/consistent_read/" + key },
 		hasOne:     `"value":"1"`,
@@ -75,7 +72,6 @@ var programs = []*program{
 			_, err := first.request(first.f.Context(), "PUT", "/cluster?voters="+ids, "")
 			return err
 		},
-		expect:     "-expect",
 		write:      func(key string) (string, string) { return "POST", "/" + key + "?add=1" },
 		read:       func(key string) string { return "/" + key },
 		hasOne:     `^[1-9]`, // a write whose outcome is unknown is repeated

@@ -4,11 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -123,7 +121,10 @@ func awaitServing(b *testing.B, nodes []*node) {
 	b.Logf("%d nodes have served within %.0f s", len(nodes), time.Since(began).Seconds())
 }
 
-func isReady(ctx context.Context, n *node) error { return testcluster.Ready(ctx, n.API) }
+func isReady(ctx context.Context, n *node) error {
+	_, err := request(ctx, n, http.MethodGet, "/readyz", "")
+	return err
+}
 
 // serves holds if a write and a linearizable read succeed. It does not use the Go client, which
 // would turn to the leader.
@@ -187,18 +188,5 @@ func getJSON(ctx context.Context, n *node, path string, into any) error {
 func request(ctx context.Context, n *node, method, path, body string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, method, "http://"+n.API+path, strings.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	response, err := http.DefaultClient.Do(r)
-	if err != nil {
-		return nil, err
-	}
-	defer response.Body.Close()
-	answer, err := io.ReadAll(response.Body)
-	if response.StatusCode/100 != 2 {
-		return nil, fmt.Errorf("%s %s: %s", method, path, answer)
-	}
-	return answer, err
+	return testcluster.Request(ctx, method, "http://"+n.API+path, body)
 }

@@ -117,7 +117,7 @@ func TestHealthPortServesNoKeys(t *testing.T) {
 func waitReady(t *testing.T, api string) {
 	t.Helper()
 	testcluster.Eventually(t, "the node is ready", func(ctx context.Context) error {
-		_, err := testcluster.Get(ctx, api+"/readyz")
+		_, err := testcluster.Request(ctx, http.MethodGet, api+"/readyz", "")
 		return err
 	})
 }
