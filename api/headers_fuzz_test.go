@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"uuid"
 
 	"balsa/api/wire"
 	"balsa/kv"
@@ -73,7 +74,9 @@ func FuzzMembership(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte, contentType string) {
 		in := &changeInput{ContentType: contentType, RawBody: body}
 		if request, err := decodeMember(in); err == nil {
-			if request.ID == 0 || request.InstanceID != "" && !isUUID(request.InstanceID) || request.RPCAddr != "" && !isAddress(request.RPCAddr) {
+			_, notUUID := uuid.Parse(request.InstanceID)
+			if request.ID == 0 || request.InstanceID != "" && notUUID != nil ||
+				request.RPCAddr != "" && !isAddress(request.RPCAddr) {
 				t.Errorf("%q is accepted as %+v", body, request)
 			}
 			again := decodedAgain(t, request)
