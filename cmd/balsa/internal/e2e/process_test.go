@@ -131,6 +131,17 @@ func (n *node) waitUntilListening(t *testing.T) {
 	n.rpc, n.gossip = listening.RPC, listening.Gossip
 }
 
+// waitForLog waits until the output of a node contains a text after the first bytes.
+func waitForLog(t *testing.T, n *node, after int, text string) {
+	t.Helper()
+	testcluster.Eventually(t, fmt.Sprintf("node %d logs %q", n.id, text), func(context.Context) error {
+		if !strings.Contains(n.out.String()[after:], text) {
+			return errors.New("it has not")
+		}
+		return nil
+	})
+}
+
 // serve returns the arguments that start the node.
 func (n *node) serve(t *testing.T) []string {
 	t.Helper()

@@ -110,17 +110,6 @@ func (c *secureCluster) reload(n *node, line string) {
 	waitForLog(c.t, n, before, line)
 }
 
-// waitForLog waits until the output of a node contains a text after the first bytes.
-func waitForLog(t *testing.T, n *node, after int, text string) {
-	t.Helper()
-	testcluster.Eventually(t, fmt.Sprintf("node %d logs %q", n.id, text), func(context.Context) error {
-		if !strings.Contains(n.out.String()[after:], text) {
-			return errors.New("it has not")
-		}
-		return nil
-	})
-}
-
 func TestSecureCluster(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
