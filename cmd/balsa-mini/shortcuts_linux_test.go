@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -24,11 +25,15 @@ func checkTranscript(t *testing.T, shell, transcript string) {
 	t.Helper()
 	need(t, shell, "curl")
 	dir := t.TempDir()
-	for _, name := range []string{"go.mod", "go.sum", "cmd", "raft"} {
-		target, err := filepath.Abs(filepath.Join(root, name))
-		check(err)
-		check(os.Symlink(target, filepath.Join(dir, name)))
+	checkout, err := filepath.Abs(root)
+	check(err)
+	for _, name := range []string{"go.sum", "cmd", "raft"} {
+		check(os.Symlink(filepath.Join(checkout, name), filepath.Join(dir, name)))
 	}
+	// With swiss at another path, Go would compile Pebble again.
+	const swiss = "./cmd/internal/swiss"
+	module := strings.Replace(readText(t, root+"/go.mod"), swiss, strconv.Quote(filepath.Join(checkout, swiss)), 1)
+	check(os.WriteFile(filepath.Join(dir, "go.mod"), []byte(module), 0o644))
 	// With its output in a file, the shell reaches its trap and stops the servers even if this test is killed.
 	script := "exec >output 2>&1; ulimit -n 256; source cmd/balsa-mini/shortcuts.sh; trap crash EXIT\n"
 	for _, m := range prompted.FindAllStringSubmatch(transcript, -1) {
@@ -36,7 +41,7 @@ func checkTranscript(t *testing.T, shell, transcript string) {
 	}
 	cmd := exec.Command(shell, "-c", script+"true")
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "mini_host="+testcluster.Loopback(), "ZDOTDIR="+dir)
-	err := cmd.Run()
+	err = cmd.Run()
 	want := varying.ReplaceAllString(regexp.QuoteMeta(prompted.ReplaceAllString(transcript, "")), ".*")
 	want = strings.Replace(want, ".* 504\n", "(.* 503\n)?.* 504\n", 1) // chapter 13 says that overload can depose the leader
 	if got := readText(t, filepath.Join(dir, "output")); err != nil || !regexp.MustCompile("^"+want+"$").MatchString(got) {

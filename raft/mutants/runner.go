@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -67,6 +68,12 @@ func (r *Runner) Build(m *Mutant, pkg string) (*Program, error) {
 	return r.BuildWith(overlay, m.Name, pkg)
 }
 
+// withoutPebble are the packages that most checks build. In a program with Pebble, a compiler flag for ./... costs more
+// than it saves: it also applies to cmd/internal/swiss, so Go compiles Pebble again.
+var withoutPebble = []string{
+	"raft", "raft/node", "raft/sim", "raft/internal/modelcheck", HuntPackage, "cmd/balsa-exercise/internal/judge",
+}
+
 // BuildWith is like Build, but the program contains the files that a JSON file lists, as for
 // the flag -overlay of the go command. The name is used for the program.
 func (r *Runner) BuildWith(overlay, name, pkg string) (*Program, error) {
@@ -76,8 +83,11 @@ func (r *Runner) BuildWith(overlay, name, pkg string) (*Program, error) {
 	if strings.HasPrefix(pkg, "cmd/") {
 		arguments = []string{"build", "-buildvcs=false"}
 	}
-	// Most of the time of a check goes into its build. Omitting debug information saves a fifth.
-	arguments = append(arguments, "-overlay="+overlay, "-gcflags=./...=-dwarf=false", "-ldflags=-s -w", "-o", p.path, "./"+pkg)
+	if slices.Contains(withoutPebble, pkg) {
+		// Most of the time of a check goes into its build. Omitting debug information saves a fifth.
+		arguments = append(arguments, "-gcflags=./...=-dwarf=false")
+	}
+	arguments = append(arguments, "-overlay="+overlay, "-ldflags=-s -w", "-o", p.path, "./"+pkg)
 	ctx, cancel := context.WithTimeout(context.Background(), r.timeout())
 	defer cancel()
 	command := exec.CommandContext(ctx, "go", arguments...)
