@@ -18,24 +18,25 @@ import (
 
 var testName = regexp.MustCompile(`^(Test|Fuzz|Example)`)
 
-// printPlan prints a line for each package whose tests use the "level" package. Tests that do not use it would
-// only repeat what "go test ./..." has done. A line has three tab-separated fields: "alone" if the package
-// needs the machine to itself and "shared" otherwise, its directory, and a pattern for the tests to run.
+// printPlan prints the tests that use the "level" package. The others would only repeat what "go test ./..." has
+// done. A line has three tab-separated fields: "alone" if the tests need the machine to themselves and "shared"
+// otherwise, the directory of their package, and a pattern that selects them.
 func printPlan(out io.Writer, dirs []string) error {
 	for _, dir := range dirs {
 		users, err := readUsers(dir)
 		if err != nil {
 			return err
 		}
-		tests := users.testsThatUse("level.")
-		if len(tests) == 0 {
-			continue
+		alone := users.testsThatUse("level.Alone")
+		shared := slices.DeleteFunc(users.testsThatUse("level."), func(test string) bool {
+			return slices.Contains(alone, test)
+		})
+		if len(shared) > 0 {
+			fmt.Fprintf(out, "shared\t%s\t%s\n", dir, strings.Join(shared, "|"))
 		}
-		machine := "shared"
-		if len(users["level.Alone"]) > 0 {
-			machine = "alone"
+		if len(alone) > 0 {
+			fmt.Fprintf(out, "alone\t%s\t%s\n", dir, strings.Join(alone, "|"))
 		}
-		fmt.Fprintf(out, "%s\t%s\t%s\n", machine, dir, strings.Join(tests, "|"))
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ func TestPlanHasTestsThatDependOnLevel(t *testing.T) {
 		`func TestA() { level.CI(t) }; func FuzzB() { level.Night(f) }`:                    "shared DIR FuzzB|TestA",
 		`func TestA() { t.Run("", func() { helper() }) }; func helper() { level.Alone() }`: "alone DIR TestA",
 		`func TestA() { c.run() }; func (c) run() { f(seeds) }; var seeds = level.Pick()`:  "shared DIR TestA",
+		`func TestA() { level.CI(t) }; func TestB() { level.Night(t); level.Alone(t) }`:    "shared DIR TestA, alone DIR TestB",
 		`func TestMain() { seeds = level.Pick() }`:                                         "shared DIR TestQuick",
 		`func init() { seeds = level.Pick() }`:                                             "shared DIR TestQuick",
 	} {
@@ -24,7 +25,8 @@ func TestPlanHasTestsThatDependOnLevel(t *testing.T) {
 		}
 		var out strings.Builder
 		err := printPlan(&out, []string{dir})
-		if got := strings.NewReplacer(dir, "DIR", "\t", " ", "\n", "").Replace(out.String()); err != nil || got != want {
+		got := strings.NewReplacer(dir, "DIR", "\t", " ", "\n", ", ").Replace(strings.TrimSpace(out.String()))
+		if err != nil || got != want {
 			t.Errorf("%s\ngot %q and error %v, want %q", source, got, err, want)
 		}
 	}
