@@ -86,7 +86,7 @@ func openSwaggerUI(t *testing.T, url string) (*browser.Page, []string) {
 
 // TestEveryRouteInBrowser presses Execute on every form of Swagger UI, from top to bottom.
 func TestEveryRouteInBrowser(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	store, cluster := txnStore(t), &apitest.Cluster{Result: wire.MemberResult{Done: true}}
 	page, operations := openSwaggerUI(t, serve(t, store, cluster).URL)
 	for _, item := range loadSpec(t).Paths.Map() {
@@ -171,7 +171,7 @@ func (f form) chooseType(list, mediaType string) {
 
 // Swagger UI replaces the field for the value in several ways, and remembers the content of the old one.
 func TestBrowserSendsWhatFormShows(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	url := serve(t, apitest.NewStore(t), &apitest.Cluster{}).URL
 	file := filepath.Join(t.TempDir(), "value")
 	if err := os.WriteFile(file, []byte("a file"), 0o600); err != nil {
@@ -282,7 +282,7 @@ func TestTokenInBrowser(t *testing.T) {
 
 // A new cluster replaces the old one at the same address, and stores a different value at the same revision.
 func TestBrowserKeepsNoValueOfEarlierCluster(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	node, _ := newNodeOf(t, "empty")
 	g := startGateway(t, node)
 	page := browser.Open(t, g.URL+"/healthz")

@@ -22,7 +22,7 @@ import (
 // TestDataInBrowser uses the tables of the dashboard, first as a limited client and then as one
 // that may read everything.
 func TestDataInBrowser(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	t.Parallel()
 	s := newShared(t)
 	server := serveConfig(t, api.Config{Store: apitest.Always(s.store), Cluster: &apitest.Cluster{ViewValue: exampleView(t)}, Access: s.file})
@@ -201,7 +201,7 @@ func TestDataInBrowser(t *testing.T) {
 }
 
 func TestCommandIsCopiedInBrowser(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	t.Parallel()
 	server := serveConfig(t, api.Config{
 		Store: apitest.Always(apitest.NewStore(t)), Cluster: &apitest.Cluster{ViewValue: exampleView(t)}, AllowedHosts: []string{"node.test"},

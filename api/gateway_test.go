@@ -69,7 +69,7 @@ func newNodeOf(t *testing.T, cluster string) (node http.Handler, put func(key, v
 // TestEventSourceOfManualInBrowser runs the example of languages.md through an outage behind a proxy, and
 // then puts another cluster at the address for a while.
 func TestEventSourceOfManualInBrowser(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	t.Parallel()
 	manual, err := os.ReadFile("../docs/use/languages.md")
 	if err != nil {
@@ -118,7 +118,7 @@ func TestEventSourceOfManualInBrowser(t *testing.T) {
 }
 
 func TestPagesRecognizeProxyInBrowser(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	t.Parallel()
 	node, put := newNodeOf(t, "cluster")
 	put("hello", "1")

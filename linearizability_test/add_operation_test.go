@@ -49,7 +49,7 @@ func TestRecipeForAnOperationWorks(t *testing.T) {
 	overlay := filepath.Join(dir, "overlay.json")
 	must(nil, os.WriteFile(overlay, must(json.Marshal(map[string]any{"Replace": replaced})), 0o600))
 
-	const tests = "EveryRoute|RandomFaultsInVirtualTime"
+	const tests = "EveryRoute|RandomFaultsInVirtualTime/seed_1$"
 	check := exec.Command("go", "test", "-overlay", overlay, "-count=1", "-v", "-run", tests)
 	check.Env = append(os.Environ(), "TEST_LEVEL=")
 	out, err := check.CombinedOutput()

@@ -38,8 +38,6 @@ var nodesUseCgo = os.Getenv("CGO_ENABLED") != "0"
 type workload struct {
 	name string
 	run  func(*memoryRun)
-	// sample means that CI runs it. The others run at night.
-	sample bool
 	// margin allows a quarter more than the budget, as docs/run/operations.md does.
 	margin bool
 }
@@ -53,11 +51,11 @@ type memoryTable struct {
 }
 
 var usualValues = memoryTable{budget: 128, workloads: []workload{
-	{name: "64 writers of 4 KiB", run: func(m *memoryRun) { m.write(64, 4<<10) }, sample: true},
+	{name: "64 writers of 4 KiB", run: func(m *memoryRun) { m.write(64, 4<<10) }},
 	{name: "64 writers of 128 bytes", run: func(m *memoryRun) { m.write(64, 128) }},
 	{name: "64 writers of empty values", run: func(m *memoryRun) { m.write(64, 0) }},
 	// A follower may still be working off its backlog from the earlier writers, which is a second load.
-	{name: "256 writers of 1 MiB", margin: true, run: func(m *memoryRun) { m.write(256, 1<<20) }, sample: true},
+	{name: "256 writers of 1 MiB", margin: true, run: func(m *memoryRun) { m.write(256, 1<<20) }},
 	{name: "large transactions", run: (*memoryRun).transactions},
 	{name: "many short operations", run: (*memoryRun).shortOperations},
 	{name: "batches of short writes", run: func(m *memoryRun) { m.batches(`{"op":"put","key":"%d","value":""}`) }},
@@ -106,11 +104,11 @@ var twoLoads = memoryTable{budget: 128, workloads: []workload{
 const largeValue = 8 << 20
 
 var readersOfLargeValues = memoryTable{budget: 128, flags: []string{"--max-value-size", "8MiB"}, workloads: []workload{
-	{name: "put", run: func(m *memoryRun) { m.put("large/text", bytes.Repeat([]byte{1}, largeValue)) }, sample: true}, // six times as long in JSON
+	{name: "put", run: func(m *memoryRun) { m.put("large/text", bytes.Repeat([]byte{1}, largeValue)) }}, // six times as long in JSON
 	{name: "put other bytes", run: func(m *memoryRun) { m.put("large/random", randomValue(largeValue)) }},
-	{name: "slow readers", run: func(m *memoryRun) { m.stall(150, "GET /api/kv/large/text", "", 0) }, sample: true},
+	{name: "slow readers", run: func(m *memoryRun) { m.stall(150, "GET /api/kv/large/text", "", 0) }},
 	{name: "slow readers of other bytes", run: func(m *memoryRun) { m.stall(150, "GET /api/kv/large/random", "", 0) }},
-	{name: "slow readers of JSON", run: func(m *memoryRun) { m.stall(150, "GET /api/consistent_read/large/text", "", 0) }, sample: true},
+	{name: "slow readers of JSON", run: func(m *memoryRun) { m.stall(150, "GET /api/consistent_read/large/text", "", 0) }},
 	{name: "slow readers of lists", run: func(m *memoryRun) { m.stall(150, "GET /api/kv?prefix=large/", "", 0) }},
 	{name: "slow readers of batches", run: func(m *memoryRun) {
 		const body = `{"operations":[{"op":"get","key":"large/text"}]}`
@@ -121,20 +119,22 @@ var readersOfLargeValues = memoryTable{budget: 128, flags: []string{"--max-value
 
 // With less memory, a node warns of this load.
 var writersOfLargeValues = memoryTable{budget: 192, flags: []string{"--max-value-size", "8MiB"}, workloads: []workload{
-	{name: "16 writers", run: func(m *memoryRun) { m.write(16, largeValue) }, sample: true},
-	{name: "slow writers", run: func(m *memoryRun) { m.stall(30, "PUT /api/kv/slow", strings.Repeat("v", largeValue-1), largeValue) }, sample: true},
+	{name: "16 writers", run: func(m *memoryRun) { m.write(16, largeValue) }},
+	{name: "slow writers", run: func(m *memoryRun) { m.stall(30, "PUT /api/kv/slow", strings.Repeat("v", largeValue-1), largeValue) }},
 	{name: "slow watchers", run: func(m *memoryRun) {
 		defer m.open(150, "GET /api/watch", "", 0)()
 		m.write(2, largeValue)
-	}, sample: true},
+	}},
 }}
 
 func TestNodeStaysWithinItsMemory(t *testing.T) {
+	level.Night(t)
 	level.Alone(t)
 	testMemory(t, usualValues)
 }
 
 func TestSlowReadersOfLargeValuesStayWithinMemory(t *testing.T) {
+	level.Night(t)
 	level.Alone(t)
 	testMemory(t, readersOfLargeValues)
 }
@@ -157,10 +157,10 @@ func TestLateFollowerWithIdleClientsExceedsMemoryOnlySlightly(t *testing.T) {
 	testMemory(t, twoLoads)
 }
 
-// selected returns the workloads that the level and the flags ask for.
+// selected returns the workloads that the flags ask for.
 func (table memoryTable) selected() (workloads []workload) {
 	for i, w := range table.workloads {
-		if (w.sample || level.Pick(false, false, true)) && (i == 0 || regexp.MustCompile(*workloadFlag).MatchString(w.name)) {
+		if i == 0 || regexp.MustCompile(*workloadFlag).MatchString(w.name) {
 			workloads = append(workloads, w)
 		}
 	}

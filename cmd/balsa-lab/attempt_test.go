@@ -76,7 +76,7 @@ func (c course) lab(name string) string {
 
 // A student goes from the empty skeleton to a failure at a line of their own file, twice.
 func TestStudentSeesMistakeInBrowser(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	c := newCourse(t)
 	c.exercise("start", "your-raft")
 	if summary, _ := c.check("your-raft"); !strings.HasPrefix(summary, "Begin with ElectionTimeout") {
@@ -134,7 +134,7 @@ func TestStudentSeesMistakeInBrowser(t *testing.T) {
 
 // The lab shows a reader's wrong repair, even if it breaks only liveness.
 func TestAttemptIsShownInBrowser(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	c := newCourse(t)
 	c.exercise("start", "vote.once")
 	c.edit("vote.once/raft/election.go", func(text string) string { return strings.Replace(text, "c.leader == None", "c.id == 99", 1) })
@@ -155,7 +155,7 @@ func TestAttemptIsShownInBrowser(t *testing.T) {
 
 // The lab replays the answers of a server in Python, also for steps that the check has not taken.
 func TestPythonIsShownInBrowser(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("needs python3")
 	}

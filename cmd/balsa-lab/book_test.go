@@ -116,6 +116,7 @@ func testBookLinks(t *testing.T, dir string) {
 // testBookInBrowser reads the book from the first page to the last, and follows a figure
 // into the lab.
 func testBookInBrowser(t *testing.T, dir string) {
+	level.Night(t)
 	server := httptest.NewServer(http.StripPrefix("/site", http.FileServer(http.Dir(dir))))
 	t.Cleanup(server.Close)
 	page := browser.Open(t, server.URL+"/site/book/")

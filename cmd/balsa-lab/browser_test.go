@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"balsa/linearizability_test/browser"
+	"balsa/linearizability_test/level"
 	"balsa/raft/sim"
 
 	"github.com/chromedp/chromedp/kb"
@@ -26,6 +27,7 @@ func openLab(t *testing.T, dir string) *browser.Page {
 
 // testPage uses the lab as a reader would who has only a keyboard.
 func testPage(t *testing.T, dir string) {
+	level.Night(t)
 	page := openLab(t, dir)
 	click(page, "#details") // testCalm covers the lessons with the details hidden
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"balsa/linearizability_test/browser"
+	"balsa/linearizability_test/level"
 
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
@@ -17,6 +18,7 @@ var details = []string{"source", "legend", "message", "next", "guarantees", "ste
 
 // testCalm steps through the lessons with the details hidden, and then turns the details on.
 func testCalm(t *testing.T, dir string) {
+	level.Night(t)
 	page := openLab(t, dir)
 	lessons := browser.Evaluate[[]string](page, "fetch('index.json').then(r => r.json()).then(i => i.groups[0].runs.map(r => r.name))")
 	page.Do(chromedp.EmulateViewport(390, 844))

@@ -14,6 +14,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"balsa/linearizability_test/browser"
+	"balsa/linearizability_test/level"
 )
 
 const (
@@ -49,6 +50,9 @@ func testIntro(t *testing.T, dir string) {
 	// The page takes its time from these calls. Five times as fast, the test waits less.
 	browser.Evaluate[bool](page, "(real => requestAnimationFrame = f => real(now => f(5 * now)))(requestAnimationFrame), true")
 	watchStep(t, page)
+	if level.Pick(true, true, false) {
+		return // the whole story takes too long for every change
+	}
 	readStory(t, page, dir)
 	breakCluster(t, page)
 	visit("document.querySelector('[rel=next]:not([hidden])').href", "/book/01-replicated-logs.html")

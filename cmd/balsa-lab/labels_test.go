@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"balsa/linearizability_test/browser"
+	"balsa/linearizability_test/level"
 )
 
 // testLabels checks that no label covers a line, a dot or another label. The renderer could
 // achieve that by leaving the labels out, so the test also counts them.
 func testLabels(t *testing.T, dir string) {
+	level.Night(t)
 	script, err := os.ReadFile("testdata/overlaps.js")
 	if err != nil {
 		t.Fatal(err)

@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"balsa/linearizability_test/browser"
+	"balsa/linearizability_test/level"
 )
 
 // testSourcePane expects the deciding line once, without markup in its comment, and the values as
 // a note. A student's code may be in any language.
 func testSourcePane(t *testing.T, dir string) {
+	level.Night(t)
 	page := openLab(t, dir)
 	for _, test := range []struct{ text, values, result, note string }{
 		{"c.answer(leader, ok) // wait for the disk", "c.answer(n1, true)", "", "called with n1, true"},

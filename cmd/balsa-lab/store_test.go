@@ -13,7 +13,7 @@ import (
 
 // A student goes from a finished Raft to a mistake with a snapshot, at a line of their own file.
 func TestStoreIsShownInBrowser(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	c := newCourse(t)
 	solution := func(name string) string {
 		text, err := os.ReadFile(filepath.Join("../internal/course/judge/testdata/figure2", name))
@@ -45,7 +45,7 @@ func TestStoreIsShownInBrowser(t *testing.T) {
 
 // The link opens at the faulty condition, which is not the last line of its step that has an effect.
 func TestStoreInPythonIsShownInBrowser(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("needs python3")
 	}

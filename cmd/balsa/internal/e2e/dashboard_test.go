@@ -10,7 +10,7 @@ import (
 
 // The dashboard of a node that lost the majority must not need the others.
 func TestDashboardShowsOutageInBrowser(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	t.Parallel()
 	nodes := startCluster(t)
 	leader, others := splitByLeader(t, nodes)
