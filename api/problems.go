@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"strings"
 
@@ -58,9 +59,7 @@ func (p *problem) GetHeaders() http.Header { return p.headers }
 
 // writeProblem sends a problem.
 func writeProblem(w http.ResponseWriter, p *problem) {
-	for name, values := range p.headers {
-		w.Header()[name] = values
-	}
+	maps.Copy(w.Header(), p.headers)
 	w.Header().Set("Content-Type", wire.ProblemContentType)
 	w.WriteHeader(p.Status)
 	_ = writeJSON(w, p) // a problem has only strings and integers

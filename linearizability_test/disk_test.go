@@ -15,49 +15,43 @@ import (
 // diskNemeses inject disk failures into running nodes.
 var diskNemeses = []combination{
 	{workload: "mixed", sample: true, nemesis: allLosePower},
-	{workload: "lists", nemesis: nemesis{
+	{workload: "lists",
 		name:     "leader's disk fails",
 		needs:    lacksFUSE,
 		prepare:  onOwnDisks,
 		required: requirement{faults: 2, leaders: 2, elections: 2},
-		inject:   repeat(time.Second, diskFails),
-	}},
-	{workload: "followers", nemesis: nemesis{
+		inject:   repeat(time.Second, diskFails)},
+	{workload: "followers",
 		name:     "leader's disk becomes read-only",
 		needs:    lacksFUSE,
 		prepare:  onOwnDisks,
 		required: requirement{faults: 2, leaders: 2, elections: 2},
-		inject:   repeat(time.Second, diskReadOnly),
-	}},
-	{workload: "registers", nemesis: nemesis{
+		inject:   repeat(time.Second, diskReadOnly)},
+	{workload: "registers",
 		name:     "leader's disk full",
 		needs:    lacksFUSE,
 		prepare:  onOwnDisks,
 		required: requirement{faults: 2, leaders: 2, elections: 2},
-		inject:   repeat(time.Second, diskFull(theLeader)),
-	}},
-	{workload: "followers", nemesis: nemesis{
+		inject:   repeat(time.Second, diskFull(theLeader))},
+	{workload: "followers",
 		name:     "follower's disk full",
 		needs:    lacksFUSE,
 		prepare:  onOwnDisks,
 		required: requirement{faults: 2},
-		inject:   repeat(time.Second, diskFull(oneFollower)),
-	}},
-	{workload: "mixed", nemesis: nemesis{
+		inject:   repeat(time.Second, diskFull(oneFollower))},
+	{workload: "mixed",
 		name:          "most disks full",
 		needs:         lacksFUSE,
 		prepare:       onOwnDisks,
 		required:      requirement{faults: 2},
 		inject:        repeat(time.Second, diskFull(func(s *testRun) []*process { return s.randomNodes(2) })),
-		stopsMajority: true,
-	}},
-	{workload: "counters", nemesis: nemesis{
+		stopsMajority: true},
+	{workload: "counters",
 		name:     "a sync fails",
 		needs:    lacksFUSE,
 		prepare:  onOwnDisks,
 		required: requirement{faults: 2},
-		inject:   repeat(time.Second, failingSync),
-	}},
+		inject:   repeat(time.Second, failingSync)},
 }
 
 // endsWith waits until the node exits. It must exit with an error, and the last line of its log

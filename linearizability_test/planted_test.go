@@ -21,7 +21,7 @@ var planted = []struct {
 	sample   bool
 }{
 	{
-		combination: combination{workload: "registers", nemesis: leaderDisconnected},
+		workload: "registers", nemesis: leaderDisconnected,
 		bug: mutants.Mutant{
 			Name: "leader-reads-without-quorum", File: "raft/read.go",
 			Old: `	c.reads.waiting = append(c.reads.waiting, read{id, c.id})`,
@@ -31,7 +31,7 @@ var planted = []struct {
 		sample:   true,
 	},
 	{
-		combination: combination{workload: "mixed", nemesis: onePowerFailure},
+		workload: "mixed", nemesis: onePowerFailure,
 		bug: mutants.Mutant{
 			// The first 100 entries are synced, so that the bootstrap of the cluster is not lost.
 			Name: "log-not-synced", File: "raft/logstore/save.go",
@@ -42,19 +42,19 @@ var planted = []struct {
 	{
 		// Connections break while a follower forwards a request to the leader, so clients
 		// retry.
-		combination: combination{workload: "registers", nemesis: throughProxies(connectionsReset), untilViolated: true},
-		bug:         mutantNamed("store-executes-retries"),
-		expected:    "not linearizable",
+		workload: "registers", nemesis: throughProxies(connectionsReset), untilViolated: true,
+		bug:      mutantNamed("store-executes-retries"),
+		expected: "not linearizable",
 	},
 	{
 		// A transaction that took effect is repeated, and then reports a conflict.
-		combination: combination{workload: "transfers", nemesis: throughProxies(connectionsReset), untilViolated: true},
-		bug:         mutantNamed("store-executes-retries"),
-		expected:    "not linearizable|no client made the change|no response explains",
+		workload: "transfers", nemesis: throughProxies(connectionsReset), untilViolated: true,
+		bug:      mutantNamed("store-executes-retries"),
+		expected: "not linearizable|no client made the change|no response explains",
 	},
 	{
 		// The replicated clock counts time from before a session was opened. New leaders would hide it.
-		combination: combination{workload: "expiry", nemesis: followerPaused, untilViolated: true},
+		workload: "expiry", nemesis: followerPaused, untilViolated: true,
 		bug: mutants.Mutant{
 			Name: "session-without-margin", File: "kv/expiry.go",
 			Old: `	return s.usedAt + s.lifetime + maxStep`,
@@ -64,13 +64,13 @@ var planted = []struct {
 	},
 	{
 		// A node reports changes that another leader replaces.
-		combination: combination{workload: "watches", nemesis: leaderDisconnected},
-		bug:         mutantNamed("applies-before-commit"),
-		expected:    "the watch that prefers .*: (no client made the change|no response explains|.* but this change was not reported)",
+		workload: "watches", nemesis: leaderDisconnected,
+		bug:      mutantNamed("applies-before-commit"),
+		expected: "the watch that prefers .*: (no client made the change|no response explains|.* but this change was not reported)",
 	},
 	{
 		// After a restart, a node claims to have one change more than it has.
-		combination: combination{workload: "watches", nemesis: rollingRestart, untilViolated: true},
+		workload: "watches", nemesis: rollingRestart, untilViolated: true,
 		bug: mutants.Mutant{
 			Name: "watch-history-off-by-one", File: "kv/changes/history.go",
 			Old: `	h.oldest, h.applied = applied, applied`,

@@ -181,8 +181,8 @@ func fill(v reflect.Value, next *uint64) {
 			v.Set(reflect.ValueOf(NewEntry(EntryID{Term(*next), Index(*next)}, EntryCommand, []byte{1})))
 			return
 		}
-		for i := range v.NumField() {
-			fill(v.Field(i), next)
+		for _, field := range v.Fields() {
+			fill(field, next)
 		}
 	case reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 2, 2))

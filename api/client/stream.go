@@ -26,7 +26,7 @@ type stream struct {
 // openStream sends r to the node at index at, which may be silent for the given time. The caller
 // must close the stream.
 func (c *Client) openStream(ctx context.Context, at int, r request, limit time.Duration) (*stream, *Error) {
-	s := &stream{answer: answer{address: c.nodes[at].base}, reader: http.NoBody, limit: limit, conn: c.nodes[at].newConnection(streamLane)}
+	s := &stream{address: c.nodes[at].base, reader: http.NoBody, limit: limit, conn: c.nodes[at].newConnection(streamLane)}
 	s.ctx, s.cancel = c.untilClosed(ctx)
 	giveUp := func() { s.cancel(fmt.Errorf("the node has sent nothing for %v", limit)) }
 	s.silent = time.AfterFunc(limit, giveUp)

@@ -101,7 +101,7 @@ func (w *worker) awaitExpiry(k *key, name history.Text, earliest time.Time) {
 
 // isGone reports whether a read has certainly not found a key.
 func (w *worker) isGone(k *key, name history.Text) bool {
-	out := w.do(k, w.failoverNode, request{Input: history.Input{Kind: history.Get, Key: name}})
+	out := w.do(k, w.failoverNode, request{Kind: history.Get, Key: name})
 	return out.Outcome == history.OK && !out.Found
 }
 

@@ -108,7 +108,7 @@ func finalRead(k *key) task {
 		if k.workload.read != nil {
 			k.last = k.workload.read(w, k)
 		} else {
-			k.last = w.do(k, w.failoverNode, request{Input: history.Input{Kind: history.Get}})
+			k.last = w.do(k, w.failoverNode, request{Kind: history.Get})
 		}
 		if k.last.Outcome == history.OK {
 			w.retire(k)

@@ -20,7 +20,7 @@ func TestLastLineIsTheError(t *testing.T) {
 	} {
 		var whole, inPieces lastLine
 		_, _ = whole.Write([]byte(output))
-		for _, piece := range strings.Split(output, "") {
+		for piece := range strings.SplitSeq(output, "") {
 			_, _ = inPieces.Write([]byte(piece))
 		}
 		if whole.String() != want || inPieces.String() != want {

@@ -49,7 +49,7 @@ func (w *worker) incrementUnderLock(k *key) {
 }
 
 func (w *worker) incrementOnce(k *key, s *client.Session, lock *client.Fence) {
-	old := w.do(k, w.failoverNode, request{Input: history.Input{Kind: history.Get}})
+	old := w.do(k, w.failoverNode, request{Kind: history.Get})
 	if old.Outcome != history.OK {
 		return
 	}

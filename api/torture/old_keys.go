@@ -79,7 +79,7 @@ func (w *worker) keep(k *key) {
 func (w *worker) sendToOldKey(old *oldKey, kind history.Kind) *key {
 	k := w.newKey(old.name, workload{})
 	k.old = old
-	k.last = w.do(k, w.failoverNode, request{Input: history.Input{Kind: kind}})
+	k.last = w.do(k, w.failoverNode, request{Kind: kind})
 	if kind == history.Delete && k.hasPendingWrite.Load() {
 		w.addLeftovers(old.name)
 	}
@@ -172,7 +172,7 @@ func (r *Run) deleteNewKey(next func(began time.Time)) {
 	r.writeNewKey(func(w *worker, k *key) {
 		began := time.Now()
 		if !w.unsupported[history.Delete] {
-			w.do(k, w.failoverNode, request{Input: history.Input{Kind: history.Delete}})
+			w.do(k, w.failoverNode, request{Kind: history.Delete})
 		}
 		next(began)
 	})

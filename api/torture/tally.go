@@ -2,6 +2,7 @@ package torture
 
 import (
 	"fmt"
+	"strings"
 
 	"balsa/api/load"
 	"balsa/kv/history"
@@ -103,13 +104,14 @@ type term struct {
 
 // equation returns a text such as "7 = 5 checked + 2 without effect". It omits further terms that are 0.
 func equation(total int, first term, further ...term) string {
-	text := fmt.Sprintf("%d = %d %s", total, first.n, first.name)
+	var text strings.Builder
+	text.WriteString(fmt.Sprintf("%d = %d %s", total, first.n, first.name))
 	for _, t := range further {
 		if t.n > 0 {
-			text += fmt.Sprintf(" + %d %s", t.n, t.name)
+			text.WriteString(fmt.Sprintf(" + %d %s", t.n, t.name))
 		} else if t.n < 0 {
-			text += fmt.Sprintf(" - %d %s", -t.n, t.name)
+			text.WriteString(fmt.Sprintf(" - %d %s", -t.n, t.name))
 		}
 	}
-	return text
+	return text.String()
 }

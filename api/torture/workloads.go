@@ -192,7 +192,7 @@ func (w *worker) readWithShortTimeout(k *key, in request) {
 // still notices if the node wrongly answers reads.
 func (w *worker) randomOperation(k *key, reads int) request {
 	if w.onlyReads || w.rng.IntN(10) < reads {
-		return request{Input: history.Input{Kind: history.Get}}
+		return request{Kind: history.Get}
 	}
 	value, seen := history.Text("v"+w.uniqueValue()), k.seen[w.id]
 	in := history.Input{Kind: history.Put, Value: value}
@@ -222,11 +222,11 @@ const maxAttempts = 4
 // happen twice.
 func (w *worker) update(k *key, change func(old history.Text) history.Text) {
 	if w.onlyReads {
-		w.do(k, w.node, request{Input: history.Input{Kind: history.Get}})
+		w.do(k, w.node, request{Kind: history.Get})
 		return
 	}
 	for range maxAttempts {
-		old := w.do(k, w.failoverNode, request{Input: history.Input{Kind: history.Get}})
+		old := w.do(k, w.failoverNode, request{Kind: history.Get})
 		if old.Outcome != history.OK {
 			return
 		}

@@ -12,7 +12,7 @@ import (
 )
 
 func courseFolder(root string, o options) folder {
-	return folder{exercise: exercise{Rule: judge.Exercise}, Root: root}.with(o)
+	return folder{Rule: judge.Exercise, Root: root}.with(o)
 }
 
 func listCourse(out io.Writer, f folder, title string) {

@@ -69,15 +69,16 @@ func (f folder) writeDelveCommands(file string) error {
 	if err != nil {
 		return err
 	}
-	commands := "transcript -x " + os.DevNull + "\nbreak main.faultyStep\ncontinue\n" // without a message for each breakpoint
+	var commands strings.Builder
+	commands.WriteString("transcript -x " + os.DevNull + "\nbreak main.faultyStep\ncontinue\n") // without a message for each breakpoint
 	for name, text := range files {
 		for i, line := range strings.Split(text, "\n") {
 			if hostCalls.MatchString(line) {
-				commands += fmt.Sprintf("break %s/%s:%d\n", f.Rule, name, i+1)
+				commands.WriteString(fmt.Sprintf("break %s/%s:%d\n", f.Rule, name, i+1))
 			}
 		}
 	}
-	return os.WriteFile(file, []byte(commands+"continue\nclearall\ntranscript -off\nlist\n"), 0o600)
+	return os.WriteFile(file, []byte(commands.String()+"continue\nclearall\ntranscript -off\nlist\n"), 0o600)
 }
 
 func (f folder) replayGo(out io.Writer, built string) error {

@@ -34,7 +34,7 @@ func releasedCopy(t *testing.T, commit string) string {
 		t.Skipf("needs the releases: Git does not find commit %s (%v)", commit, err)
 	}
 	dir := t.TempDir()
-	for _, name := range strings.Fields(string(names)) {
+	for name := range strings.FieldsSeq(string(names)) {
 		if strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go") {
 			source, err := exec.Command("git", "show", commit+":./"+name).Output()
 			check(err)

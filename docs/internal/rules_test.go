@@ -18,15 +18,15 @@ import (
 // sources of rules.
 var sections = func() map[string]bool {
 	all := map[string]bool{"balsa": true, "raft-dev": true}
-	for _, s := range strings.Fields("1 2 3 4 5 5.1 5.2 5.3 5.4 5.4.1 5.4.2 5.4.3 5.5 5.6 6 7 8 9 9.1 9.2 9.3 10 11 12") {
+	for s := range strings.FieldsSeq("1 2 3 4 5 5.1 5.2 5.3 5.4 5.4.1 5.4.2 5.4.3 5.5 5.6 6 7 8 9 9.1 9.2 9.3 10 11 12") {
 		all["§"+s] = true
 	}
-	for _, s := range strings.Fields(`1 2 2.1 2.2 2.3 3 3.1 3.2 3.3 3.4 3.5 3.6 3.6.1 3.6.2 3.6.3 3.7 3.8 3.9 3.10 3.11
+	for s := range strings.FieldsSeq(`1 2 2.1 2.2 2.3 3 3.1 3.2 3.3 3.4 3.5 3.6 3.6.1 3.6.2 3.6.3 3.7 3.8 3.9 3.10 3.11
 		4 4.1 4.2 4.2.1 4.2.2 4.2.3 4.2.4 4.3 4.4 5 5.1 5.1.1 5.1.2 5.1.3 5.2 5.3 5.3.1 5.3.2 5.3.3 5.4 5.4.1 5.4.2
 		6 6.1 6.2 6.3 6.4 6.4.1 6.5 7 8 8.1 8.2 8.3 9 9.1 9.2 9.3 9.4 9.5 9.6 10 10.1 10.2 10.2.1 10.2.2 10.3 11 12`) {
 		all["thesis "+s] = true
 	}
-	for _, s := range strings.Fields("2 3 4 5 6 7 8 9 10 11 12 13") {
+	for s := range strings.FieldsSeq("2 3 4 5 6 7 8 9 10 11 12 13") {
 		all["Fig. "+s] = true
 	}
 	return all

@@ -101,7 +101,7 @@ func (s *Server) askInit(ctx context.Context, m gossip.Member, plan *bootstrap.P
 	isNamed := gossip.UUID(peer.Instance) == m.InstanceID
 	switch {
 	case isNamed && errors.Is(err, rpc.WrongCluster): // it accepts no question from another cluster's node
-		return bootstrap.Answer{Server: bootstrap.Server{ID: m.ID}, Cluster: peer.Cluster}, nil
+		return bootstrap.Answer{ID: m.ID, Cluster: peer.Cluster}, nil
 	case err != nil:
 		return a, err
 	case !isNamed:

@@ -147,7 +147,7 @@ func TestReplicaContinuesIfItsSnapshotBarelyFits(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		cfg := testConfig(t, 1)
 		mountDisk(t, cfg.DataDir, 64)
-		r, err := Replicate(t.Context(), inMemory(cfg), &forgetful{text: text{b: make([]byte, 18<<20)}})
+		r, err := Replicate(t.Context(), inMemory(cfg), &forgetful{b: make([]byte, 18<<20)})
 		check(t, err)
 		defer r.Close()
 		for range 200 {

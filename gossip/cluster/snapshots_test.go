@@ -48,7 +48,7 @@ func TestOnlySmallStateGetsEarlySnapshots(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
-				cfg, m := testConfig(t, 1), &forgetful{text: text{b: make([]byte, test.stateBytes)}}
+				cfg, m := testConfig(t, 1), &forgetful{b: make([]byte, test.stateBytes)}
 				cfg.Node = test.limits
 				if got := proposeMiB(t, cfg, m, 9); got != test.want {
 					t.Errorf("%d snapshots, want %d", got, test.want)

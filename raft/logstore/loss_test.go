@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"math/rand/v2"
 	"runtime"
 	"slices"
@@ -72,9 +73,7 @@ func (m diskImage) disk() (*vfs.MemFS, error) {
 // with returns a copy in which one file is replaced, or removed if data is nil.
 func (m diskImage) with(path string, data []byte) diskImage {
 	changed := diskImage{}
-	for p, d := range m {
-		changed[p] = d
-	}
+	maps.Copy(changed, m)
 	if changed[path] = data; data == nil {
 		delete(changed, path)
 	}

@@ -205,7 +205,7 @@ const (
 // decodeMarkerVersion2 decodes the tail marker of ce76c38. Damage to it can hide acknowledged
 // entries, so it is a problem even if some slots are readable.
 func decodeMarkerVersion2(name string, content []byte) anyMarker {
-	m := anyMarker{storedMarker: storedMarker{name: name}}
+	m := anyMarker{name: name}
 	var used [version2Slots]bool
 	var firstCopy uint64
 	copies := map[uint64]copiedEntries{}

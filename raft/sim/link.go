@@ -25,17 +25,17 @@ func LabLink(run, step string, more ...string) string {
 func (s Scenario) ForLink(comments ...string) string {
 	actions := s.Actions
 	s.Actions, s.Ending, s.Ticks, s.Settle = nil, nil, 0, 0
-	text := ""
+	var text strings.Builder
 	for _, c := range comments {
-		text += "# " + c + "\n"
+		text.WriteString("# " + c + "\n")
 	}
-	text += s.String()
+	text.WriteString(s.String())
 	for _, a := range actions {
-		text += a.Line() + "\n"
+		text.WriteString(a.Line() + "\n")
 	}
 	var b bytes.Buffer
 	w, _ := flate.NewWriter(&b, flate.BestCompression) // fails only if the level is invalid
-	w.Write([]byte(text))                              // a Buffer accepts everything
+	w.Write([]byte(text.String()))                     // a Buffer accepts everything
 	w.Close()
 	return "s=" + base64.RawURLEncoding.EncodeToString(b.Bytes())
 }

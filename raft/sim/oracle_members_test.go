@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"testing"
 
 	"balsa/raft"
@@ -66,8 +67,8 @@ func TestOracleDetectsMembershipViolations(t *testing.T) {
 		}},
 		{"two disjoint groups may decide", "Disjoint Quorums", func(s fixture) {
 			s.oracle.checkOverlap(s.leader,
-				committedConfiguration{IndexedConfiguration: raft.IndexedConfiguration{Configuration: s.configuration([]*node{s.leader})}, chain: 1},
-				committedConfiguration{IndexedConfiguration: raft.IndexedConfiguration{Configuration: s.configuration([]*node{s.follower, s.third})}, chain: 2})
+				committedConfiguration{Configuration: s.configuration([]*node{s.leader}), chain: 1},
+				committedConfiguration{Configuration: s.configuration([]*node{s.follower, s.third}), chain: 2})
 		}},
 		{"a configuration does not overlap with a sibling", "Disjoint Quorums", func(s fixture) {
 			s.oracle.successors[s.oracle.newestConfiguration().chain] = []raft.Configuration{s.configuration([]*node{s.third})}
@@ -221,12 +222,7 @@ func TestQuorums(t *testing.T) {
 		{joint, []raft.NodeID{1, 3, 4}, true},
 	} {
 		yes := func(m raft.Member) bool {
-			for _, id := range test.yes {
-				if id == m.ID {
-					return true
-				}
-			}
-			return false
+			return slices.Contains(test.yes, m.ID)
 		}
 		if got := check.Quorum(test.c, yes); got != test.want {
 			t.Errorf("%s, %v agree: %v, want %v", test.c, test.yes, got, test.want)

@@ -147,7 +147,7 @@ func (a *Action) readGroups(groups []string) error {
 	group := map[raft.NodeID]int{}
 	var all []raft.NodeID
 	for i, names := range groups {
-		for _, name := range strings.Split(names, ",") {
+		for name := range strings.SplitSeq(names, ",") {
 			id, err := parseNode(name)
 			if _, twice := group[id]; err != nil || twice {
 				return fmt.Errorf("unknown or repeated node %q", name)
@@ -186,7 +186,7 @@ func (a *Action) readChange(words []string) error {
 			}
 			a.change.baseIndex = raft.Index(v)
 		case "set", "remove":
-			for _, one := range strings.Split(value, ",") {
+			for one := range strings.SplitSeq(value, ",") {
 				if err := a.change.read(name, one); err != nil {
 					return err
 				}

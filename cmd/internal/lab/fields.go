@@ -42,13 +42,13 @@ func round(n uint64) string { return choose(n > 0, "Round "+number(n), "") }
 
 // beyondPaper lists the fields that are not empty.
 func beyondPaper(fields ...string) string {
-	text := ""
+	var text strings.Builder
 	for _, f := range fields {
 		if f != "" {
-			text += choose(text == "", "; not in Figure 2: ", ", ") + f
+			text.WriteString(choose(text.String() == "", "; not in Figure 2: ", ", ") + f)
 		}
 	}
-	return text
+	return text.String()
 }
 
 // entryIDs lists entries as "3/t2 4/t2". Of many, it has the first and the last.

@@ -67,7 +67,7 @@ func (u *updater) key(call int64) history.Text {
 
 func (u *updater) nextCall(n Node) call {
 	i := u.calls.Add(1)
-	return call{Input: history.Input{Key: u.key(i), Value: history.Text(fmt.Sprint("v", i, endOfValue))}, node: n}
+	return call{Key: u.key(i), Value: history.Text(fmt.Sprint("v", i, endOfValue)), node: n}
 }
 
 func (u *updater) update(ctx context.Context, c call) error {
@@ -105,7 +105,7 @@ func (u *updater) put(ctx context.Context, c call) error {
 		return err
 	}
 	value, step := u.change().asPut(string(old.Value), string(c.Value))
-	put := call{Input: history.Input{Kind: history.CompareAndSet, Key: c.Key, Value: history.Text(value), Expected: old.Revision}, node: c.node}
+	put := call{Kind: history.CompareAndSet, Key: c.Key, Value: history.Text(value), Expected: old.Revision, node: c.node}
 	return u.record(c, "PUT /api/kv/{key}", []Step{Read, step}, func() (string, error) {
 		_, err := writeBytes(ctx, put)
 		return string(old.Value), err

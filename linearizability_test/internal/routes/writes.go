@@ -122,7 +122,7 @@ func (c call) txn(ctx context.Context, txn wire.Txn) (history.Output, error) {
 
 // operation returns the operation without its condition.
 func (c call) operation() wire.TxnOperation {
-	op := wire.TxnOperation{Op: wire.OpGet, KeyValue: wire.KeyValue{Key: string(c.Key)}}
+	op := wire.TxnOperation{Op: wire.OpGet, Key: string(c.Key)}
 	if c.deletes() {
 		op.Op = wire.OpDelete
 	} else if c.writes() {

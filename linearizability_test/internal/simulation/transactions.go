@@ -46,7 +46,7 @@ func (c *client) transact(ctx context.Context, p *process) {
 	}
 	for _, i := range c.rng.Perm(sharedKeys)[:1+c.rng.IntN(sharedKeys)] {
 		value := c.value()
-		t.Then = append(t.Then, wire.TxnOperation{Op: wire.OpPut, KeyValue: wire.KeyValue{Key: listed[i].name, Value: &value}})
+		t.Then = append(t.Then, wire.TxnOperation{Op: wire.OpPut, Key: listed[i].name, Value: &value})
 		steps, results = append(steps, []any{"write", listed[i].name, value}), append(results, nil)
 	}
 	c.record(p, steps, func() (history.Output, error) {

@@ -246,7 +246,7 @@ func (h *host) sendSnapshot(to raft.NodeID) {
 	h.facts = append(h.facts, fact{kind: factSnapshot, index: m.applied.Index, term: m.applied.Term, chain: m.chain()})
 	snapshot := m.state
 	h.sent = append(h.sent, message{
-		Message:  raft.Message{From: h.s.id, To: to, Term: h.s.core.Term(), Body: &raft.InstallSnapshot{Snapshot: m.snapshot()}},
+		From: h.s.id, To: to, Term: h.s.core.Term(), Body: &raft.InstallSnapshot{Snapshot: m.snapshot()},
 		snapshot: &snapshot,
 	})
 	h.s.core.SnapshotSent(to)

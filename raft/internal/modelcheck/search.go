@@ -3,6 +3,7 @@ package modelcheck
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // result is the result of an exploration.
@@ -180,11 +181,11 @@ func (x *counterexample) String() string {
 	if x == nil {
 		return "no counterexample"
 	}
-	s := ""
+	var s strings.Builder
 	for i, a := range x.actions {
-		s += fmt.Sprintf("%3d  %s\n", i+1, a)
+		s.WriteString(fmt.Sprintf("%3d  %s\n", i+1, a))
 	}
-	return s + "     " + x.violation.String()
+	return s.String() + "     " + x.violation.String()
 }
 
 func (r result) String() string {

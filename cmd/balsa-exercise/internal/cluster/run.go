@@ -207,9 +207,9 @@ func (c *cluster) stop() {
 		<-c.ended
 	}
 	c.out.Close()
-	failures := ""
+	var failures strings.Builder
 	for _, m := range c.members {
-		failures += m.failure
+		failures.WriteString(m.failure)
 	}
-	fmt.Fprintf(logqueue.LastWords{Out: os.Stdout}, "%s\nAll nodes have stopped. The next run continues with their logs, unless you delete the folder\n  %s\n", failures, c.dir)
+	fmt.Fprintf(logqueue.LastWords{Out: os.Stdout}, "%s\nAll nodes have stopped. The next run continues with their logs, unless you delete the folder\n  %s\n", failures.String(), c.dir)
 }

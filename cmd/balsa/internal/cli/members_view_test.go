@@ -119,15 +119,15 @@ func TestStatusWaitsUntilVotersAreUpToDate(t *testing.T) {
 
 // answerOf returns the answer of a node that follows the leader of growing.
 func answerOf(id uint64) overview.Answer {
-	return overview.Answer{ID: id, Report: &overview.Report{ClusterStatus: wire.ClusterStatus{NodeID: id, LeaderID: 1, Term: 3, LastIndex: 900}}}
+	return overview.Answer{ID: id, Report: &overview.Report{NodeID: id, LeaderID: 1, Term: 3, LastIndex: 900}}
 }
 
 // A follower that is not a voter belongs to the old voters of a joint configuration.
 func TestStatusWaitsOnlyForNodesThatVote(t *testing.T) {
 	for role, waits := range map[string]bool{wire.RoleFollower: true, wire.RoleLearner: false, wire.RoleNone: false} {
 		o := wire.Overview{LeaderID: 1, Members: []wire.MemberReport{
-			{Member: wire.Member{ID: 1, Role: wire.RoleLeader}, Voter: true, Condition: wire.ConditionLeader, Responds: true},
-			{Member: wire.Member{ID: 2, Role: role}, Condition: "unreachable"},
+			{ID: 1, Role: wire.RoleLeader, Voter: true, Condition: wire.ConditionLeader, Responds: true},
+			{ID: 2, Role: role, Condition: "unreachable"},
 		}}
 		if err := checkVoters(o, true); (err != nil) != waits {
 			t.Errorf("role %s: %v", role, err)

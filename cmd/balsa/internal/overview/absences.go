@@ -79,7 +79,7 @@ func (c *cluster) absences() []sharedAbsence {
 			return a.ID == n.ID && a.Until > n.since && !a.Ended
 		})
 		if n.condition == unreachable && n.isMember() && n.since != 0 && !known {
-			combined = append(combined, sharedAbsence{Absence: Absence{ID: n.ID, Since: n.since, Until: c.now}})
+			combined = append(combined, sharedAbsence{ID: n.ID, Since: n.since, Until: c.now})
 		}
 	}
 	return combined

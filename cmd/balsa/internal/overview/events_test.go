@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"balsa/api/wire"
-	"balsa/raft/view"
 )
 
 func TestEventsOutlastFailures(t *testing.T) {
@@ -16,7 +15,7 @@ func TestEventsOutlastFailures(t *testing.T) {
 	outage := threeVoters().reporting(3, func(r *Report) {
 		r.Past = r.Past[len(r.Past)-1:]
 		r.Past[0].Since-- // the winner is the first to know
-		r.Past = slices.Insert(r.Past, 0, Period{Period: view.Period{Since: now - 11*second, Up: true}})
+		r.Past = slices.Insert(r.Past, 0, Period{Since: now - 11*second, Up: true})
 	})
 	outage.terms = []fakeTerm{{7, 3, now - day, now - 40*second}, {8, 3, now - 10*second, 0}}
 	for name, tt := range map[string]struct {

@@ -126,7 +126,7 @@ func situations() []situation {
 	waiting := func(change func(*Report)) *fakeCluster {
 		f := voters(2)
 		f.nodes = append(f.nodes, &fakeNode{id: 3, change: func(r *Report) {
-			*r = Report{ClusterStatus: wire.ClusterStatus{NodeID: 3, State: "waiting", Role: "follower", Members: r.Members}, InstanceID: r.InstanceID, Time: now}
+			*r = Report{NodeID: 3, State: "waiting", Role: "follower", Members: r.Members, InstanceID: r.InstanceID, Time: now}
 			for i := range r.Members {
 				r.Members[i].Role = wire.RoleNone
 			}
@@ -306,14 +306,12 @@ func TestHighestTermWins(t *testing.T) {
 	member := func(id uint64, match *uint64) wire.Member {
 		return wire.Member{ID: id, Role: wire.RoleFollower, MatchIndex: match}
 	}
-	old := Report{ClusterStatus: wire.ClusterStatus{
+	old := Report{
 		NodeID: 1, Role: wire.RoleLeader, LeaderID: 1, Term: 2, LastIndex: 9, Voters: []uint64{1, 2, 3, 4},
-		Members: []wire.Member{member(1, new(uint64(9)))},
-	}}
-	current := Report{ClusterStatus: wire.ClusterStatus{
+		Members: []wire.Member{member(1, new(uint64(9)))}}
+	current := Report{
 		NodeID: 2, Role: wire.RoleLeader, LeaderID: 2, Term: 3, LastIndex: 20, Voters: []uint64{1, 2, 3},
-		Members: []wire.Member{member(1, nil), member(2, new(uint64(20))), member(3, new(uint64(15))), member(4, new(uint64(0)))},
-	}}
+		Members: []wire.Member{member(1, nil), member(2, new(uint64(20))), member(3, new(uint64(15))), member(4, new(uint64(0)))}}
 	o := Build(Input{Self: old, Others: []Answer{{ID: 2, Report: &current}}})
 	if o.LeaderID != 2 || o.Term != 3 || len(o.Members) != 4 {
 		t.Fatalf("leader %d of term %d, %d members", o.LeaderID, o.Term, len(o.Members))

@@ -136,7 +136,7 @@ func (f *fakeCluster) report(n *fakeNode) *Report {
 			break
 		}
 		r.Term = t.term
-		p := Period{Period: view.Period{Since: t.since, Up: true, Role: "follower", Term: t.term, Member: n.role}, Leader: t.leader}
+		p := Period{Since: t.since, Up: true, Role: "follower", Term: t.term, Member: n.role, Leader: t.leader}
 		if t.leader == n.id {
 			p.Role = "leader"
 		}
@@ -275,7 +275,7 @@ func (f *fakeCluster) input(self uint64) Input {
 			a.Report = f.report(n)
 		}
 		if n.wiped {
-			a.Report = &Report{ClusterStatus: wire.ClusterStatus{NodeID: n.id, State: "waiting"}, InstanceID: instance(90 + n.id), Time: now, Started: n.failed}
+			a.Report = &Report{NodeID: n.id, State: "waiting", InstanceID: instance(90 + n.id), Time: now, Started: n.failed}
 		}
 		in.Others = append(in.Others, a)
 	}

@@ -141,11 +141,11 @@ func (s *server) unreachablePeers() map[uint64]bool {
 
 // conflicts returns the warnings of gossip, formatted as the end of a message.
 func (s *server) conflicts() string {
-	var text string
+	var text strings.Builder
 	for _, conflict := range s.gossip.Conflicts() {
-		text += "; warning: " + conflict.Message
+		text.WriteString("; warning: " + conflict.Message)
 	}
-	return text
+	return text.String()
 }
 
 // pendingChange returns the membership change in progress, or nil.

@@ -92,17 +92,15 @@ type Addresses struct{ RPC, API, Gossip, Health string }
 // and Log.Fatal have no default.
 func DefaultConfig() Config {
 	return Config{
-		Config: cluster.Config{
-			GossipAddr: "127.0.0.1:9000",
-			Logger:     slog.New(slog.DiscardHandler),
-			Gossip:     gossip.Config{Cluster: gossip.DefaultCluster},
-			RPC:        rpc.Config{SnapshotRate: rpc.DefaultSnapshotRate},
-			Autopilot:  autopilot.Config{MaxVoters: autopilot.DefaultMaxVoters},
-			Node: node.Config{
-				Heartbeat:   node.DefaultHeartbeat,
-				Election:    node.DefaultElection,
-				TailEntries: node.DefaultTailEntries,
-			},
+		GossipAddr: "127.0.0.1:9000",
+		Logger:     slog.New(slog.DiscardHandler),
+		Gossip:     gossip.Config{Cluster: gossip.DefaultCluster},
+		RPC:        rpc.Config{SnapshotRate: rpc.DefaultSnapshotRate},
+		Autopilot:  autopilot.Config{MaxVoters: autopilot.DefaultMaxVoters},
+		Node: node.Config{
+			Heartbeat:   node.DefaultHeartbeat,
+			Election:    node.DefaultElection,
+			TailEntries: node.DefaultTailEntries,
 		},
 		APIAddr:         "127.0.0.1:8080",
 		RequestTimeout:  api.DefaultRequestTimeout,

@@ -48,7 +48,7 @@ type measurement struct {
 
 func newHistory(id raft.NodeID, now time.Time) *history {
 	h := &history{id: id, started: now, contacts: map[raft.NodeID]*contact{}}
-	h.past = []overview.Period{{Period: view.Period{Since: now.UnixMilli(), Up: true}}}
+	h.past = []overview.Period{{Since: now.UnixMilli(), Up: true}}
 	h.addEvent(now, id, "node %d started", id)
 	return h
 }
@@ -57,10 +57,9 @@ func newHistory(id raft.NodeID, now time.Time) *history {
 func (h *history) observe(now time.Time, status raft.Status) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	p := overview.Period{Leader: uint64(status.Leader), Period: view.Period{
+	p := overview.Period{Leader: uint64(status.Leader),
 		Since: h.past[len(h.past)-1].Since, Up: true, Role: status.Role.String(), Term: uint64(status.CurrentTerm),
-		Member: memberKind(status),
-	}}
+		Member: memberKind(status)}
 	if p != h.past[len(h.past)-1] {
 		p.Since = now.UnixMilli()
 		h.past = append(h.past, p)

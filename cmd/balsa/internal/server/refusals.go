@@ -33,7 +33,7 @@ func (r *refusals) add(peer raft.NodeID, reason *rpc.Refusal, stats rpc.PeerStat
 		r.last = map[raft.NodeID]refusal{}
 	}
 	r.last[peer] = refusal{
-		Refusal:     overview.Refusal{Message: reason.Message, Certificate: reason.Code == rpc.WrongCertificate},
+		Message: reason.Message, Certificate: reason.Code == rpc.WrongCertificate,
 		connections: stats.Connections,
 	}
 }

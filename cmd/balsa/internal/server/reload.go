@@ -105,7 +105,7 @@ func (s *server) reloadErrors() []string {
 
 // follow calls open now, and reload after each change of the files.
 func (s *server) follow(what string, paths []string, open, reload func() error) error {
-	r := &reloadable{what: what, Reloader: certs.Reloader{Paths: paths, Load: open, Settle: true}}
+	r := &reloadable{what: what, Paths: paths, Load: open, Settle: true}
 	err := r.Reload()
 	r.Load = reload
 	s.reloadables = append(s.reloadables, r)

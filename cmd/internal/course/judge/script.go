@@ -17,15 +17,16 @@ func (c *cluster) script(f *Failure) string {
 	if len(f.Steps) == 0 {
 		return ""
 	}
-	text := c.scenario()
+	var text strings.Builder
+	text.WriteString(c.scenario())
 	for i, line := range c.lines {
 		mark := ""
 		if i+1 == f.faultyStep() {
 			mark = faultyMark
 		}
-		text += fmt.Sprintf("# %s%d. %s\n%s\n", mark, i+1, c.events[i], line)
+		text.WriteString(fmt.Sprintf("# %s%d. %s\n%s\n", mark, i+1, c.events[i], line))
 	}
-	return text
+	return text.String()
 }
 
 // errScript means that a text is not the Script of a [Report].

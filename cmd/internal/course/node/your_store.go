@@ -67,7 +67,7 @@ func (y *yourStore) Reply(id uint64, before string) {
 		if r.Op == opDelete && before == "" {
 			return failure(wire.KeyNotFound, "")
 		}
-		return result{item: item{Revision: uint64(y.machine.LastApplied)}}
+		return result{Revision: uint64(y.machine.LastApplied)}
 	})
 }
 

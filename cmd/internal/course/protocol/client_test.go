@@ -24,10 +24,9 @@ func (h *host) ResetElectionTimer()              { h.note("timer", h.Role) }
 func (h *host) AnswerRead(uint64, raft.Index)    { h.note("read") }
 
 func newHost() *host {
-	return &host{State: course.State{
+	return &host{
 		ID: 1, Peers: []raft.NodeID{2, 3}, CurrentTerm: 1, NextIndex: map[raft.NodeID]raft.Index{}, MatchIndex: map[raft.NodeID]raft.Index{},
-		Log: []raft.Entry{{}, raft.NewEntry(raft.EntryID{Index: 1, Term: 1}, raft.EntryConfiguration, []byte{1, 3})},
-	}}
+		Log: []raft.Entry{{}, raft.NewEntry(raft.EntryID{Index: 1, Term: 1}, raft.EntryConfiguration, []byte{1, 3})}}
 }
 
 // converse creates server 1, and lets its election timer run out for each further answer.

@@ -129,7 +129,7 @@ func TestBannerSetsOnlyWhatShellLacks(t *testing.T) {
 	}
 	d := &demo{cfg: Config{Executable: executable, Endpoints: []string{"127.0.0.1:3001"}}}
 	for _, addr := range []string{"127.0.0.1:3001", "127.0.0.1:3002"} {
-		d.nodes = append(d.nodes, &process{nodePlan: nodePlan{apiAddr: addr}})
+		d.nodes = append(d.nodes, &process{apiAddr: addr})
 	}
 	t.Setenv("PATH", t.TempDir())
 	if got, want := d.clientSettings(), []string{"function balsa { " + executable + ` "$@"; }`}; !slices.Equal(got, want) {
@@ -156,7 +156,7 @@ func (w *writes) Write(p []byte) (int, error) {
 // A line of a log must not separate the command that restarts a node from its heading.
 func TestRestartCommandFollowsHeading(t *testing.T) {
 	var printed writes
-	newOutput(&printed, false).howToRestart(&process{nodePlan: nodePlan{id: 1}, command: []string{"balsa", "serve"}})
+	newOutput(&printed, false).howToRestart(&process{id: 1, command: []string{"balsa", "serve"}})
 	if last := printed[len(printed)-1]; last != "demo| to restart it, run in another terminal:\n  balsa serve\n" {
 		t.Errorf("the last message is %q", last)
 	}
@@ -165,7 +165,7 @@ func TestRestartCommandFollowsHeading(t *testing.T) {
 func TestBannerKeepsCurlFromProxy(t *testing.T) {
 	t.Setenv("http_proxy", "http://127.0.0.1:1")
 	var b strings.Builder
-	d := &demo{out: newOutput(&b, false), api: &apiClient{scheme: "http"}, nodes: []*process{{nodePlan: nodePlan{id: 1}}}}
+	d := &demo{out: newOutput(&b, false), api: &apiClient{scheme: "http"}, nodes: []*process{{id: 1}}}
 	d.banner(census{}, 0)
 	if text := b.String(); strings.Count(text, "curl --noproxy 127.0.0.1 http://") != 2 {
 		t.Errorf("the banner is\n%s", text)

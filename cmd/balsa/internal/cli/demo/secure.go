@@ -39,7 +39,7 @@ func (d *demo) openAPI() (*apiClient, error) {
 		return nil, err
 	}
 	transport := &http.Transport{TLSClientConfig: ca.Client()}
-	return &apiClient{Client: http.Client{Transport: transport}, scheme: "https", tls: ca.Client(), token: token}, nil
+	return &apiClient{Transport: transport, scheme: "https", tls: ca.Client(), token: token}, nil
 }
 
 // createCertificates creates the certificates that do not exist yet. One of them is for a node

@@ -3,6 +3,7 @@ package simreport
 import (
 	"fmt"
 	"io"
+	"maps"
 	"reflect"
 	"strings"
 	"unicode"
@@ -150,9 +151,7 @@ func numbers(v reflect.Value) any {
 		for i := range v.NumField() {
 			field := numbers(v.Field(i))
 			if inner, isObject := field.(map[string]any); isObject && v.Type().Field(i).Anonymous {
-				for name, value := range inner {
-					object[name] = value
-				}
+				maps.Copy(object, inner)
 				continue
 			}
 			object[snake(v.Type().Field(i).Name)] = field
