@@ -18,34 +18,45 @@ import (
 
 // damageNemeses damage the data of a stopped node while the others keep running.
 var damageNemeses = []combination{
-	{workload: "registers", sample: true,
+	{
+		workload: "registers", sample: true,
 		name:     "newest log file truncated",
 		required: requirement{faults: 3},
 		inject: damagesLog(func(s *testRun, file string, length int64) error {
 			return os.Truncate(file, length-min(length, 1+s.rng.Int64N(32<<10)))
-		})},
-	{workload: "lists",
+		}),
+	},
+	{
+		workload: "lists",
 		name:     "newest log file deleted",
 		required: requirement{faults: 3},
 		inject: damagesLog(func(_ *testRun, file string, _ int64) error {
 			return os.Remove(file)
-		})},
-	{workload: "mixed",
+		}),
+	},
+	{
+		workload: "mixed",
 		name:     "bit flipped in the newest log file",
 		flags:    []string{"--stabilization-time", "1s"},
 		required: requirement{faults: 3},
 		inject: damagesLog(func(s *testRun, file string, length int64) error {
 			return flipBit(file, length-1-s.rng.Int64N(min(length, 64<<10)), s.rng.IntN(8))
-		})},
-	{workload: "counters",
+		}),
+	},
+	{
+		workload: "counters",
 		name:     "log replaced by an older copy",
 		required: requirement{faults: 2},
-		inject:   repeat(time.Second, olderCopy("log"))},
-	{workload: "registers",
+		inject:   repeat(time.Second, olderCopy("log")),
+	},
+	{
+		workload: "registers",
 		name:     "data directory replaced by an older copy",
 		required: requirement{faults: 2},
-		inject:   repeat(time.Second, olderCopy("."))},
-	{workload: "followers",
+		inject:   repeat(time.Second, olderCopy(".")),
+	},
+	{
+		workload: "followers",
 		name:     "data directory wiped",
 		flags:    []string{"--stabilization-time", "1s"},
 		required: requirement{faults: 2},
@@ -55,11 +66,14 @@ var damageNemeses = []combination{
 			victim.kill()
 			s.rejoin(victim)
 			recovered()
-		})},
-	{workload: "stale",
+		}),
+	},
+	{
+		workload: "stale",
 		name:     "data directories swapped",
 		required: requirement{faults: 2},
-		inject:   repeat(time.Second, swapped)},
+		inject:   repeat(time.Second, swapped),
+	},
 }
 
 // damagesLog returns a function that repeatedly kills a node, damages the newest file of its

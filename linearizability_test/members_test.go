@@ -13,16 +13,20 @@ import (
 
 // memberNemeses change the members while clients use the cluster.
 var memberNemeses = []combination{
-	{workload: "registers", sample: true,
+	{
+		workload: "registers", sample: true,
 		name: "leader replaced by a new node", nodes: 3, spares: 6,
 		flags:    []string{"--stabilization-time", "700ms"},
 		required: requirement{faults: 2, leaders: 2, elections: 2},
-		inject:   replaceLeaders},
-	{workload: "followers",
-		name: "leader killed, with learners", nodes: 3, spares: 2,
+		inject:   replaceLeaders,
+	},
+	{
+		workload: "followers",
+		name:     "leader killed, with learners", nodes: 3, spares: 2,
 		flags:    []string{"--stabilization-time", "700ms", "--max-voters", "3"},
 		required: leaderKilled.required,
-		inject:   leaderKilledWithLearners},
+		inject:   leaderKilledWithLearners,
+	},
 }
 
 // leaderKilledWithLearners adds two learners, which serve reads, too. Their reads must stay

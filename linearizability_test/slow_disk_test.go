@@ -10,39 +10,49 @@ import (
 // slowDiskNemeses slow down disks or make them hang. Writes must continue, with or without the
 // affected leader.
 var slowDiskNemeses = []combination{
-	{workload: "registers", sample: true,
+	{
+		workload: "registers", sample: true,
 		name:     "leader's disk hangs",
 		needs:    lacksFUSE,
 		prepare:  onOwnDisks,
 		required: requirement{faults: 1, leaders: 1},
-		inject:   slowDisks(theLeader, diskHangs)},
-	{workload: "counters",
+		inject:   slowDisks(theLeader, diskHangs),
+	},
+	{
+		workload: "counters",
 		name:     "follower's disk hangs",
 		needs:    lacksFUSE,
 		prepare:  onOwnDisks,
 		required: requirement{faults: 1},
-		inject:   slowDisks(oneFollower, diskHangs)},
-	{workload: "lists",
+		inject:   slowDisks(oneFollower, diskHangs),
+	},
+	{
+		workload: "lists",
 		name:     "leader's disk syncs slowly",
 		needs:    lacksFUSE,
 		prepare:  onOwnDisks,
 		required: requirement{faults: 1, leaders: 1},
 		timeout:  slowTimeout,
-		inject:   slowDisks(theLeader, diskSyncsSlowly)},
-	{workload: "followers",
+		inject:   slowDisks(theLeader, diskSyncsSlowly),
+	},
+	{
+		workload: "followers",
 		name:     "follower's disk syncs slowly",
 		needs:    lacksFUSE,
 		prepare:  onOwnDisks,
 		required: requirement{faults: 1},
 		timeout:  slowTimeout,
-		inject:   slowDisks(oneFollower, diskSyncsSlowly)},
-	{workload: "registers",
+		inject:   slowDisks(oneFollower, diskSyncsSlowly),
+	},
+	{
+		workload: "registers",
 		name:     "all disks sync slowly",
 		needs:    lacksFUSE,
 		prepare:  onOwnDisks,
 		required: requirement{faults: 1, leaders: 1},
 		timeout:  slowTimeout,
-		inject:   slowDisks(leaderLast, diskSyncsSlowly)},
+		inject:   slowDisks(leaderLast, diskSyncsSlowly),
+	},
 }
 
 const (

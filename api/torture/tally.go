@@ -105,12 +105,12 @@ type term struct {
 // equation returns a text such as "7 = 5 checked + 2 without effect". It omits further terms that are 0.
 func equation(total int, first term, further ...term) string {
 	var text strings.Builder
-	text.WriteString(fmt.Sprintf("%d = %d %s", total, first.n, first.name))
+	fmt.Fprintf(&text, "%d = %d %s", total, first.n, first.name)
 	for _, t := range further {
 		if t.n > 0 {
-			text.WriteString(fmt.Sprintf(" + %d %s", t.n, t.name))
+			fmt.Fprintf(&text, " + %d %s", t.n, t.name)
 		} else if t.n < 0 {
-			text.WriteString(fmt.Sprintf(" - %d %s", -t.n, t.name))
+			fmt.Fprintf(&text, " - %d %s", -t.n, t.name)
 		}
 	}
 	return text.String()

@@ -74,7 +74,7 @@ func (f folder) writeDelveCommands(file string) error {
 	for name, text := range files {
 		for i, line := range strings.Split(text, "\n") {
 			if hostCalls.MatchString(line) {
-				commands.WriteString(fmt.Sprintf("break %s/%s:%d\n", f.Rule, name, i+1))
+				fmt.Fprintf(&commands, "break %s/%s:%d\n", f.Rule, name, i+1)
 			}
 		}
 	}

@@ -64,11 +64,11 @@ var simulatorChecks = []simulatorCheck{
 // needsCheck reports whether the simulator or the model checker detects the mutant, but
 // not by a property of Figure 3.
 func (m Mutant) needsCheck() bool {
-	var named strings.Builder
+	named := ""
 	for _, c := range m.KilledBy {
-		named.WriteString(c.properties)
+		named += c.properties
 	}
-	return named.String() != "" && !slices.ContainsFunc(strings.Split(safety, "|"), func(property string) bool { return strings.Contains(named.String(), property) })
+	return named != "" && !slices.ContainsFunc(strings.Split(safety, "|"), func(property string) bool { return strings.Contains(named, property) })
 }
 
 // simulatorChecksPage returns the section of docs/design/mutants.md about mutants that the

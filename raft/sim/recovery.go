@@ -344,21 +344,21 @@ func (w *world) notLiveViolation(what string, remaining remainingFaults) {
 	detail.WriteString(what + " (remaining faults: " + remaining.name + ")")
 	for _, n := range w.nodes {
 		if !n.up {
-			detail.WriteString(fmt.Sprintf("\n  %s is down", n.id))
+			fmt.Fprintf(&detail, "\n  %s is down", n.id)
 			if n.stopped != "" {
 				detail.WriteString(", because it has stopped itself: " + n.stopped)
 			}
 			continue
 		}
 		s := n.core.Status()
-		detail.WriteString(fmt.Sprintf("\n  %s: %s in term %d, leader %s, commit %d, applied %s, log %d to %d, disk to %s, %d+%d reads wait, %s (entry %d)",
+		fmt.Fprintf(&detail, "\n  %s: %s in term %d, leader %s, commit %d, applied %s, log %d to %d, disk to %s, %d+%d reads wait, %s (entry %d)",
 			n.id, s.Role, s.CurrentTerm, s.Leader, s.CommitIndex, n.machine.applied, s.FirstIndex, s.LastIndex, n.disk.log.LastID(),
-			len(n.asked), len(n.confirmed), s.Configuration, s.ConfigurationIndex))
+			len(n.asked), len(n.confirmed), s.Configuration, s.ConfigurationIndex)
 		if !w.oracle.history.Holds(n.machine.applied.Index, n.machine.chain) {
 			detail.WriteString(", has applied entries that the others have not")
 		}
 		for _, p := range s.Peers {
-			detail.WriteString(fmt.Sprintf("\n    %s: match %d, next %d, %s", p.ID, p.MatchIndex, p.NextIndex, p.State))
+			fmt.Fprintf(&detail, "\n    %s: match %d, next %d, %s", p.ID, p.MatchIndex, p.NextIndex, p.State)
 		}
 	}
 	w.violated(liveness, detail.String())

@@ -45,7 +45,7 @@ func beyondPaper(fields ...string) string {
 	var text strings.Builder
 	for _, f := range fields {
 		if f != "" {
-			text.WriteString(choose(text.String() == "", "; not in Figure 2: ", ", ") + f)
+			text.WriteString(choose(text.Len() == 0, "; not in Figure 2: ", ", ") + f)
 		}
 	}
 	return text.String()

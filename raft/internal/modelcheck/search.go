@@ -183,7 +183,7 @@ func (x *counterexample) String() string {
 	}
 	var s strings.Builder
 	for i, a := range x.actions {
-		s.WriteString(fmt.Sprintf("%3d  %s\n", i+1, a))
+		fmt.Fprintf(&s, "%3d  %s\n", i+1, a)
 	}
 	return s.String() + "     " + x.violation.String()
 }

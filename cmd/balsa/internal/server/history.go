@@ -57,9 +57,11 @@ func newHistory(id raft.NodeID, now time.Time) *history {
 func (h *history) observe(now time.Time, status raft.Status) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	p := overview.Period{Leader: uint64(status.Leader),
-		Since: h.past[len(h.past)-1].Since, Up: true, Role: status.Role.String(), Term: uint64(status.CurrentTerm),
-		Member: memberKind(status)}
+	p := overview.Period{
+		Leader: uint64(status.Leader),
+		Since:  h.past[len(h.past)-1].Since, Up: true, Role: status.Role.String(), Term: uint64(status.CurrentTerm),
+		Member: memberKind(status),
+	}
 	if p != h.past[len(h.past)-1] {
 		p.Since = now.UnixMilli()
 		h.past = append(h.past, p)

@@ -24,7 +24,7 @@ func (c *cluster) script(f *Failure) string {
 		if i+1 == f.faultyStep() {
 			mark = faultyMark
 		}
-		text.WriteString(fmt.Sprintf("# %s%d. %s\n%s\n", mark, i+1, c.events[i], line))
+		fmt.Fprintf(&text, "# %s%d. %s\n%s\n", mark, i+1, c.events[i], line)
 	}
 	return text.String()
 }
