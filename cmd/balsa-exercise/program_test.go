@@ -175,7 +175,7 @@ func (s student) startPythonStore() (edit func(old, changed string)) {
 }
 
 func TestStoreInPythonIsJudgedAsInGo(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	s := newPythonStudent(t)
 	edit := s.startPythonStore()
 	if r, out := s.checkExercise("your-store", "1"); !strings.HasPrefix(r.Failure.Summary, "Begin with Request") || passedCases(r) > 0 {

@@ -87,11 +87,11 @@ func TestSolutionsPassTogether(t *testing.T) {
 	judgeAll(t, solvedCopy(t, groupCommit, overload, retries))
 }
 
-// Readers keep their copies when they update balsa. These ones answer /api/read from their own store, with any query.
+// Readers keep their copies when they update balsa. The older ones answer /api/read from their own store, with any query.
 func TestCopiesOfReleasesTakeSolutions(t *testing.T) {
-	level.CI(t)
+	level.Night(t)
 	t.Parallel()
-	for _, commit := range level.Pick(nil, []string{"a4aba3ee"}, []string{"16fe39fd", "a4aba3ee"}) {
+	for _, commit := range []string{"16fe39fd", "a4aba3ee", "38c68dff"} {
 		t.Run(commit, func(t *testing.T) {
 			dir := releasedCopy(t, commit)
 			solve(t, dir, groupCommit, overload, retries)
