@@ -76,8 +76,14 @@ func TestExportsAreImported(t *testing.T) {
 		n := startCluster(t, "", 1)[0]
 		waitForTransactions(t, n)
 		mustRun(t, "", testcluster.Program(t), "import", path, "--endpoints", n.API, "--timeout", "1m")
-		for i := range c.Items {
-			c.Items[i].Revision, c.Items[i].Session = 0, 0 // an export has neither
+		hasTTLs := strings.Contains(readFile(t, path), `"ttl":`) // since export version 2
+		for i, item := range c.Items {
+			c.Items[i].Revision, c.Items[i].Session = 0, 0 // an import keeps neither
+			if hasTTLs && item.Session == item.Revision {
+				got, err := clientOf(t, n).Get(t.Context(), item.Key)
+				check(t, err)
+				c.Items[i].Session = got.Revision // a write with a ttl opens a session for its key
+			}
 		}
 		check(t, c.verifyKeys(t, n))
 	})
