@@ -25,6 +25,22 @@ func rawReader(nc net.Conn, buffer int, limits frameLimits, stall time.Duration)
 	return newFrameReader(newConn(context.Background(), nc, Identity{}, stall), buffer, limits)
 }
 
+// replyReader skips frameProgress, as a caller does.
+type replyReader struct{ *frameReader }
+
+func snapshotReplies(nc net.Conn) replyReader {
+	limits := frameLimits{frameSnapshotReply: maxSnapshotReply, frameProgress: 0}
+	return replyReader{rawReader(nc, 4<<10, limits, testTimeout)}
+}
+
+func (r replyReader) next() (frame, error) {
+	for {
+		if f, err := r.frameReader.next(); err != nil || f.kind != frameProgress {
+			return f, err
+		}
+	}
+}
+
 func newBuffer(b []byte) *bufio.Reader { return bufio.NewReaderSize(bytes.NewReader(b), 4<<10) }
 
 // anyFrame allows every kind of frame.

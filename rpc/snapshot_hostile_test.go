@@ -21,7 +21,7 @@ func TestReceiverRejectsWrongOffset(t *testing.T) {
 		honest := &chunkBody{ID: o.ID, Chunk: node.Chunk{Data: make([]byte, 100), Last: true}}
 		c.send(slices.Concat(mustFrame(t, frameOffer, 0, &o), mustFrame(t, frameChunk, 1, lie),
 			mustFrame(t, frameChunk, 2, honest), mustFrame(t, frameFinish, 3, &o.ID)))
-		r := rawReader(c, 4<<10, frameLimits{frameSnapshotReply: maxSnapshotReply}, testTimeout)
+		r := snapshotReplies(c)
 		for sequence, want := range []snapshotStatus{statusSendFrom, statusFailed, statusFailed, statusFailed} {
 			f, err := r.next()
 			if err != nil || f.sequence != uint64(sequence) || snapshotStatus(f.body[0]) != want {

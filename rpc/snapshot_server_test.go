@@ -84,7 +84,7 @@ func TestNewerConnectionContinuesSnapshot(t *testing.T) {
 	newer.send(mustFrame(t, frameOffer, 0, &o))
 	close(release)
 
-	r := rawReader(newer, 4<<10, frameLimits{frameSnapshotReply: maxSnapshotReply}, testTimeout)
+	r := snapshotReplies(newer)
 	f, err := r.next()
 	if err != nil {
 		t.Fatal(err)
@@ -154,7 +154,7 @@ func TestReceiverChecksSnapshotParts(t *testing.T) {
 		mustFrame(t, frameOffer, 5, &o),
 		mustFrame(t, frameChunk, 6, &chunkBody{ID: o.ID}),
 	))
-	r := rawReader(c, 4<<10, frameLimits{frameSnapshotReply: maxSnapshotReply}, testTimeout)
+	r := snapshotReplies(c)
 	for sequence, want := range []snapshotStatus{
 		statusRejected, statusRejected, statusSendFrom, statusRejected, statusRejected, statusSendFrom, statusAccepted,
 	} {
@@ -182,7 +182,7 @@ func TestChunkReplyDoesNotWaitForNextChunk(t *testing.T) {
 		mustFrame(t, frameChunk, 1, &chunkBody{ID: o.ID, Chunk: node.Chunk{Offset: 0, Data: []byte("first")}}),
 		second[:begun],
 	))
-	r := rawReader(c, 4<<10, frameLimits{frameSnapshotReply: maxSnapshotReply}, testTimeout)
+	r := snapshotReplies(c)
 	for sequence := range uint64(3) {
 		if sequence == 2 {
 			c.send(second[begun:])
