@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -31,9 +32,9 @@ const (
 	additions      = 700
 )
 
-// counter returns a function that starts the counter of a module, as the only node of its cluster.
-func counter(t *testing.T, module, dir string) (start func() *testcluster.Process, address string) {
-	program, a := buildCounter(t, module), testcluster.FreeAddresses(t, 3)
+// counter returns a function that starts a counter, as the only node of its cluster.
+func counter(t *testing.T, program, dir string) (start func() *testcluster.Process, address string) {
+	a := testcluster.FreeAddresses(t, 3)
 	return func() *testcluster.Process {
 		p := testcluster.Start(t, exec.Command(program,
 			"-id", "1", "-dir", dir, "-http", a[0], "-rpc", a[1], "-gossip", a[2]))
@@ -42,10 +43,15 @@ func counter(t *testing.T, module, dir string) (start func() *testcluster.Proces
 	}, a[0]
 }
 
-func buildCounter(t *testing.T, module string) (program string) {
-	program = filepath.Join(t.TempDir(), platform.Program("counter"))
-	mustRun(t, module, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, "./docs/example/counter")
+// build returns the program of a package in a module.
+func build(t *testing.T, module, pkg string) (program string) {
+	program = filepath.Join(t.TempDir(), platform.Program(path.Base(pkg)))
+	mustRun(t, module, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, pkg)
 	return program
+}
+
+func buildCounter(t *testing.T, module string) string {
+	return build(t, module, "./docs/example/counter")
 }
 
 func awaitCounter(t *testing.T, address string) {
@@ -74,7 +80,7 @@ func add(t *testing.T, address string, want int) {
 
 func recordReplica(t *testing.T, module, archive string) {
 	dir := t.TempDir()
-	start, address := counter(t, module, dir)
+	start, address := counter(t, buildCounter(t, module), dir)
 	p := start()
 	for i := range additions {
 		add(t, address, i+1)
@@ -90,8 +96,9 @@ func recordReplica(t *testing.T, module, archive string) {
 func TestDirectoriesOfReplicasOpen(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
+	program := buildCounter(t, repository)
 	forEachArchive(t, replicaArchive, func(t *testing.T, dir string) {
-		start, address := counter(t, repository, dir)
+		start, address := counter(t, program, dir)
 		for i := range 2 { // the second time, today's program has written to the directory
 			p := start()
 			add(t, address, additions+i+1)

@@ -6,12 +6,10 @@ import (
 	"fmt"
 	"net/http"
 	"os/exec"
-	"path/filepath"
 	"testing"
 
 	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
-	"balsa/raft/platform"
 )
 
 // smallServerArchive contains the data directory of a single-server balsa-mini cluster. The server wrote
@@ -21,10 +19,9 @@ const (
 	smallServerKeys    = 250
 )
 
-// startSmallServer starts the balsa-mini of a module, and waits until it leads.
-func startSmallServer(t *testing.T, module, dir string) (p *testcluster.Process, api string) {
-	program, a := filepath.Join(t.TempDir(), platform.Program("balsa-mini")), testcluster.FreeAddresses(t, 3)
-	mustRun(t, module, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, "./cmd/balsa-mini")
+// startSmallServer starts a balsa-mini, and waits until it leads.
+func startSmallServer(t *testing.T, program, dir string) (p *testcluster.Process, api string) {
+	a := testcluster.FreeAddresses(t, 3)
 	// The advertised RPC address must stay the same across restarts. A fixed port is safe, because no peer dials it.
 	p = testcluster.Start(t, exec.Command(program, "--id", "1", "--data-dir", dir,
 		"--api-addr", a[0], "--rpc-addr", a[1], "--gossip-addr", a[2], "--advertise-rpc-addr", "127.0.0.1:21001"))
@@ -47,7 +44,7 @@ func writeToSmallServer(t *testing.T, api string, i int) {
 
 func recordSmallServer(t *testing.T, module, archive string) {
 	dir := t.TempDir()
-	p, api := startSmallServer(t, module, dir)
+	p, api := startSmallServer(t, build(t, module, "./cmd/balsa-mini"), dir)
 	for i := range smallServerKeys {
 		writeToSmallServer(t, api, i)
 	}
@@ -58,8 +55,9 @@ func recordSmallServer(t *testing.T, module, archive string) {
 func TestDirectoriesOfSmallServerOpen(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
+	program := build(t, repository, "./cmd/balsa-mini")
 	forEachArchive(t, smallServerArchive, func(t *testing.T, dir string) {
-		_, api := startSmallServer(t, repository, dir)
+		_, api := startSmallServer(t, program, dir)
 		writeToSmallServer(t, api, smallServerKeys)
 		for i := range smallServerKeys + 1 {
 			r := send(t, api, fmt.Sprint("GET /api/consistent_read/k", i), "")
