@@ -55,7 +55,7 @@ func TestMessagesRoundTripEncoding(t *testing.T) {
 	}
 }
 
-// The last release encodes these replies in this way. A cluster is upgraded one server at a time, so the bytes must stay.
+// A cluster is upgraded one server at a time, so these bytes must stay.
 func TestRepliesHaveTheBytesOfTheLastRelease(t *testing.T) {
 	const header = "04" + "0100000000000000" + "0200000000000000" + "0400000000000000"
 	for want, reply := range map[string]*AppendEntriesReply{

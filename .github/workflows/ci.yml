@@ -28,7 +28,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with:
-          fetch-depth: 0 # the step compat builds the last release
+          fetch-depth: 0 # the step compat needs the sources of the releases
       - uses: actions/setup-go@v7
         with:
           go-version-file: .ci/.go-version

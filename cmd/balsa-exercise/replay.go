@@ -70,7 +70,8 @@ func (f folder) writeDelveCommands(file string) error {
 		return err
 	}
 	var commands strings.Builder
-	commands.WriteString("transcript -x " + os.DevNull + "\nbreak main.faultyStep\ncontinue\n") // without a message for each breakpoint
+	// The transcript hides the message for each breakpoint.
+	commands.WriteString("transcript -x " + os.DevNull + "\nbreak main.faultyStep\ncontinue\n")
 	for name, text := range files {
 		for i, line := range strings.Split(text, "\n") {
 			if hostCalls.MatchString(line) {

@@ -87,7 +87,8 @@ func TestSolutionsPassTogether(t *testing.T) {
 	judgeAll(t, solvedCopy(t, groupCommit, overload, retries))
 }
 
-// Readers keep their copies when they update balsa. The older ones answer /api/read from their own store, with any query.
+// Readers keep their copies when they update balsa. The older ones answer /api/read from their own store,
+// with any query.
 func TestCopiesOfReleasesTakeSolutions(t *testing.T) {
 	level.Night(t)
 	t.Parallel()

@@ -172,7 +172,9 @@ func checkPrograms(t *testing.T, c *cluster, run language) {
 		counted, guarded = append(counted, numbers(t, p, "counted")...), append(guarded, numbers(t, p, "guarded")...)
 	}
 	count := c.number("counter")
-	testcluster.Until(t, "the watch has seen the last change", func() bool { return slices.Contains(numbers(t, watcher, "saw"), count) })
+	testcluster.Until(t, "the watch has seen the last change", func() bool {
+		return slices.Contains(numbers(t, watcher, "saw"), count)
+	})
 	wantSequence(t, "the increments", slices.Sorted(slices.Values(counted)), count)
 	wantSequence(t, "the changes", numbers(t, watcher, "saw"), count)
 	wantSequence(t, "the writes under the lock", slices.Sorted(slices.Values(guarded)), c.number("guarded"))
@@ -303,7 +305,9 @@ func checkWithoutNodes(t *testing.T, run language) {
 	cmd := run("example")
 	cmd.Env = append(cmd.Environ(), "NODES="+node.URL, "http_proxy="+proxy.URL, "HTTP_PROXY="+proxy.URL, "no_proxy=", "NO_PROXY=")
 	p := testcluster.Start(t, cmd)
-	testcluster.Until(t, "the program prints something", func() bool { return proxied.Load() || strings.Contains(p.Output().String(), "\n") })
+	testcluster.Until(t, "the program prints something", func() bool {
+		return proxied.Load() || strings.Contains(p.Output().String(), "\n")
+	})
 	if proxied.Load() {
 		t.Fatal("the program sends its requests to the proxy")
 	}
