@@ -72,21 +72,6 @@ func (n *node) startEmpty(t *testing.T, seed *node, voters int) {
 	n.ready(t)
 }
 
-// wantNoAcknowledgement sends one write, and gives the node more time than a sync takes.
-func (n *node) wantNoAcknowledgement(t *testing.T) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://"+n.api+"/api/kv/late", strings.NewReader("value"))
-	noErrors(t, err)
-	if response, err := http.DefaultClient.Do(request); err == nil {
-		response.Body.Close()
-		if response.StatusCode < http.StatusInternalServerError {
-			t.Fatalf("node %d answers a write with status %d", n.id, response.StatusCode)
-		}
-	}
-}
-
 const filesMissing = "the data directory was deleted, moved or replaced"
 
 func TestSingleNodeIsRescuedFromDeletedDirectory(t *testing.T) {

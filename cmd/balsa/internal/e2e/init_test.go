@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"balsa/api/access"
 	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
@@ -212,29 +211,4 @@ func TestClusterDoesNotAbsorbNodeAtOldAddress(t *testing.T) {
 	if first.cluster(t) == old[0].cluster(t) {
 		t.Error("node 7 has joined the old cluster")
 	}
-}
-
-func TestInitNeedsRightAdmin(t *testing.T) {
-	level.CI(t)
-	t.Parallel()
-	c := startSecureNodes(t)
-	writer, err := access.AddToken(c.tokenFile, "writer", access.Write)
-	noErrors(t, err)
-	flags := " --endpoints " + c.nodes[1].api + " --certs-dir " + c.clientsDir
-	try := func(token, command string, wantCode int, want string) {
-		t.Helper()
-		testcluster.Eventually(t, command+" prints "+want, func(context.Context) error { // the node may not have read the token yet
-			p := startProgram(t, "env", append([]string{"BALSA_TOKEN=" + token}, strings.Fields(command)...)...)
-			if p.exitCode() != wantCode || !strings.Contains(p.out.String(), want) {
-				return errors.New(p.out.String())
-			}
-			return nil
-		})
-	}
-	command := "balsa init 1 2 3" + flags
-	try("", command, exitError, "BALSA_TOKEN")
-	try(writer, command, exitError, "admin")
-	try(writer, "balsa init"+flags, exitOK, "  "+command+"\n")
-	try(c.token, command, exitOK, "cluster ")
-	put(t, c.client(), "key", "value")
 }

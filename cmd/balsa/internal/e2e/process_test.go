@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"balsa/api/client"
 	"balsa/api/wire"
@@ -227,5 +228,20 @@ func noErrors(t *testing.T, errs ...error) {
 	t.Helper()
 	if err := errors.Join(errs...); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// wantNoAcknowledgement sends one write, and gives the node more time than a sync takes.
+func (n *node) wantNoAcknowledgement(t *testing.T) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://"+n.api+"/api/kv/late", strings.NewReader("value"))
+	noErrors(t, err)
+	if response, err := http.DefaultClient.Do(request); err == nil {
+		response.Body.Close()
+		if response.StatusCode < http.StatusInternalServerError {
+			t.Fatalf("node %d answers a write with status %d", n.id, response.StatusCode)
+		}
 	}
 }

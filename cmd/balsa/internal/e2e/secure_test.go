@@ -300,3 +300,28 @@ func readFileOf(t *testing.T, path string) []byte {
 	}
 	return content
 }
+
+func TestInitNeedsRightAdmin(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	c := startSecureNodes(t)
+	writer, err := access.AddToken(c.tokenFile, "writer", access.Write)
+	noErrors(t, err)
+	flags := " --endpoints " + c.nodes[1].api + " --certs-dir " + c.clientsDir
+	try := func(token, command string, wantCode int, want string) {
+		t.Helper()
+		testcluster.Eventually(t, command+" prints "+want, func(context.Context) error { // the node may not have read the token yet
+			p := startProgram(t, "env", append([]string{"BALSA_TOKEN=" + token}, strings.Fields(command)...)...)
+			if p.exitCode() != wantCode || !strings.Contains(p.out.String(), want) {
+				return errors.New(p.out.String())
+			}
+			return nil
+		})
+	}
+	command := "balsa init 1 2 3" + flags
+	try("", command, exitError, "BALSA_TOKEN")
+	try(writer, command, exitError, "admin")
+	try(writer, "balsa init"+flags, exitOK, "  "+command+"\n")
+	try(c.token, command, exitOK, "cluster ")
+	put(t, c.client(), "key", "value")
+}
