@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"strings"
 	"uuid"
 
 	"balsa/api/access"
@@ -183,7 +184,8 @@ func decodeMember(in *changeInput) (wire.MemberRequest, error) {
 		return request, newProblem(wire.InvalidRequest, fmt.Sprintf(`"rpc_addr" is %s; want host:port`, quoteShort(a)))
 	}
 	id := request.InstanceID
-	if _, err := uuid.Parse(id); id != "" && err != nil {
+	// The spec allows only the form with dashes, but Parse accepts others, too.
+	if parsed, err := uuid.Parse(id); id != "" && (err != nil || !strings.EqualFold(id, parsed.String())) {
 		return request, newProblem(wire.InvalidRequest, fmt.Sprintf(
 			`"instance_id" is %s; want the UUID in "instance_id" of the new node at its own /api/cluster`, quoteShort(id)))
 	}

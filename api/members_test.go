@@ -120,6 +120,7 @@ func TestInvalidMemberChangesAreRejected(t *testing.T) {
 		{"POST", "/api/members", `{"id":4,"rpc_addr":"db4:rpc"}`, wire.InvalidRequest},
 		{"POST", "/api/members", `{"id":4,"rpc_addr":"` + strings.Repeat("d", 300) + `:1"}`, wire.InvalidRequest},
 		{"POST", "/api/members", `{"id":4,"instance_id":"4"}`, wire.InvalidRequest},
+		{"POST", "/api/members", `{"id":4,"instance_id":"9f0b4c9e54d44f5a8a550a7f6d3f0c02"}`, wire.InvalidRequest},
 		{"POST", "/api/members", `{"id":4,"instance_id":"9f0b4c9e-54d4-4f5a-8a55-0a7f6d3f0c0g"}`, wire.InvalidRequest},
 		{"POST", "/api/members", `{"id":4,"instance_id":"9f0b4c9e-54d4-4f5a-8a55a0a7f6d3f0c02"}`, wire.InvalidRequest},
 		{"POST", "/api/members", `{"id":4,"rpc_addr":"` + strings.Repeat("d", 5000) + `:1"}`, wire.TooLarge},
