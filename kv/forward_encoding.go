@@ -54,8 +54,8 @@ func encodeReply(submissions []*submission) []byte {
 	return reply
 }
 
-// decodeReply sets the outcomes from a reply. If [Store.Execute] refuses the whole message, it replies with
-// a single outcome, because it cannot count the commands in a message that it cannot read.
+// decodeReply sets the outcomes from a reply. [Store.Execute] replies with a single outcome for all commands
+// if it cannot read the message, or if one of them may come only from the leader.
 func decodeReply(reply []byte, submissions []*submission) error {
 	if len(reply) == outcomeSize {
 		o, err := decodeOutcome(reply)

@@ -79,8 +79,9 @@ const (
 	frameFixed = 9
 )
 
-// Each request contains the caller's revision of the protocol, and the reply repeats it. Release 38c68dff sends
-// frameProgress only to callers with revision 2 or higher. The others would take it for dead during a large request.
+// Each request contains the caller's revision of the protocol, and the reply repeats it. Keep sending it, although
+// this version ignores it: release 38c68dff sends frameProgress only to callers with revision 2 or higher. Without
+// those frames, we would take such a node for dead while it receives a large request.
 const (
 	revision      = 2
 	revisionShift = 56
