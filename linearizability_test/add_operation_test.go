@@ -53,8 +53,8 @@ func TestRecipeForAnOperationWorks(t *testing.T) {
 	check := exec.Command("go", "test", "-overlay", overlay, "-count=1", "-v", "-run", tests)
 	check.Env = append(os.Environ(), "TEST_LEVEL=")
 	out, err := check.CombinedOutput()
-	passed := strings.Count(string(out), "\n--- PASS")
-	if err != nil || passed != 2 || strings.Contains(string(out), "NOT CHECKED") {
+	passed := strings.Count(string(out), "--- PASS") // both tests, and the seed
+	if err != nil || passed != 3 || strings.Contains(string(out), "NOT CHECKED") {
 		t.Errorf("with the increment, the checker fails or leaves it out: %v\n%s", err, out)
 	}
 }

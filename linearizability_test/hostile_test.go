@@ -3,10 +3,9 @@ package linearizability_test
 import (
 	"context"
 	"crypto/tls"
-	"encoding/hex"
 	"net"
-	"strings"
 	"time"
+	"uuid"
 
 	"balsa/api/wire"
 	"balsa/linearizability_test/testcluster"
@@ -133,9 +132,11 @@ func (a *attacker) greet(f *foreignProcess) (*rpc.Transport, raft.NodeID, error)
 		claimed = a.member(f)
 	}
 	id, certificate := raft.NodeID(claimed.ID), a.certificate(f, claimed.ID)
+	instance, _ := uuid.Parse(claimed.InstanceID) // an empty text is the zero ID
+	cluster, _ := uuid.Parse(a.cluster.ClusterID)
 	config := rpc.Config{
-		Listener: listener, Node: id, Instance: parseUUID(claimed.InstanceID), Handler: struct{ rpc.Handler }{},
-		Cluster:  func() [16]byte { return parseUUID(a.cluster.ClusterID) },
+		Listener: listener, Node: id, Instance: raft.InstanceID(instance), Handler: struct{ rpc.Handler }{},
+		Cluster:  func() [16]byte { return cluster },
 		Resolver: func(raft.NodeID) []string { return []string{f.to.RPC} },
 	}
 	if certificate != nil {
@@ -143,9 +144,4 @@ func (a *attacker) greet(f *foreignProcess) (*rpc.Transport, raft.NodeID, error)
 	}
 	peer, err := rpc.New(config)
 	return peer, id, err
-}
-
-func parseUUID(text string) (id [16]byte) {
-	_, _ = hex.Decode(id[:], []byte(strings.ReplaceAll(text, "-", "")))
-	return id
 }
