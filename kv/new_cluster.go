@@ -43,9 +43,9 @@ func lastSkipped(old raft.Index, now time.Time) raft.Index {
 //     value.
 //   - It records that the skipped revisions are lost. Otherwise, a read that requires
 //     revision 103 would succeed without that write.
-//   - It ends all sessions, and deletes the keys that belong to them: a client that held a
-//     lock must not find it again. A key with a lifetime of its own remains, and its whole
-//     lifetime begins again. It gets a new revision, so that it is not the same lock either.
+//   - It ends all sessions, because a client that held a lock must not find it again. Their
+//     keys remain, with new revisions, and in a new session for each old one. Nobody renews
+//     those, so the keys expire after their whole lifetime, as if their owners had crashed.
 //
 // The first two are one atomic step, after which the old cluster cannot use the state. If
 // BeginCluster is interrupted later, [OpenState] completes it.
@@ -130,8 +130,8 @@ func (s *State) commitAsInstalled(batch *pebble.Batch, last raft.EntryID) error 
 	return nil
 }
 
-// endOldSessions ends the sessions of earlier clusters, if there are any, and deletes their keys. It
-// renews the keys with a lifetime of their own. The state is in use only after that.
+// endOldSessions ends the sessions of earlier clusters, if there are any, and moves their keys
+// to new ones. The state is in use only after that.
 //
 // All these keys and their values can be larger than the memory, so they are written in several
 // batches. The old sessions are deleted in the last one. After an interruption, endOldSessions
@@ -165,8 +165,7 @@ func (s *State) endOldSessions() error {
 	return errors.Join(s.storeBatch(batch), s.flush())
 }
 
-// renewExpiring deletes the keys of all sessions before end, and begins the lifetimes of the other
-// expiring keys again. These get the next revisions.
+// renewExpiring calls renewKey for the keys of all sessions before end.
 func (s *State) renewExpiring(end raft.Index) (err error) {
 	if _, err := s.allSessions(); err != nil {
 		return err
@@ -181,7 +180,7 @@ func (s *State) renewExpiring(end raft.Index) (err error) {
 		batch, last := s.db.NewBatch(), s.applied
 		for full := false; ok && !full && err == nil; ok = iter.Next() {
 			owner, key := raft.Index(binary.BigEndian.Uint64(iter.Key()[1:])), iter.Key()[ownedHeader:]
-			last.Index, err = s.renewKey(batch, owner, key, last.Index)
+			last.Index, err = s.renewKey(batch, owner, key, end, last.Index)
 			full = batch.Len() >= s.chunkBytes
 		}
 		if err == nil {
@@ -194,9 +193,11 @@ func (s *State) renewExpiring(end raft.Index) (err error) {
 	return readError(iter.Error())
 }
 
-// renewKey deletes or renews a key that is listed as one of a session. It returns the last revision
-// that was assigned.
-func (s *State) renewKey(batch *pebble.Batch, owner raft.Index, key []byte, revision raft.Index) (last raft.Index, err error) {
+// renewKey moves a key that is listed as one of a session to the session that replaces it, or deletes the key if its
+// session had ended. The new cluster's revisions begin at or after end. It returns the last one that was assigned.
+func (s *State) renewKey(
+	batch *pebble.Batch, owner raft.Index, key []byte, end, revision raft.Index,
+) (last raft.Index, err error) {
 	stored := storedKey(nil, key)
 	record, err := read(s.db, stored)
 	if errors.Is(err, pebble.ErrNotFound) {
@@ -210,16 +211,35 @@ func (s *State) renewKey(batch *pebble.Batch, owner raft.Index, key []byte, revi
 		return revision, err
 	}
 	old := s.sessions.byID[owner]
-	if !current.expiresAlone() || old == nil { // see endAlone
+	if old == nil || old.hasEnded(s.sessions.clock) { // for nil, see endAlone
 		return revision, batch.Delete(stored, nil)
 	}
-	revision++
-	renewed := session{id: revision, checksum: old.checksum, answer: outcome{code: outcomeApplied, revision: revision}, used: revision, usedAt: s.sessions.clock,
-		lifetime: old.lifetime, alone: true}
-	next := keyVersion{revision: revision, owner: revision}
+	if old.used < end {
+		revision++
+		if err := s.replaceSession(batch, old, revision); err != nil {
+			return 0, err
+		}
+	}
+	if !current.expiresAlone() { // otherwise, the key's revision is the number of its session
+		revision++
+	}
+	next := keyVersion{revision: revision, owner: old.used}
 	record = make([]byte, next.headerSize()+len(value))
 	encodeValue(record, stored, next, value)
-	return revision, errors.Join(renewed.save(batch), setOwned(batch, revision, key), batch.Set(stored, record, nil))
+	return revision, errors.Join(setOwned(batch, next.owner, key), batch.Set(stored, record, nil))
+}
+
+// replaceSession opens a session with the given number in place of an old one. It records that number as the last use
+// of the old session, so that its remaining keys follow the first ones, even after an interruption.
+func (s *State) replaceSession(batch *pebble.Batch, old *session, id raft.Index) error {
+	renewed := *old
+	renewed.id = id
+	renewed.serial = 0
+	renewed.answer = outcome{code: outcomeApplied, revision: id}
+	renewed.used = id
+	renewed.usedAt = s.sessions.clock
+	old.used = id
+	return errors.Join(renewed.save(batch), old.save(batch))
 }
 
 // lostRevisions is a range of revisions that were lost with an earlier cluster: those

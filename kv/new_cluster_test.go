@@ -112,8 +112,8 @@ func TestNewClusterKeepsKeysOnly(t *testing.T) {
 	mustApply(t, s, []raft.Entry{raft.NewEntry(next, raft.EntryNoop, nil)})
 }
 
-// A client that held a lock when the backup was made must not find it again.
-func TestNewClusterEndsLocks(t *testing.T) {
+// A client that held a lock when the backup was made must not find its token again.
+func TestNewClusterRenewsExpiringKeys(t *testing.T) {
 	fs := vfs.NewMem()
 	s := mustOpen(t, testOptions(t, fs))
 	l := logBuilder{term: 1}
@@ -134,14 +134,16 @@ func TestNewClusterEndsLocks(t *testing.T) {
 	}
 	s = openAs(t, fs, newIdentity)
 	first := lastSkipped(old, restoreTime) + 1
-	wantAbsent(t, s, "lock")
+	wantItem(t, s, "lock", "1", uint64(first+1)) // after the number of its session
+	first += 2
 	wantItem(t, s, "kept", "2", 6)
 	wantItem(t, s, "plain", "2", 10)
 	wantItem(t, s, "cache", "1", uint64(first))
 	wantItem(t, s, "cache 2", "1", uint64(first+1))
-	wantSessionCount(t, s, 2)
+	wantSessionCount(t, s, 3)
 	wantOwners(t, s)
-	for revision, want := range map[raft.Index]error{old: nil, old + 1: ErrRevisionLost, first - 1: ErrRevisionLost, first: nil} {
+	lost := map[raft.Index]error{old: nil, old + 1: ErrRevisionLost, first - 3: ErrRevisionLost, first - 2: nil}
+	for revision, want := range lost {
 		if err := s.checkNotLost(revision); err != want {
 			t.Errorf("revision %d: %v, want %v", revision, err, want)
 		}
@@ -160,7 +162,50 @@ func TestNewClusterEndsLocks(t *testing.T) {
 	}
 	apply(advancingClock(1000))
 	wantAbsent(t, s, "cache")
+	wantAbsent(t, s, "lock")
 	wantItem(t, s, "cache 2", "1", uint64(first+1))
+}
+
+// The shared session has more keys than there may be sessions. The others have ended, but still have keys.
+func TestRestoreKeepsKeysOfOpenSessions(t *testing.T) {
+	const shared, closed, expired = 2, 3, 4
+	keys := level.Pick(100, maxExpiringSessions+1, maxExpiringSessions+1)
+	l := logBuilder{term: 1}
+	l.configuration(1)
+	l.command(opensFor(inMilliseconds(MaxLifetime)))
+	l.command(opensFor(5000))
+	l.command(opensFor(2000))
+	for i := range keys {
+		l.command(ownedBy(shared, put(fmt.Sprint("kept/", i), "v")))
+	}
+	for i := range 4 * maxEnded {
+		l.command(ownedBy(uint64(closed+i%2), put(fmt.Sprint("gone/", i), "v")))
+	}
+	l.command(expiringAfter(2000, put("gone/alone", "v")))
+	l.command(advancingClock(2000))
+	l.command(advancingClock(2000))
+	l.command(command{kind: commandCloseSession, request: RequestID{Session: closed}})
+	old := leaderAt(t, l.entries)
+	if left := len(keyRecords(t, old)) - keys; left < maxEnded {
+		t.Fatalf("only %d keys of ended sessions are left: the test proves less", left)
+	}
+	file, s := writeBackup(t, mustBackup(t, storeOf(old))), openMem(t)
+	err := s.Restore(bytes.NewReader(file), mustVerify(t, file))
+	if err := errors.Join(err, s.BeginCluster(newIdentity.Cluster, restoreTime)); err != nil {
+		t.Fatal(err)
+	}
+	session := lastSkipped(raft.Index(len(l.entries)), restoreTime) + 1
+	if got := len(keyRecords(t, s)); got != keys {
+		t.Errorf("%d keys, want %d", got, keys)
+	}
+	wantSessionCount(t, s, 1)
+	wantOwners(t, s)
+	if info, err := s.describeSession(t.Context(), session); err != nil || info.Remaining != MaxLifetime {
+		t.Errorf("the new session is %+v, %v", info, err)
+	}
+	if item, _, err := s.Get([]byte("kept/0")); err != nil || item.Session != uint64(session) {
+		t.Errorf("got %+v, %v; want session %d", item, err, session)
+	}
 }
 
 // A backup is restored twice, and a client takes the same lock in each cluster. Its second token must be
@@ -257,9 +302,9 @@ func TestCrashWhileKeysAreRenewed(t *testing.T) {
 	l := logBuilder{term: 1}
 	l.configuration(1)
 	l.command(opensFor(5000))
-	l.command(ownedBy(2, put("lock", "")))
 	value := strings.Repeat("v", 500)
 	for i := range keys {
+		l.command(ownedBy(2, put(fmt.Sprintf("shared %02d", i), value)))
 		l.command(expiringAfter(5000, put(fmt.Sprintf("%02d", i), value)))
 	}
 	disk := vfs.NewCrashableMem()
@@ -298,11 +343,11 @@ func TestCrashWhileKeysAreRenewed(t *testing.T) {
 		}
 		found[last.Index]++
 		s := openAs(t, p.fs, newIdentity)
-		wantAbsent(t, s, "lock")
 		for i := range keys {
-			wantItem(t, s, fmt.Sprintf("%02d", i), value, uint64(first)+uint64(i))
+			wantItem(t, s, fmt.Sprintf("shared %02d", i), value, uint64(first)+1+uint64(i))
+			wantItem(t, s, fmt.Sprintf("%02d", i), value, uint64(first)+1+keys+uint64(i))
 		}
-		wantSessionCount(t, s, keys)
+		wantSessionCount(t, s, 1+keys)
 		wantOwners(t, s)
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
