@@ -45,7 +45,7 @@ func (c *Client) backup(ctx context.Context, path string, receive func(io.Reader
 // followersFirst returns the indexes of all nodes: first those that follow a leader, then
 // the others that respond, and last those that do not.
 func (c *Client) followersFirst(ctx context.Context) []int {
-	r := request{method: http.MethodGet, path: "/api/cluster", deadline: c.deadline(ctx)}
+	r := request{method: http.MethodGet, path: "/api/cluster", deadline: c.deadline(ctx), alwaysSucceeds: true}
 	var followers, others, silent []int
 	var clusters otherClusters
 	for at := range c.nodes {
@@ -61,6 +61,9 @@ func (c *Client) followersFirst(ctx context.Context) []int {
 			followers = append(followers, at)
 		default:
 			others = append(others, at)
+		}
+		if status.LeaderID != 0 {
+			c.learnCluster(status.ClusterID)
 		}
 	}
 	return append(append(followers, others...), silent...)

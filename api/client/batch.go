@@ -284,6 +284,7 @@ func (q *queue) newBatch(n *node) *batch {
 	first := q.waiting[0].request
 	b := &batch{request: request{method: http.MethodPost, path: "/api/batch", contentType: "application/json",
 		writes: first.writes, staysAtNode: first.staysAtNode, patient: first.patient}}
+	b.request.alwaysSucceeds = true // each operation has its own status
 	b.conn = n.newConnection(urgentLane)
 	body := []byte(`{"operations":[`)
 	for i, o := range q.waiting[:min(len(q.waiting), wire.MaxBatchOperations)] {
@@ -347,6 +348,10 @@ func (c *Client) sendBatch(at int, q *queue, b *batch) (served bool) {
 	var decoded []wire.BatchResult
 	if err == nil {
 		decoded, err = decodeResults(answer, b.operations)
+	}
+	isData := func(r wire.BatchResult) bool { return r.Problem == nil || hasData(r.Problem.Status) }
+	if slices.ContainsFunc(decoded, isData) {
+		err = c.checkCluster(answer, true)
 	}
 	for i, o := range b.operations {
 		var result operationResult

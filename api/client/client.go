@@ -364,20 +364,28 @@ func (c *Client) write(ctx context.Context, r request) (uint64, error) {
 
 // Status returns the cluster status as one node sees it.
 func (c *Client) Status(ctx context.Context) (wire.ClusterStatus, error) {
-	r := request{method: http.MethodGet, path: "/api/cluster"}
-	return requestJSON(ctx, c, r, func(status wire.ClusterStatus) bool { return status.NodeID != 0 })
+	r := request{method: http.MethodGet, path: "/api/cluster", alwaysSucceeds: true}
+	status, err := requestJSON(ctx, c, r, func(status wire.ClusterStatus) bool { return status.NodeID != 0 })
+	if status.LeaderID != 0 {
+		c.learnCluster(status.ClusterID)
+	}
+	return status, err
 }
 
 // View returns an overview of the cluster for operators, which one node has made from
 // the reports of all nodes.
 func (c *Client) View(ctx context.Context) (wire.Overview, error) {
-	r := request{method: http.MethodGet, path: "/api/view"}
-	return requestJSON(ctx, c, r, func(overview wire.Overview) bool { return overview.NodeID != 0 })
+	r := request{method: http.MethodGet, path: "/api/view", alwaysSucceeds: true}
+	overview, err := requestJSON(ctx, c, r, func(overview wire.Overview) bool { return overview.NodeID != 0 })
+	if overview.LeaderID != 0 {
+		c.learnCluster(overview.ClusterID)
+	}
+	return overview, err
 }
 
 // Metrics returns the metrics of one node in the text format of Prometheus.
 func (c *Client) Metrics(ctx context.Context) ([]byte, error) {
-	answer, err := c.do(ctx, request{method: http.MethodGet, path: "/metrics"})
+	answer, err := c.do(ctx, request{method: http.MethodGet, path: "/metrics", alwaysSucceeds: true})
 	if err != nil {
 		return nil, err
 	}

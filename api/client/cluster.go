@@ -16,7 +16,7 @@ import (
 // and the nodes of other clusters refuse it.
 
 // ClusterID returns the ID of the cluster that the sessions and revisions of this client belong
-// to, or "" if no node has sent it yet. If you pass a revision or the token of a lock to another
+// to, or "" if no node has served it yet. If you pass a revision or the token of a lock to another
 // process, pass the ID with it, for Config.ClusterID.
 func (c *Client) ClusterID() string {
 	if id := c.cluster.Load(); id != nil {
@@ -25,12 +25,29 @@ func (c *Client) ClusterID() string {
 	return ""
 }
 
-// checkCluster learns the ID from the first response that has one. It returns an error if a response comes
-// from another cluster.
-func (c *Client) checkCluster(a *answer) *Error {
+// learnCluster makes the cluster with the given ID that of this client, unless it has one. Call it only for a response
+// that has data, or names a leader. Any other may come from a node that is left over after a recovery, and would lock
+// the client out of the cluster that works.
+func (c *Client) learnCluster(id string) {
+	if id != "" && c.cluster.Load() == nil {
+		c.cluster.CompareAndSwap(nil, new(id))
+	}
+}
+
+// hasData reports whether a response with this status tells what the store contains.
+func hasData(status int) bool {
+	return status/100 == 2 || status == http.StatusNotFound || status == http.StatusPreconditionFailed
+}
+
+// checkCluster returns an error if a response comes from another cluster. If served is set, the response can be the
+// one from which the client learns its cluster.
+func (c *Client) checkCluster(a *answer, served bool) *Error {
 	id := a.header.Get(wire.HeaderCluster)
+	if served {
+		c.learnCluster(id)
+	}
 	refused := a.status == http.StatusMisdirectedRequest // the ID may have changed since the request
-	if id == "" || !refused && (id == c.ClusterID() || c.cluster.CompareAndSwap(nil, new(id)) || id == c.ClusterID()) {
+	if own := c.ClusterID(); id == "" || !refused && (own == "" || own == id) {
 		return nil
 	}
 	problem := wire.NewProblem(wire.OtherCluster, fmt.Sprintf(

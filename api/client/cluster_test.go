@@ -3,10 +3,13 @@ package client_test
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -291,7 +294,7 @@ func TestRestoredClusterIsFoundBesideFrozenNodes(t *testing.T) {
 				case wanted != "" && wanted != id:
 					answerProblem(wire.OtherCluster)(w, r)
 				default:
-					fmt.Fprint(w, `{"node_id":1}`)
+					fmt.Fprintf(w, `{"node_id":1,"leader_id":1,"cluster_id":%q}`, id)
 				}
 			}
 		}
@@ -304,4 +307,53 @@ func TestRestoredClusterIsFoundBesideFrozenNodes(t *testing.T) {
 			t.Errorf("%v in cluster %s", err, c.ClusterID())
 		}
 	})
+}
+
+// After a recovery, an old node has returned. It has no majority, but it describes itself, and answers a batch.
+func TestOldNodeDoesNotLockNewClientOut(t *testing.T) {
+	var batches atomic.Int64
+	old := func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set(wire.HeaderCluster, "old")
+		var batch wire.BatchRequest
+		_ = json.UnmarshalRead(r.Body, &batch)
+		switch wanted := r.Header.Get(wire.HeaderCluster); {
+		case wanted != "" && wanted != "old":
+			answerProblem(wire.OtherCluster)(w, r)
+		case slices.Contains([]string{"/api/cluster", "/api/view", "/api/members", "/metrics"}, r.URL.Path):
+			fmt.Fprint(w, `{"node_id":1,"cluster_id":"old"}`)
+		case r.URL.Path == "/api/batch":
+			batches.Add(1)
+			failed := []wire.BatchResult{{Problem: wire.NewProblem(wire.NoQuorum, "")}}
+			_ = json.MarshalWrite(w, wire.BatchResponse{Results: slices.Repeat(failed, len(batch.Operations))})
+		default:
+			answerProblem(wire.NoLeader)(w, r)
+		}
+	}
+	ctx, k := t.Context(), []byte("k")
+	errorOf := func(_ any, err error) error { return err }
+	oldNode, newNode := httptest.NewServer(http.HandlerFunc(old)), httptest.NewServer(newNamed(t, "new"))
+	t.Cleanup(oldNode.Close)
+	t.Cleanup(newNode.Close)
+	for name, first := range map[string]func(*client.Client) error{
+		"put":     func(c *client.Client) error { return errorOf(c.Put(ctx, k, nil)) },
+		"get":     func(c *client.Client) error { return errorOf(c.Get(ctx, k)) },
+		"status":  func(c *client.Client) error { return errorOf(c.Status(ctx)) },
+		"view":    func(c *client.Client) error { return errorOf(c.View(ctx)) },
+		"members": func(c *client.Client) error { return errorOf(c.Members(ctx)) },
+		"metrics": func(c *client.Client) error { return errorOf(c.Metrics(ctx)) },
+		"backup": func(c *client.Client) error {
+			return c.Backup(ctx, func(r io.Reader) error { return errorOf(io.ReadAll(r)) })
+		},
+	} {
+		c := newClient(t, oldNode.URL, newNode.URL)
+		if err := errors.Join(first(c), errorOf(c.Get(ctx, k))); err != nil || c.ClusterID() != "new" {
+			t.Errorf("after %s: %v, in cluster %q", name, err, c.ClusterID())
+		}
+	}
+
+	for batches.Load() == 0 && !t.Failed() {
+		c := newClient(t, oldNode.URL, newNode.URL)
+		burst(t, 64, func() error { return errorOf(c.Get(ctx, k)) })
+		c.Close()
+	}
 }

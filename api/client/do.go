@@ -47,6 +47,8 @@ type request struct {
 	// because two addresses can lead to the same slow node. With staysAtNode, it never does.
 	followed    uint64
 	staysAtNode bool
+	// alwaysSucceeds is set if even a node that serves no data responds with 200: see [Client.learnCluster].
+	alwaysSucceeds bool
 	// once is set if the caller has a better way than another attempt.
 	once bool
 	// needed, if set, ends when another copy has succeeded. Only an attempt that has a connection then continues.
@@ -259,7 +261,7 @@ func (c *Client) exchange(ctx context.Context, at int, r request, conn *connecti
 	}
 	defer response.Body.Close()
 	got := &answer{writes: r.writes, address: base, status: response.StatusCode, header: response.Header}
-	if err := c.checkCluster(got); err != nil {
+	if err := c.checkCluster(got, hasData(got.status) && !r.alwaysSucceeds); err != nil {
 		return nil, err
 	}
 	if response.StatusCode == http.StatusOK {

@@ -12,12 +12,13 @@ import (
 // leader knows how far each member has caught up and what will happen to it: to get
 // this, use a client that has only the address of the leader.
 func (c *Client) Members(ctx context.Context) (wire.Membership, error) {
-	r := request{method: http.MethodGet, path: "/api/members"}
+	r := request{method: http.MethodGet, path: "/api/members", alwaysSucceeds: true}
 	return requestJSON(ctx, c, r, func(members wire.Membership) bool { return members.NodeID != 0 })
 }
 
 // Init creates a cluster whose first voters have the given IDs. It waits for nodes that are still starting, until
-// the timeout. Call it only on request: nodes that have lost their data would become a new, empty cluster.
+// the timeout. If one of them was restored or recovered, the cluster begins with its data. Call it only on request:
+// nodes that have lost their data would become a new, empty cluster.
 //
 // It is safe to repeat: it then completes the same cluster, or reports that it exists. It fails with ErrRejected
 // if a node or one of its seeds belongs to another cluster.

@@ -162,7 +162,7 @@ func (c *Client) askRole(waiting context.Context, at int, l lane) {
 		}
 	})()
 	r := request{method: http.MethodGet, path: "/api/cluster", deadline: movableDeadline(c.timeout),
-		lane: urgentLane, staysAtNode: true, patient: true}
+		lane: urgentLane, staysAtNode: true, patient: true, alwaysSucceeds: true}
 	conn := c.nodes[at].newConnection(r.lane)
 	answer, err := c.attempt(ctx, at, r, conn)
 	conn.node.role.slow.Store(err == nil && time.Since(conn.began) >= slowRequest+3*conn.node.dialer.roundTrip())

@@ -57,7 +57,7 @@ func (s *stream) open(c *Client, at int, r request) *Error {
 		return transportError(r, s.address, true, err)
 	}
 	s.status, s.header, s.reader = response.StatusCode, response.Header, response.Body
-	if err := c.checkCluster(&s.answer); err != nil {
+	if err := c.checkCluster(&s.answer, hasData(s.status)); err != nil {
 		return err
 	}
 	if s.status != http.StatusOK {

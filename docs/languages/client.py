@@ -52,7 +52,7 @@ def call(method: str, path: str, body: object = None, idempotency_key: str = "",
     safe = method == "GET" or idempotency_key or path.startswith("/api/sessions")
     data = None if body is None else json.dumps(body).encode()
     extra = {"Idempotency-Key": idempotency_key} if idempotency_key else {}
-    deadline, compacted, warn_at = time.monotonic() + 60, 0, 0.0
+    deadline, refusals, warn_at = time.monotonic() + 60, 0, 0.0
     node = (current + skip) % len(NODES)
     timeout = 10
     while True:
@@ -62,8 +62,8 @@ def call(method: str, path: str, body: object = None, idempotency_key: str = "",
             return result
         except (Problem, OSError, HTTPException) as error:
             if isinstance(error, Problem):
-                if error.type == "/problems/compacted" and compacted < len(NODES):
-                    compacted += 1  # another node may still have the changes
+                if (error.type == "/problems/compacted" or error.status == 421) and refusals < len(NODES):
+                    refusals += 1  # another node may still have the changes, or belong to the right cluster
                 elif error.status not in (408, 429, 500, 503, 504):
                     raise
             elif isinstance(getattr(error, "reason", error), TimeoutError):

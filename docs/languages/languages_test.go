@@ -143,6 +143,7 @@ func checkPrograms(t *testing.T, c *cluster, run language) {
 	wantLossesReported := loseLocks(t, c, run)
 	checkCancellation(t, c, run)
 	checkService(t, c, run)
+	checkServiceAfterRecovery(t, c, run)
 	urls := c.lossyURLs()
 	watcher := testcluster.Start(t, c.with(urls, run("testdata/work", fmt.Sprint(c.put("start", "")))))
 	workers := []*testcluster.Process{testcluster.Start(t, c.with(urls, run("testdata/work"))), testcluster.Start(t, c.with(urls, run("testdata/work")))}

@@ -8,7 +8,7 @@
  */
 export async function* watch(nodes, token, prefix, after) {
   const headers = new Headers({ Authorization: `Bearer ${token}` });
-  for (let attempt = 0, compacted = 0; ; attempt++) {
+  for (let attempt = 0, refusals = 0; ; attempt++) {
     const connection = new AbortController();
     let silence = setTimeout(() => connection.abort(), 6000);
     let problem;
@@ -17,7 +17,7 @@ export async function* watch(nodes, token, prefix, after) {
       const response = await fetch(`${nodes[attempt % nodes.length]}/api/watch?${query}`, { headers, signal: connection.signal });
       if (!response.headers.has("Balsa-Node")) throw new Error(`a proxy responds with status ${response.status}`);
       const cluster = response.headers.get("Balsa-Cluster");
-      if (cluster && !headers.has("Balsa-Cluster")) headers.set("Balsa-Cluster", cluster);
+      if (cluster && response.ok && !headers.has("Balsa-Cluster")) headers.set("Balsa-Cluster", cluster);
       if (!response.ok) problem = await response.json();
       else if (response.body) {
         for await (const { name, data } of events(response.body)) {
@@ -25,7 +25,7 @@ export async function* watch(nodes, token, prefix, after) {
           if (name === "end") problem = data;
           else {
             if (data.changes) yield data;
-            [after, compacted] = [data.revision, 0];
+            [after, refusals] = [data.revision, 0];
           }
           silence = setTimeout(() => connection.abort(), 6000);
         }
@@ -37,8 +37,9 @@ export async function* watch(nodes, token, prefix, after) {
       connection.abort();
     }
     const status = problem?.status ?? 503;
-    // After 410, another node may still have the changes.
-    if (status === 410 ? ++compacted > nodes.length : status < 500 && status !== 429) throw new Error(problem.detail, { cause: problem });
+    // Another node may still have the changes (410), or belong to the right cluster (421).
+    const final = [410, 421].includes(status) ? ++refusals > nodes.length : status < 500 && status !== 429;
+    if (final) throw new Error(problem.detail, { cause: problem });
     await new Promise((resolve) => setTimeout(resolve, 500));
   }
 }

@@ -20,7 +20,7 @@ export async function send(request: Request, skip = 0): Promise<Response> {
     console.warn(`still retrying ${request.method} ${pathname}; ${nodes[node]}: ${reason}`);
     warnAt = 0;
   };
-  for (let node = (current + skip) % nodes.length, compacted = 0; ; await sleep(100)) {
+  for (let node = (current + skip) % nodes.length, refusals = 0; ; await sleep(100)) {
     const attempt = AbortSignal.timeout(timeout);
     try {
       const response = await fetch(nodes[node] + pathname + search, {
@@ -36,9 +36,11 @@ export async function send(request: Request, skip = 0): Promise<Response> {
         throw new Error(`a proxy responds with status ${response.status}`);
       }
       const cluster = response.headers.get("Balsa-Cluster");
-      if (cluster) headers["Balsa-Cluster"] ??= cluster;
-      // After 410, another node may still have the changes.
-      const elsewhere = pathname === "/api/watch" && response.status === 410 && compacted++ < nodes.length;
+      // A node that fails may be left over from an earlier cluster.
+      if (cluster && response.ok) headers["Balsa-Cluster"] ??= cluster;
+      // Another node may still have the changes (410), or belong to the right cluster (421).
+      const compacted = pathname === "/api/watch" && response.status === 410;
+      const elsewhere = (compacted || response.status === 421) && refusals++ < nodes.length;
       if (!elsewhere && ![408, 429, 500, 503, 504].includes(response.status)) {
         current = node;
         return response;

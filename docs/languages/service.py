@@ -17,5 +17,7 @@ while True:
             while not lost.wait(1):
                 pass  # do one step of your work here
     except (LockLost, Problem, OSError, HTTPException) as error:
+        if isinstance(error, Problem) and error.status == 421:
+            raise  # the cluster was restored or recovered, and only a new process accepts its new ID
         print("not leading:", repr(error), flush=True)
         time.sleep(1)

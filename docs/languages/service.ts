@@ -19,6 +19,8 @@ while (!stopping) {
   try {
     await withLock("locks/leader", "service.ts", lead);
   } catch (error) {
+    // The cluster was restored or recovered. Only a new process accepts its new ID.
+    if (((error as Error).cause as { status?: number })?.status === 421) throw error;
     console.log("not leading:", error);
     await sleep(1000);
   }

@@ -1,6 +1,7 @@
 package languages_test
 
 import (
+	"encoding/json/v2"
 	"errors"
 	"net/http"
 	"net/http/httptest"
@@ -40,6 +41,34 @@ func checkService(t *testing.T, c *cluster, run language) {
 	if runtime.GOOS != "windows" { // there, Terminate would skip the rest of the test
 		p.Terminate()
 		c.wantReleased("locks/leader")
+	}
+}
+
+// checkServiceAfterRecovery starts the service beside an old node without a majority, and then replaces the cluster.
+func checkServiceAfterRecovery(t *testing.T, c *cluster, run language) {
+	refuse := func(w http.ResponseWriter, problemType string) {
+		problem := wire.NewProblem(problemType, "as the test wants it")
+		w.Header().Set(wire.HeaderNode, "1")
+		w.Header().Set(wire.HeaderCluster, "another")
+		w.Header().Set("Content-Type", wire.ProblemContentType)
+		w.WriteHeader(problem.Status)
+		_ = json.MarshalWrite(w, problem)
+	}
+	other := func(w http.ResponseWriter, r *http.Request) {
+		if wanted := r.Header.Get(wire.HeaderCluster); wanted != "" && wanted != "another" {
+			refuse(w, wire.OtherCluster)
+		} else {
+			refuse(w, wire.NoLeader)
+		}
+	}
+	old, begin := c.failingURL(other)
+	begin()
+	current, replace := c.failingURL(other)
+	p := testcluster.Start(t, c.with([]string{old, current}, run("service")))
+	waitForLines(t, p, "leading", 1)
+	replace()
+	if code := p.Wait(); code == 0 || !strings.Contains(p.Output().String(), wire.OtherCluster) {
+		t.Errorf("the service has exit code %d: %s", code, p.Output())
 	}
 }
 
