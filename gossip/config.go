@@ -62,6 +62,8 @@ type Config struct {
 	// ClusterID is the cluster that this node belongs to, or zero if it has none yet;
 	// see [Gossip.SetClusterID].
 	ClusterID UUID
+	// Restored marks a node that has no cluster yet, but has the data for one: see [Member].
+	Restored bool
 	// Generation counts the starts of this node with the same data directory; see
 	// [NextGeneration]. It tells which of two runs of a node is the later one. A clock
 	// could not, because it may be set back. 0 means that there is no counter.
@@ -149,6 +151,7 @@ func (c Config) meta() meta {
 	return meta{
 		id: c.ID, instance: c.InstanceID, cluster: c.ClusterID, generation: announcedGeneration(c.Generation),
 		rpcAddr: c.RPCAddr, apiAddr: c.APIAddr,
+		restored: c.Restored,
 	}
 }
 

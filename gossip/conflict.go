@@ -40,10 +40,14 @@ type Conflict struct {
 	Addr string
 	// Cluster is the ID of the other cluster, for ConflictCluster.
 	Cluster UUID
+	// IsSeed reports whether that cluster's node has answered at the address of a seed.
+	IsSeed bool
 	// Message describes the conflict and what to do about it.
 	Message string
 	// First and Last are the times at which it was first and last seen.
 	First, Last time.Time
+
+	run string // of that cluster's node
 }
 
 const (
@@ -66,6 +70,7 @@ func (v *view) listConflicts() []Conflict {
 	v.dropOldConflicts()
 	var list []Conflict
 	for _, c := range v.conflicts {
+		c.IsSeed = c.run != "" && slices.Contains(slices.Collect(maps.Values(v.seeds)), c.run)
 		list = append(list, *c)
 	}
 	slices.SortFunc(list, func(a, b Conflict) int {
@@ -117,6 +122,9 @@ func (v *view) recordConflict(c Conflict) {
 	switch {
 	case old != nil:
 		c.First = old.First
+		if c.run != old.run {
+			v.changed()
+		}
 	case len(v.conflicts) >= maxConflicts:
 		return // an operator has enough to resolve already
 	default:
@@ -131,6 +139,11 @@ func (v *view) recordIDConflict(older, newer *record) {
 	c.Message = fmt.Sprintf("two nodes claim ID %d: one at %s with data directory %s, one at %s with data directory %s; "+
 		"stop the wrong one, and start it with an ID that no node has used and a new data directory",
 		older.id, older.addr, older.instance, newer.addr, newer.instance)
+	if member := cmp.Or(older.cluster, newer.cluster); older.cluster != newer.cluster && v.own.cluster == (UUID{}) {
+		c.Message = fmt.Sprintf("two nodes claim ID %d, at %s and at %s, and one of them belongs to cluster %s: "+
+			"give a new node of that cluster an ID that no node has used, "+
+			"and the nodes of a separate cluster their own cluster name", older.id, older.addr, newer.addr, member)
+	}
 	if older.instance == newer.instance {
 		c.Kind = ConflictInstance
 		c.Message = fmt.Sprintf("node %d runs twice from copies of one data directory (%s), at %s and at %s; "+
@@ -144,12 +157,13 @@ func (v *view) recordIDConflict(older, newer *record) {
 	v.recordConflict(c)
 }
 
-func (v *view) recordOtherCluster(addr string, m meta) {
+func (v *view) recordOtherCluster(run, addr string, m meta) {
 	if addr == v.runs[v.run].addr {
 		return // this node has the address now, so the other one is gone
 	}
 	v.recordConflict(Conflict{
 		Kind: ConflictCluster, ID: m.id, Addr: addr, Cluster: m.cluster,
+		run: run,
 		Message: fmt.Sprintf("node %d at %s belongs to cluster %s, this node to cluster %s: two clusters meet in gossip; "+
 			"if both should exist, give each its own cluster name; if one was created by mistake, "+
 			"set its data directories aside, and let its nodes join the other", m.id, addr, m.cluster, v.own.cluster),

@@ -30,6 +30,8 @@ type Member struct {
 	InstanceID UUID
 	// ClusterID is the cluster that the node belongs to, or zero if it has none yet.
 	ClusterID UUID
+	// Restored is true while the node waits to begin a cluster with restored data. It cannot join another one.
+	Restored bool
 	// RPCAddr is the node's address for other nodes, as host:port.
 	RPCAddr string
 	// APIAddr is the node's address for clients, as host:port, or empty.
@@ -81,6 +83,7 @@ func (r *record) member() Member {
 		ID: r.id, Name: r.nodeName(), InstanceID: r.instance, ClusterID: r.cluster,
 		RPCAddr: r.rpcAddr, APIAddr: r.apiAddr, GossipAddr: r.addr,
 		Status: r.status(), Since: r.since,
+		Restored: r.restored && r.cluster == UUID{},
 	}
 }
 

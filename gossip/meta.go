@@ -38,6 +38,8 @@ type meta struct {
 	instance UUID
 	// cluster is zero until the node has bootstrapped or joined a cluster.
 	cluster UUID
+	// restored is Config.Restored.
+	restored bool
 	// generation counts the starts from this data directory; see Config.Generation and
 	// seniority.go. It orders the runs of a node, but is not unique: a wiped directory starts
 	// again at the beginning, and a copied one continues with the same numbers.
@@ -61,7 +63,7 @@ const metaFixed = 1 + 8 + 16 + 16 + 8 + 1 + 1 + 1
 //	9   instance    16
 //	25  cluster     16
 //	41  generation  8, little-endian
-//	49  unused      1
+//	49  restored    1, with the value 0 or 1
 //	50  rpc         1 for the length, then the text
 //	..  api         1 for the length, then the text
 func (m meta) encode() []byte {
@@ -71,7 +73,7 @@ func (m meta) encode() []byte {
 	b = append(b, m.instance[:]...)
 	b = append(b, m.cluster[:]...)
 	b = binary.LittleEndian.AppendUint64(b, m.generation)
-	b = append(b, 0)
+	b, _ = binary.Append(b, binary.LittleEndian, m.restored) // it fails only for types without a fixed size
 	b = append(b, byte(len(m.rpcAddr)))
 	b = append(b, m.rpcAddr...)
 	b = append(b, byte(len(m.apiAddr)))
@@ -89,7 +91,7 @@ func decodeMeta(b []byte) (meta, error) {
 	copy(m.instance[:], r.take(len(m.instance)))
 	copy(m.cluster[:], r.take(len(m.cluster)))
 	m.generation = r.uint64()
-	r.byte()
+	m.restored = r.byte() == 1
 	m.rpcAddr = r.text()
 	m.apiAddr = r.text()
 	err := r.end()

@@ -62,7 +62,7 @@ type seed struct {
 // joinSeed calls a seed, and logs why it cannot be reached until it is found. This is not
 // a warning: when nodes start together, the first attempts often fail.
 func (g *Gossip) joinSeed(ctx context.Context, s *seed) {
-	_, err := g.callSeed(ctx, s.addr, g.view.knowsSeedAt)
+	err := g.callSeed(ctx, s.addr, g.view.knowsSeedAt)
 	problem := "unreachable"
 	switch {
 	case errors.Is(err, errUnresolved):
@@ -78,20 +78,19 @@ func (g *Gossip) joinSeed(ctx context.Context, s *seed) {
 	g.log.Info("gossip: cannot reach seed; trying again every few seconds", "seed", s.addr, "problem", problem, "error", err)
 }
 
-// callSeed calls all addresses of a seed, except for those that skip selects. It returns the addresses that work
-// or are skipped, and an error if there are none.
-func (g *Gossip) callSeed(ctx context.Context, seed string, skip func(addr string) bool) ([]string, error) {
+// callSeed calls all addresses of a seed, except for those that skip selects. It returns an error unless one of them
+// works or is skipped.
+func (g *Gossip) callSeed(ctx context.Context, seed string, skip func(addr string) bool) error {
 	addrs, err := g.resolveSeed(ctx, seed)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	g.view.addSeedAddresses(addrs)
 	failed := g.join(ctx, slices.DeleteFunc(slices.Clone(addrs), skip))
-	reached := slices.DeleteFunc(slices.Clone(addrs), func(addr string) bool { return failed[addr] != nil })
-	if len(reached) == 0 {
-		return nil, failed[addrs[0]]
+	if slices.ContainsFunc(addrs, func(addr string) bool { return failed[addr] == nil }) {
+		return nil
 	}
-	return reached, nil
+	return failed[addrs[0]]
 }
 
 // rejoinCallers is how many live nodes, on average, call a dead node in each round.

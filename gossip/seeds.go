@@ -12,7 +12,8 @@ import (
 // addresses do not help: behind NAT, a seed announces another address than the one that was called. So this
 // node notes which run has answered at each seed's address. A run names itself in its seniority.
 
-// Seeds returns the nodes that have last answered at the addresses of the seeds, even if they have died since.
+// Seeds returns the nodes that have last answered at the addresses of the seeds, even if they have died since. For
+// those of another cluster than this node's, see [Conflict].
 func (g *Gossip) Seeds() []Member {
 	g.view.mu.Lock()
 	addrs := slices.Sorted(maps.Keys(g.view.seeds))
@@ -20,30 +21,21 @@ func (g *Gossip) Seeds() []Member {
 	return g.view.seedsAt(addrs)
 }
 
-// CallSeeds exchanges tables with all seeds now. It returns the nodes that have answered, and the seeds that it
-// could not reach. Each lookup and each exchange has its own timeout, so ctx needs no deadline. A short one would
-// take a seed with a slow lookup for a missing one.
-func (g *Gossip) CallSeeds(ctx context.Context) (answered []Member, unreached []string) {
-	unreached = slices.Clone(g.config.Seeds)
+// CallSeeds exchanges tables with all seeds now, to bring [Gossip.Seeds] up to date. Each lookup and each exchange has
+// its own timeout, so ctx needs no deadline. A short one would take a seed with a slow lookup for a missing one.
+func (g *Gossip) CallSeeds(ctx context.Context) {
 	g.turn <- struct{}{} // waits for open, during which Self already reports the address
 	<-g.turn
 	if !g.isOpen() {
-		return nil, unreached
+		return
 	}
 	// Call even the seeds that are listed as alive, because an entry may describe an earlier run at that address.
 	isOwn := func(addr string) bool { return addr == g.Self().GossipAddr }
-	reached := make([][]string, len(unreached))
 	var all sync.WaitGroup
-	for i, seed := range g.config.Seeds {
-		all.Go(func() {
-			if reached[i], _ = g.callSeed(ctx, seed, isOwn); len(reached[i]) > 0 {
-				unreached[i] = ""
-			}
-		})
+	for _, seed := range g.config.Seeds {
+		all.Go(func() { _ = g.callSeed(ctx, seed, isOwn) }) // a seed that does not answer may never have run
 	}
 	all.Wait()
-	unreached = slices.DeleteFunc(unreached, func(seed string) bool { return seed == "" })
-	return g.view.seedsAt(slices.Concat(reached...)), unreached
 }
 
 // addSeedAddresses makes recordAnswer note who answers at these addresses.
@@ -62,8 +54,10 @@ func (v *view) recordAnswer(addr string, state []byte) {
 	texts, _ := decodeLeaves(state)
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if _, isSeed := v.seeds[addr]; isSeed && len(texts) > 0 {
-		v.seeds[addr], _, _ = strings.Cut(texts[0], " ")
+	if last, isSeed := v.seeds[addr]; isSeed && len(texts) > 0 {
+		if v.seeds[addr], _, _ = strings.Cut(texts[0], " "); v.seeds[addr] != last {
+			v.changed()
+		}
 	}
 }
 

@@ -50,16 +50,10 @@ func TestSeedsAreTheNodesThatAnswer(t *testing.T) {
 			if seeds := g.Seeds(); len(seeds) != 1 || seeds[0].ID != 1 {
 				t.Errorf("the seeds are %+v", seeds)
 			}
-			answered, unreached := g.CallSeeds(t.Context())
-			if len(answered) != 1 || answered[0].ID != 1 || len(unreached) != 1 {
-				t.Errorf("%+v have answered, and %v have not", answered, unreached)
-			}
 
 			seed.Close()
 			pass(time.Minute)
-			if answered, _ := g.CallSeeds(t.Context()); len(answered) > 0 {
-				t.Errorf("%+v have answered", answered)
-			}
+			g.CallSeeds(t.Context())
 			if seeds := g.Seeds(); len(seeds) != 1 || seeds[0].ID != 1 || seeds[0].ClusterID != (UUID{7}) {
 				t.Errorf("the seeds are %+v", seeds)
 			}

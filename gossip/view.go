@@ -89,7 +89,7 @@ func (v *view) setCluster(id UUID) {
 	v.runs[v.run].cluster = id
 	for _, r := range v.runs {
 		if r.alive && v.isOtherCluster(r.meta) { // after a recovery, the table still lists the old cluster's dead nodes
-			v.recordOtherCluster(r.addr, r.meta)
+			v.recordOtherCluster(r.run, r.addr, r.meta)
 		}
 	}
 	v.changed()
@@ -146,7 +146,7 @@ func (v *view) admit(run, addr string, encoded []byte) error {
 			r.cluster = m.cluster // it had no cluster when it was admitted
 			v.changed()
 		}
-		v.recordOtherCluster(addr, m)
+		v.recordOtherCluster(run, addr, m)
 		return errOtherCluster
 	}
 	if r == nil && len(v.runs) >= maxMembers && !v.evict() {

@@ -67,7 +67,8 @@ func (t *Transport) receive(tcp net.Conn) {
 	defer t.inbound.endHandshake(tcp)
 	nc, h, err := t.handshake(tcp)
 	if refusal, refused := errors.AsType[*Refusal](err); refused {
-		if refusal.Code == WrongCluster && !refusal.joining && !h.class.isQuestion() && t.config.OnWrongCluster != nil {
+		callsMember := h.from.Cluster != [16]byte{} && !h.class.isQuestion()
+		if refusal.Code == WrongCluster && callsMember && t.config.OnWrongCluster != nil {
 			t.config.OnWrongCluster(h.from)
 		}
 		t.rejectPeer(nc, h, refusal)

@@ -100,8 +100,8 @@ type Config struct {
 	// one of the nodes rejects the other. It is called once for each change of the
 	// reason. It must be quick and must not call Close.
 	OnRefused func(peer raft.NodeID, refusal *Refusal)
-	// OnWrongCluster, if set, is called when this node rejects a node of another cluster that
-	// takes it for a member. It must be quick and must not call Close.
+	// OnWrongCluster, if set, is called when this node rejects a node of a cluster that takes it for a member,
+	// even if this node has no cluster yet. It must be quick and must not call Close.
 	OnWrongCluster func(peer Identity)
 	// OnReceiving, if set, is called while a long call with Raft messages is arriving:
 	// for each part that is not the last, but at most every 10 ms. Over a slow link, one

@@ -50,6 +50,8 @@ func (d *planner) mustNotAdd(s *server) bool {
 	switch {
 	case isOtherCluster(s.seen, d.cfg.ClusterID):
 		s.warn("refused", "rejected: it belongs to another cluster, %s; set its data directory aside to let it join this one", s.seen.ClusterID)
+	case s.seen.Restored:
+		s.warn("refused", "rejected: it was restored or recovered; set its data directory aside to let it join")
 	case isMember && s.id == d.status.ID:
 		s.warn("refused", "rejected: the leader has the same ID and another data directory; start this node with an ID that no node has used")
 	case isMember:

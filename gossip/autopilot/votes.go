@@ -91,24 +91,34 @@ const pairWaitFactor = 3
 // to three avoids the time in which one failure stops the cluster.
 func (d *planner) giveVotes() {
 	ready, voters := d.ready(), len(d.voters())
-	switch {
+	switch n := Promotions(voters, len(ready), d.cfg.MaxVoters); {
 	case len(ready) == 0:
 	case voters >= d.cfg.MaxVoters:
 		for _, s := range ready {
 			s.info("spare", "caught up; stays a learner, because there are already %s (the maximum is %d)", count(voters, "voter"), d.cfg.MaxVoters)
 		}
-	case voters%2 == 0:
-		d.promote(ready[:1])
-	case len(ready) >= 2:
-		d.promote(ready[:2])
-	case voters == 1 && ready[0].healthyFor >= (1+pairWaitFactor)*d.cfg.StabilizationTime:
-		d.promote(ready)
-	case voters == 1:
+	case n == 0:
+		ready[0].info("pair", "caught up; stays a learner until there is a second one, "+
+			"because %d voters survive no more failures than %d", voters+1, voters)
+	case voters+n == 2 && ready[0].healthyFor < (1+pairWaitFactor)*d.cfg.StabilizationTime:
 		ready[0].info("pair", "caught up; waiting up to %s for a second learner, because two voters survive no failure",
 			whole((1+pairWaitFactor)*d.cfg.StabilizationTime-ready[0].healthyFor))
 	default:
-		ready[0].info("pair", "caught up; stays a learner until there is a second one, because %d voters survive no more failures than %d", voters+1, voters)
+		d.promote(ready[:n])
 	}
+}
+
+// Promotions returns how many of the learners the autopilot promotes next, once they are ready.
+func Promotions(voters, learners, maxVoters int) int {
+	switch {
+	case voters >= maxVoters:
+		return 0
+	case voters%2 == 0:
+		return min(learners, 1)
+	case voters == 1 || learners >= 2:
+		return min(learners, 2)
+	}
+	return 0
 }
 
 func (d *planner) promote(learners []*server) {

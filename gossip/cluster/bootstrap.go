@@ -9,12 +9,20 @@ import (
 	"balsa/raft"
 )
 
-// rejoin joins the cluster that the log belongs to, if there is one.
+// rejoin joins the cluster that the log belongs to, if there is one, and it has begun.
 func (s *Server) rejoin() error {
-	if s.logStore.Empty() {
+	cluster := gossip.UUID(s.logStore.Identity().ClusterID).String()
+	switch s.restored = s.isAsRestored(); {
+	case s.logStore.Empty():
+		return nil
+	case !s.restored:
+		s.log.Info("restarting as a member of a cluster", "cluster", cluster)
+	case s.cfg.bootstrapsAlone() && !s.cfg.Node.Preloaded: // a replica does not heed CalledByOtherCluster
+		s.log.Info("starting a restored or recovered cluster", "cluster", cluster)
+		s.bootstrappedAlone = true
+	default:
 		return nil
 	}
-	s.log.Info("restarting as a member of a cluster", "cluster", gossip.UUID(s.logStore.Identity().ClusterID).String())
 	return s.join()
 }
 
@@ -71,11 +79,15 @@ func (c Config) bootstrapsAlone() bool {
 
 // planAlone returns the plan of a single-node cluster, and whether this server must bootstrap it.
 func (s *Server) planAlone() (plan bootstrap.Plan, alone bool) {
-	return bootstrap.Plan{Servers: []bootstrap.Server{s.self()}}, !s.joined.Load() && s.cfg.bootstrapsAlone()
+	return bootstrap.Plan{Servers: []bootstrap.Server{s.self()}}, s.logStore.Empty() && s.cfg.bootstrapsAlone()
 }
 
 // bootstrap writes the first log entry of the cluster that the plan describes, and marks this server as part of it.
 func (s *Server) bootstrap(plan bootstrap.Plan, save saveInitialState) error {
+	if s.restored { // the log has that entry already
+		s.log.Info("starting a restored or recovered cluster", "cluster", plan.ClusterID().String())
+		return s.join()
+	}
 	var c raft.Configuration
 	for _, server := range plan.Servers {
 		c.Members = append(c.Members, raft.Member{

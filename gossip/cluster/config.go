@@ -61,7 +61,7 @@ type Config struct {
 // filledIn lists the fields of the parts that this package sets.
 var filledIn = []struct{ part, fields string }{
 	{"Log", "NodeID Logger ForRecovery"},
-	{"Gossip", "ID InstanceID Bind ClusterID Generation Log Seeds Logger"},
+	{"Gossip", "ID InstanceID Bind ClusterID Restored Generation Log Seeds Logger"},
 	{"RPC", "Node Instance Cluster Handler Resolver Admit IsMember IsVoter OnConnectionLost OnReceiving Logger"},
 	{"Node", "ID Instance Log Transport StateMachine WasApplied Preloaded BusyWith Logger"},
 	{"Autopilot", "Raft View ClusterID Enabled Changed Logger"},

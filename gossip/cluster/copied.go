@@ -41,6 +41,9 @@ const summaryTimeout = 2 * time.Second
 // summarizeLog implements [gossip.Config].Log. It prefers the Raft node to the log store, which
 // would wait for a write in progress.
 func (s *Server) summarizeLog() gossip.LogSummary {
+	if s.waitsAsRestored() {
+		return gossip.LogSummary{} // a recovered copy has the later term, but must not stop its original
+	}
 	if m := s.member.Load(); m != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), summaryTimeout)
 		defer cancel()
@@ -63,8 +66,7 @@ func (s *Server) summarizeLog() gossip.LogSummary {
 // and again. Without the file, it would take the place of the original when that restarts.
 func (s *Server) copyFile() string { return filepath.Join(s.cfg.DataDir, "is-copy") }
 
-// checkNotCopy returns an error if an earlier run with this log has written copyFile. A second restore of one
-// backup writes it, too.
+// checkNotCopy returns an error if an earlier run with this log has written copyFile.
 func (s *Server) checkNotCopy() error {
 	conflict, err := os.ReadFile(s.copyFile())
 	if err != nil {

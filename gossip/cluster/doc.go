@@ -36,4 +36,5 @@
 //     to create a cluster, because one that is unreachable looks the same as one that does not exist.
 //   - The exception is for a first try: without seeds, and with an RPC address on loopback, the server
 //     creates a single-node cluster.
+//   - If it was restored, the server waits for Init, too. The same exception applies, but not to a replica.
 package cluster

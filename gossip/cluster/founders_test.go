@@ -110,9 +110,11 @@ func TestFounderWithoutSnapshotDoesNotUseAnotherInitialState(t *testing.T) {
 				t.Errorf("node %d: %v", cfg.ID, err)
 			}
 		}
-		restored := testConfig(t, 1)
-		check(t, Restore(t.Context(), restored, &text{b: []byte("secret 1")}, f.configs[0].DataDir))
-		start(t, restored, new(text)).expect("secret 1!")
+		cfg := testConfig(t, 1)
+		check(t, Restore(t.Context(), cfg, &text{b: []byte("secret 1")}, f.configs[0].DataDir))
+		restored := start(t, cfg, new(text))
+		check(t, restored.Init(testContext(t), 1))
+		restored.expect("secret 1!")
 	})
 }
 

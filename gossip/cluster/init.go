@@ -18,7 +18,8 @@ import (
 
 // Init creates a cluster whose first voters have the given IDs, and waits for nodes that are still starting. Call
 // it on the replica with the lowest of these IDs: its machine has the cluster's initial state, which is on its
-// disk when Init returns nil.
+// disk when Init returns nil. After [Restore], call it on the restored replica instead, whatever its ID. The other
+// nodes then join that one.
 //
 // Call Init only on request, and never at every start: nodes that have lost their data would become a new, empty
 // cluster. It is safe to repeat after an error, and returns nil if the cluster exists. It creates nothing if a node
@@ -31,7 +32,10 @@ func (r *Replica) Init(ctx context.Context, ids ...raft.NodeID) error {
 	if err := cmp.Or(r.checkRunning(), checkContext(ctx), bootstrap.CheckIDs(numbers)); err != nil {
 		return err
 	}
-	if lowest := slices.Min(ids); lowest != r.server.cfg.ID {
+	if lowest := slices.Min(ids); lowest != r.server.cfg.ID && r.log.Empty() {
+		if restored := r.server.restoredNodes(); len(restored) > 0 {
+			return fmt.Errorf("call Init on node %d, which was restored, and name it, too", restored[0])
+		}
 		return fmt.Errorf("call Init on node %d: the node with the lowest ID has the cluster's initial state", lowest)
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -130,33 +134,51 @@ func (s inbound) Bootstrap(ctx context.Context, question []byte) []byte {
 // answerInit implements [bootstrap.Ask] for this node.
 func (s *Server) answerInit(
 	ctx context.Context, plan *bootstrap.Plan, save saveInitialState,
-) (bootstrap.Answer, error) {
+) (a bootstrap.Answer, err error) {
 	if plan != nil {
 		if err := plan.Validate(); err != nil {
-			return bootstrap.Answer{}, err
+			return a, err
 		}
 		err := s.joinOnce(func() error {
-			if (bootstrap.Answer{Server: s.self()}).Check(*plan) != nil {
+			if s.describe().Check(*plan) != nil {
 				return nil // the caller learns the reason from the answer
 			}
 			return s.bootstrap(*plan, save)
 		})
-		return bootstrap.Answer{Server: s.self(), Cluster: s.clusterID()}, err
-	}
-	a := bootstrap.Answer{Server: s.self(), Cluster: s.clusterID()}
-	if a.Cluster != (gossip.UUID{}) {
-		var err error
-		a.Plan, err = s.bootstrapPlan()
+		if a = s.describe(); err == nil && a.Restored && !a.Waits {
+			err = s.awaitFirstTerm(ctx)
+		}
 		return a, err
 	}
-	if len(s.cfg.Seeds) > 0 && s.Gossip.Self().GossipAddr == "" {
-		return a, errors.New("its host name does not resolve yet, so it cannot ask its seeds whether a cluster exists")
+	if !s.joined.Load() {
+		if len(s.cfg.Seeds) > 0 && s.Gossip.Self().GossipAddr == "" {
+			return a, errors.New("its host name does not resolve yet, so it cannot ask its seeds for their cluster")
+		}
+		s.Gossip.CallSeeds(ctx)
 	}
-	seeds, _ := s.Gossip.CallSeeds(ctx) // a seed that does not answer may never have run
-	for _, seed := range seeds {
-		if seed.ClusterID != (gossip.UUID{}) {
+	a = s.describe()
+	a.Plan, err = s.bootstrapPlan()
+	return a, cmp.Or(err, ctx.Err())
+}
+
+// describe returns the answer of this node, without its plan.
+func (s *Server) describe() bootstrap.Answer {
+	a := bootstrap.Answer{Server: s.self(), Restored: s.restored}
+	if s.joined.Load() {
+		a.Cluster = s.clusterID()
+		return a
+	}
+	if s.restored {
+		a.Cluster = s.logStore.Identity().ClusterID
+		a.Waits = true
+	}
+	if caller := s.otherCluster.Load(); caller != nil {
+		a.Caller = bootstrap.Seed{ID: uint64(caller.Node), Cluster: caller.Cluster}
+	}
+	for _, seed := range s.Gossip.Seeds() {
+		if seed.ClusterID != (gossip.UUID{}) || seed.Restored {
 			a.Seeds = append(a.Seeds, bootstrap.Seed{ID: seed.ID, Cluster: seed.ClusterID})
 		}
 	}
-	return a, ctx.Err()
+	return a
 }

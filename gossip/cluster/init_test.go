@@ -66,14 +66,53 @@ func TestEmptiedMajorityWaitsForRecovery(t *testing.T) {
 		m.loseDisk(4, 5)
 		m.expectWaiting(all[:3], old.String(), "recover or restore")
 
+		wantError(t, m.tryInit(1, 2, 3), old.String(), "stop the old nodes for good, and restart the waiting ones")
+
 		check(t, Restore(t.Context(), *m.configs[4], new(text), survivor))
 		m.start(4)
+		m.init(4)
 		m.expect("data", 1, 2, 3, 4)
 		for id, r := range m.nodes {
 			if conflicts := r.server.Gossip.Conflicts(); len(conflicts) > 0 {
 				t.Errorf("node %d reports %v", id, conflicts)
 			}
 		}
+	})
+}
+
+func TestRestartOfWaitingNodesAllowsEmptyCluster(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.found(ids(1, 2, 3), 1, 2, 3)
+		m.loseDisk(1, 2)
+		m.start(1, 2)
+		m.expectWaiting(ids(1, 2))
+		m.stop(3)
+		wantError(t, m.tryInit(1, 2), "has node 3 as a seed")
+		wantError(t, m.nodes[1].server.InitRefusal(), "has node 3 as a seed")
+		m.stop(1, 2)
+		m.start(1, 2)
+		m.expectWaiting(ids(1, 2), "restore a backup")
+		m.init(1, 2)
+		m.expect("", 1, 2)
+	})
+}
+
+func TestInitNamesNeighbourWithSameIDs(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		neighbour := m.found(ids(1, 2), 1, 2, 3)
+		m.install(ids(3, 4), 3, 4)
+		m.configs[3].ID = 1
+		m.configs[4].ID = 2
+		m.start(3, 4)
+		m.expectWaiting(ids(3, 4))
+		wantError(t, m.nodes[3].Init(testContext(t), 1, 2), neighbour.String(), "leave it running")
+		m.stop(3, 4)
+		m.configs[3].Gossip.Cluster = "separate"
+		m.configs[4].Gossip.Cluster = "separate"
+		m.start(3, 4)
+		check(t, m.nodes[3].Init(testContext(t), 1, 2))
+		m.expect("", 3, 4)
+		m.expect("data", 1, 2)
 	})
 }
 

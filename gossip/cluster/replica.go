@@ -46,6 +46,7 @@ var errClosed = errors.New("the replica was closed")
 //
 // Replicate does not wait for other nodes. A node without data joins the cluster of its seeds, or waits for
 // [Replica.Init]. Only if it has no seeds, and its RPC address is on loopback, does Replicate create a cluster.
+// After [Restore], a node always waits for Init.
 //
 // The content of m is the initial state of the cluster if this node creates one. On all other nodes, a snapshot
 // from the data directory or from the leader replaces it.
@@ -100,7 +101,7 @@ func (r *Replica) start(ctx context.Context, cfg Config, m node.Machine) (err er
 		return err
 	}
 	cfg.Logger.Info("listening", "rpc", cfg.Gossip.RPCAddr, "gossip", r.server.Gossip.Self().GossipAddr, "data", cfg.DataDir)
-	isMember := !r.log.Empty() && !r.server.mayBeSecondRestore()
+	isMember := r.server.joined.Load()
 	if err = r.server.Start(replicaService{r}); err != nil || !isMember {
 		return err
 	}

@@ -33,7 +33,9 @@ func (s *Server) completeReport(ctx context.Context, ofService []byte) []byte {
 	if !s.joined.Load() {
 		own.SeedClusters = []string{}
 		for _, cluster := range s.seedClusters() {
-			own.SeedClusters = append(own.SeedClusters, cluster.String())
+			if !s.restored { // no leader must add a node that has data
+				own.SeedClusters = append(own.SeedClusters, cluster.String())
+			}
 		}
 	}
 	encoded, _ := json.Marshal(own) // it has only strings

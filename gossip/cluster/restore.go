@@ -21,8 +21,8 @@ import (
 )
 
 // Restore creates the data directory of a node that is the only member of a new cluster. Start that node
-// with [Replicate] and the same cfg and m, and let the others join it with empty directories. m must be
-// in its initial state, and after an error it is in an unknown one.
+// with [Replicate] and the same cfg and m, and the others with empty directories. The cluster begins when you call
+// [Replica.Init] on that node. m must be in its initial state, and after an error it is in an unknown one.
 //
 // source is a file that [Replica.Backup] has written, or the data directory of a stopped node whose
 // cluster has lost its majority. Restore applies all commands in the log of that node, even those that
@@ -62,7 +62,7 @@ func Restore(ctx context.Context, cfg Config, m node.Machine, source string) (er
 	if err != nil {
 		return fmt.Errorf("cannot restore into Config.DataDir %q: %w", cfg.DataDir, err)
 	}
-	cfg.Logger.Info("restored the state into a new single-node cluster",
+	cfg.Logger.Info("restored the state: start this node, and call Replica.Init on it", "node", uint64(cfg.ID),
 		"source", source, "old_cluster", from.cluster.String(), "last_index", uint64(from.index), "data", cfg.DataDir)
 	return nil
 }

@@ -30,7 +30,9 @@ func restored(t *testing.T, cfg Config, source string) testReplica {
 	t.Helper()
 	m := new(text)
 	check(t, Restore(t.Context(), cfg, m, source))
-	return start(t, cfg, m)
+	r := start(t, cfg, m)
+	check(t, r.Init(testContext(t), cfg.ID))
+	return r
 }
 
 // refused returns the error of a Restore that must fail and leave no trace.
@@ -71,51 +73,6 @@ func TestRestoredClusterIsNewAndHasHigherTerms(t *testing.T) {
 		}
 		check(t, r.Close())
 		start(t, cfg, new(text)).expect("acd")
-	})
-}
-
-func TestSecondRestoreStops(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		file := start(t, filled(t), new(text)).backup()
-		first := restored(t, testConfig(t, 1), file)
-		cfg := testConfig(t, 2)
-		cfg.Seeds = []string{first.server.Gossip.Self().GossipAddr}
-		wantError(t, restored(t, cfg, file).failure(), "Restore on one node only", "aside")
-		_, err := Replicate(t.Context(), inMemory(cfg), new(text))
-		wantError(t, err, "is-copy")
-		first.expect("ab")
-	})
-}
-
-func TestRestoreStopsBesideOriginal(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		original := start(t, filled(t), new(text))
-		cfg := testConfig(t, 2)
-		cfg.Seeds = []string{original.server.Gossip.Self().GossipAddr}
-		wantError(t, restored(t, cfg, original.backup()).failure(), "Stop all old nodes")
-		original.append("c", "abc")
-		check(t, original.Close())
-		start(t, cfg, new(text)).expect("ab")
-	})
-}
-
-func TestRestoreRunsBesideUnrelatedCluster(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		file := start(t, filled(t), new(text)).backup()
-		cfg := testConfig(t, 2)
-		cfg.Seeds = []string{start(t, testConfig(t, 1), new(text)).server.Gossip.Self().GossipAddr}
-		restored(t, cfg, file).expect("ab")
-	})
-}
-
-func TestSecondRestoreWaitsForSlowLookupOfSeed(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		file := start(t, filled(t), new(text)).backup()
-		first := restored(t, testConfig(t, 1), file)
-		cfg := testConfig(t, 2)
-		cfg.Seeds = []string{"seed" + gossipPort}
-		cfg.Gossip.Resolver = slowNames(hostOf(first.server.Gossip.Self().GossipAddr))
-		wantError(t, restored(t, cfg, file).failure(), "Restore on one node only")
 	})
 }
 

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -29,11 +30,18 @@ func (s *Server) NotJoined() error {
 	if s.joined.Load() {
 		return errors.New("starting")
 	}
+	w, reason := s.cfg.Wording, *s.waitingFor.Load()
+	if restored := s.restoredNodes(); s.restored || len(restored) > 0 && errors.Is(reason, ErrNoClusterFound) {
+		return cmp.Or(s.InitRefusal(), fmt.Errorf("node %d was restored or recovered, and waits for %s",
+			cmp.Or(restored...), w.init()))
+	}
 	// This comes before the advice to remove a member, because a restart is harmless.
-	w := s.cfg.Wording
-	return w.WithAdvice(fmt.Errorf("%w. The data directory is empty: if this node should have data, do not use %s, "+
-		"but check %s, or mount its volume and restart it",
-		s.describeWait(*s.waitingFor.Load()), w.init(), w.setting("DataDir")))
+	err := fmt.Errorf("%w. The data directory is empty: if this node should have data, do not use %s, "+
+		"but check %s, or mount its volume and restart it", s.describeWait(reason), w.init(), w.setting("DataDir"))
+	if errors.Is(reason, ErrNoClusterFound) {
+		err = fmt.Errorf("%w. If all nodes have lost their data, restore a backup", err)
+	}
+	return w.WithAdvice(err)
 }
 
 func (s *Server) describeWait(reason error) error {

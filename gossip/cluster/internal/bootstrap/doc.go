@@ -23,8 +23,14 @@
 //
 // # An existing cluster
 //
-// Init creates nothing if a named node belongs to another cluster, or if one of its seeds does. Any other
-// node in gossip does not count: it may be left over from an earlier cluster at these addresses.
+// Init creates nothing if a named node belongs to another cluster, or if one of its seeds did when it last answered.
+// Any other node in gossip does not count: it may be left over from an earlier cluster at these addresses.
 //
-// Read plan.go first, and then init.go.
+// # A restored node
+//
+// A restore or a recovery leaves one node with the first entry of a new cluster. That node cannot tell whether the
+// old cluster is gone, so it waits, too. Init starts it after the same checks, if it is the only one of its kind. The
+// other named nodes write nothing, and join later.
+//
+// Read plan.go first, and then init.go and restored.go.
 package bootstrap

@@ -18,13 +18,19 @@ type Answer struct {
 	Cluster gossip.UUID
 	// Plan has created that cluster. It is nil if the node's log lacks the first entry.
 	Plan *Plan
-	// Seeds are the seeds of a node without a cluster that belong to one.
+	// Restored is true if this run of the node began with restored data, and Waits until Init has started it. Cluster
+	// is set even then, so that a caller which ignores these fields does not take the node for an empty one.
+	Restored, Waits bool
+	// Seeds are those seeds of an empty or waiting node that belong to a cluster, or are restored and wait.
 	Seeds []Seed
+	// Caller is a node that has called a waiting one as a member of its cluster.
+	Caller Seed `json:",omitzero"`
 }
 
-// Seed is a node that has just answered at the address of a seed.
+// Seed is the node that has last answered at the address of a seed. It may be down now.
 type Seed struct {
-	ID      uint64
+	ID uint64
+	// Cluster is zero if the node is restored and waits.
 	Cluster gossip.UUID
 }
 
@@ -36,6 +42,8 @@ type Result struct {
 	Cluster gossip.UUID
 	// Voters is a text such as "the voters 1, 2, 3".
 	Voters string
+	// Restored is the ID of the node whose restored data the cluster has begun with, or 0.
+	Restored uint64
 	// Created is false if no node had to write anything.
 	Created bool
 }
@@ -51,6 +59,10 @@ func Init(ctx context.Context, ids []uint64, self uint64, members []gossip.Membe
 		return Result{}, err
 	}
 	nodes, failed := survey(ctx, ids, self, members, ask)
+	restored, err := findRestored(nodes, ids)
+	if err != nil {
+		return Result{}, err
+	}
 	cluster, plan, err := findCluster(nodes, ids)
 	if err != nil {
 		return Result{}, err
@@ -63,6 +75,10 @@ func Init(ctx context.Context, ids []uint64, self uint64, members []gossip.Membe
 	nodes = slices.DeleteFunc(nodes, func(n node) bool { return !slices.Contains(ids, n.ID) })
 	empty := slices.DeleteFunc(slices.Clone(nodes), func(n node) bool { return n.Cluster != gossip.UUID{} })
 	switch {
+	case restored != nil:
+		return start(ctx, *restored, ask)
+	case slices.ContainsFunc(nodes, func(n node) bool { return n.Restored }): // the empty ones may be joining it
+		empty = nil
 	case cluster == gossip.UUID{}:
 		plan = new(Plan)
 		for _, n := range nodes {
@@ -142,9 +158,8 @@ func findCluster(nodes []node, ids []uint64) (cluster gossip.UUID, plan *Plan, e
 	for i, n := range nodes {
 		switch {
 		case i > 0 && n.ID == nodes[i-1].ID:
-			return cluster, nil, fmt.Errorf("two nodes have the ID %d, at %s and at %s: stop one of them",
-				n.ID, nodes[i-1].RPCAddr, n.RPCAddr)
-		case n.Cluster == gossip.UUID{}:
+			return cluster, nil, sameID(nodes[i-1], n)
+		case !n.isMember():
 		case n.Plan != nil && !slices.Equal(n.Plan.IDs(), ids):
 			return cluster, nil, fmt.Errorf("node %d belongs to cluster %s already, which began with %s: %s",
 				n.ID, n.Cluster, Describe(n.Plan.IDs()), joinOrStartOver)
@@ -160,28 +175,69 @@ func findCluster(nodes []node, ids []uint64) (cluster gossip.UUID, plan *Plan, e
 	return cluster, plan, nil
 }
 
+// isMember reports whether the node belongs to a cluster that has begun.
+func (a Answer) isMember() bool { return a.Cluster != gossip.UUID{} && !a.Waits }
+
+// sameID returns the error for two nodes with one ID. Nobody must be told to stop a member of a working cluster.
+func sameID(a, b node) error {
+	if b.isMember() {
+		a, b = b, a
+	}
+	if !a.isMember() {
+		return fmt.Errorf("two nodes have the ID %d, at %s and at %s: stop one of them", a.ID, a.RPCAddr, b.RPCAddr)
+	}
+	return fmt.Errorf("two nodes have the ID %d, at %s and at %s, and the first one belongs to cluster %s: "+
+		"leave it running. To create a separate cluster, start its nodes with their own cluster name, "+
+		"and with only each other as seeds", a.ID, a.RPCAddr, b.RPCAddr, a.Cluster)
+}
+
 const joinOrStartOver = "new nodes join a cluster through their seeds. " +
 	"To create another cluster, start its nodes with new data directories, and with each other as seeds"
 
 // Check returns an error if the node must not write a plan. It returns nil if the node has written it.
 func (a Answer) Check(plan Plan) error {
 	cluster := plan.ClusterID()
-	if a.Cluster == cluster {
+	switch {
+	case a.Waits && a.Cluster == cluster:
+		return a.CheckSeeds(a.ID, gossip.UUID{})
+	case a.Cluster == cluster:
 		return nil
-	}
-	if a.Cluster != (gossip.UUID{}) {
+	case a.Cluster != gossip.UUID{}:
 		return fmt.Errorf("node %d belongs to cluster %s already: %s", a.ID, a.Cluster, joinOrStartOver)
 	}
-	if !slices.ContainsFunc(plan.Servers, func(s Server) bool { return s.ID == a.ID && s.InstanceID == a.InstanceID }) {
+	isThis := func(s Server) bool { return s.ID == a.ID && s.InstanceID == a.InstanceID }
+	if !slices.ContainsFunc(plan.Servers, isThis) || plan.Restored != (gossip.UUID{}) {
 		return fmt.Errorf("cluster %s exists already, with another data directory for node %d: "+
 			"start the node with that directory. "+
 			"If it is lost, remove node %[2]d from the cluster, and it joins again. "+
 			"If the cluster has never worked, start all nodes with new data directories instead", cluster, a.ID)
 	}
+	return a.CheckSeeds(0, cluster)
+}
+
+// CheckSeeds returns an error if a new cluster with this node could run beside another one, or leave restored data
+// unused. restored is the ID of the node with the new cluster's data, or 0. The seeds may belong to cluster begun.
+func (a Answer) CheckSeeds(restored uint64, begun gossip.UUID) error {
+	if a.Caller != (Seed{}) {
+		found := fmt.Sprintf("node %d has called it as a member of cluster %s", a.Caller.ID, a.Caller.Cluster)
+		return replaceInstead(a.ID, found)
+	}
 	for _, seed := range a.Seeds {
-		if seed.Cluster != cluster {
-			return fmt.Errorf("node %d has node %d as a seed, which belongs to cluster %s already: %s",
-				a.ID, seed.ID, seed.Cluster, joinOrStartOver)
+		if seed.Cluster == begun || seed.Cluster == (gossip.UUID{}) {
+			continue
+		}
+		found := fmt.Sprintf("node %d has node %d as a seed, which belongs to cluster %s already",
+			a.ID, seed.ID, seed.Cluster)
+		if restored != 0 {
+			return replaceInstead(restored, found)
+		}
+		return fmt.Errorf("%s: new nodes join it by themselves. If it is down, start, recover or restore it. "+
+			"To start over with an empty cluster, stop the old nodes for good, and restart the waiting ones. "+
+			"For a separate cluster, give its nodes only each other as seeds", found)
+	}
+	for _, seed := range a.Seeds {
+		if seed.Cluster == (gossip.UUID{}) && seed.ID != restored {
+			return notNamed(seed.ID, restored)
 		}
 	}
 	return nil
@@ -194,7 +250,7 @@ func write(ctx context.Context, m gossip.Member, plan Plan, ask Ask) error {
 		return fmt.Errorf("%w %d, so the cluster may be incomplete until this call is repeated: %v",
 			ErrUnreachable, m.ID, err)
 	}
-	if err := a.Check(plan); err != nil || a.Cluster == plan.ClusterID() {
+	if err := a.Check(plan); err != nil || a.isMember() {
 		return err
 	}
 	return fmt.Errorf("node %d could not write the first entry: see its log, and then repeat this call", m.ID)

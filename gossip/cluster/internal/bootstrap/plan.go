@@ -20,6 +20,8 @@ const maxServers = 15
 type Plan struct {
 	// Servers are in ascending order of ID.
 	Servers []Server
+	// Restored is set if the only server has the first entry already. It is the ID of that cluster.
+	Restored gossip.UUID `json:",omitzero"`
 }
 
 // Server is one of the first voters.
@@ -43,6 +45,9 @@ const (
 // the same ID. The hash covers the addresses, because the first log entry contains
 // them, and clusters with different first entries must not share an ID.
 func (p Plan) ClusterID() gossip.UUID {
+	if p.Restored != (gossip.UUID{}) {
+		return p.Restored
+	}
 	sum := sha256.Sum256(append([]byte(hashPrefix), p.encode()...))
 	id := gossip.UUID(sum[:16])
 	id[6] = id[6]&0x0f | 0x80 // version 8: defined by the application
