@@ -20,7 +20,9 @@ package access
 import (
 	"crypto/sha256"
 	"crypto/sha512"
+	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 )
 
@@ -57,6 +59,7 @@ type Client struct {
 type File struct {
 	path    string
 	current atomic.Pointer[clients]
+	digest  atomic.Pointer[string] // of current
 	// lastLine is the line of the last client in the file, or "": see [File.ReloadWhenComplete].
 	lastLine string
 }
@@ -93,6 +96,25 @@ func tokenProof(kind, token string) proof {
 
 // Empty reports whether the file grants nothing to anybody.
 func (f *File) Empty() bool { return len(*f.current.Load()) == 0 }
+
+// Digest returns a hash of the clients and their rights. It does not depend on comments, or on the order of lines.
+func (f *File) Digest() string { return *f.digest.Load() }
+
+func (c clients) digest() string {
+	var lines []string
+	for p, client := range c {
+		var prefixes []string
+		if client.Limited() {
+			for _, prefix := range client.limits.prefixes {
+				prefixes = append(prefixes, prefix.String())
+			}
+		}
+		slices.Sort(prefixes)
+		lines = append(lines, fmt.Sprintf("%s %s %q %s", client.Name, client.Right, p, slices.Compact(prefixes)))
+	}
+	slices.Sort(lines)
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(strings.Join(lines, "\n"))))
+}
 
 // ByToken returns the client to which a token belongs.
 //

@@ -89,3 +89,24 @@ func TestNoEditChangesKindOfToken(t *testing.T) {
 		}
 	}
 }
+
+func TestDigestDependsOnlyOnRights(t *testing.T) {
+	digest := func(text string) string {
+		file, err := openText(t, text)
+		check(t, err)
+		return file.Digest()
+	}
+	const ann, bob = "ann read certificate\n", `bob write limited-certificate "a/" "b/"`
+	want := digest(ann + bob)
+	if digest("# clients\r\nbob  write limited-certificate \"b/\" \"a/\"\r\n"+ann) != want {
+		t.Error("the order or the form of the lines changes the digest")
+	}
+	for _, text := range []string{
+		"", ann, "ann write certificate\n" + bob, "eve read certificate\n" + bob,
+		ann + `bob write limited-certificate "a/"`, ann + `bob write limited-certificate "a/" read:"b/"`,
+	} {
+		if got := digest(text); got == want || got == "" {
+			t.Errorf("%q has the digest %q", text, got)
+		}
+	}
+}

@@ -73,6 +73,7 @@ func (f *File) use(read content) error {
 		}
 	}
 	f.current.Store(&read.clients)
+	f.digest.Store(new(read.clients.digest()))
 	f.lastLine = ""
 	if len(read.lines) > 0 {
 		f.lastLine = read.lines[len(read.lines)-1]

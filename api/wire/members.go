@@ -27,6 +27,7 @@ type Member struct {
 	Role        string `json:"role" enum:"leader,follower,learner,none" doc:"Its role in Raft. follower: a voter that does not lead. none: not a member, but known to gossip." example:"follower"`
 	StayLearner bool   `json:"stay_learner,omitempty" doc:"true for a learner that is promoted only on request, because an operator has demoted it." example:"false"`
 	Waiting     bool   `json:"waiting,omitempty" doc:"true for a live node without a cluster." example:"false"`
+	Restored    bool   `json:"restored,omitempty" doc:"true for a live node with restored data that waits for init."`
 	// Only a leader sets the fields below.
 	MatchIndex    *uint64           `json:"match_index,omitempty" doc:"Only from the leader: the last log entry up to which this member's log is known to match the leader's." example:"15"`
 	LastContactMS *int64            `json:"last_contact_ms,omitempty" doc:"Only from the leader: milliseconds since the last reply from this member, or since the election if there was none." example:"12"`

@@ -119,4 +119,6 @@ type ClusterStatus struct {
 	Members            []Member          `json:"members" doc:"Every node in Raft's configuration or known to gossip, in ascending order of ID."`
 	State              string            `json:"state" doc:"The state of this node: waiting, starting, electing, receiving-snapshot, recovering, files-missing, catching-up, diverged or ready." example:"ready"`
 	Message            string            `json:"message" doc:"A description of the state, and of what the node is waiting for." example:"following node 1"`
+
+	InitRefusal string `json:"init_refusal,omitempty" doc:"Only from a waiting node: why init would fail, if it knows."`
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"balsa/api/client"
+	"balsa/api/wire"
 	"balsa/cmd/balsa/internal/server"
 	"balsa/cmd/internal/shell"
 	"balsa/kv"
@@ -83,9 +85,11 @@ balsa recover, the cluster is a new one: delete the earlier backups yourself.`,
 				result = cmd.ErrOrStderr()
 				err = s.toStream(cmd.Context(), cmd.OutOrStdout())
 			case rotates:
-				// The client must learn the ID of the cluster, even if the disk has no room for an empty file.
-				if _, err = c.Status(cmd.Context()); err == nil {
-					err = rotation{file: args[0], cluster: c.ClusterID, maxAge: maxAge, log: cmd.ErrOrStderr()}.around(save)
+				// If the disk has no room for an empty file, no download tells the ID of the cluster.
+				var seen wire.Overview
+				if seen, err = k.overview(cmd.Context(), cmd); err == nil {
+					cluster := func() string { return cmp.Or(c.ClusterID(), seen.ClusterID) }
+					err = rotation{file: args[0], cluster: cluster, maxAge: maxAge, log: cmd.ErrOrStderr()}.around(save)
 				}
 			default:
 				err = save()
@@ -278,10 +282,8 @@ func inspectedBackup(c kv.BackupContents) inspected {
 	return result
 }
 
-const replaceWithBackupAdvice = `To replace the old cluster, stop all its nodes. Restore on this node only, and start it with its
-usual settings, such as certificates, tokens and seeds. Then rename the other nodes' data
-directories, which may have writes that the backup lacks, and start those nodes with this
-node's gossip address as --seed-gossip-addrs.`
+const replaceWithBackupAdvice = `To replace the old cluster, STOP ALL ITS NODES, and restore on one node only.
+Rename the old data directories, which may have writes that the backup lacks.`
 
 func newRestore() *cobra.Command {
 	var node offlineNode
@@ -289,12 +291,13 @@ func newRestore() *cobra.Command {
 		Use:     "restore FILE",
 		Short:   "Create a new cluster from a backup",
 		GroupID: groupServer,
-		Long: `Create the data directory of a node that forms a new single-node cluster with the contents of
-a backup.
+		Long: `Create the data directory of a node from which a new cluster begins, with the contents of a
+backup.
 
-` + replaceWithBackupAdvice + "\n\n" + inspectAdvice + `
+` + nextSteps(replaceWithBackupAdvice, "ID") + `
 
-The keys keep their revisions. Sessions end.
+All keys are restored. Those that expire get new revisions, and their whole ttl again. Nobody
+holds their sessions, so locks stay taken until that time has passed.
 
 ` + backupFileHelp + "\n\n" + revisionsHelp,
 		Example: `  balsa restore monday.backup --id 1 --data-dir restored
@@ -316,9 +319,11 @@ The keys keep their revisions. Sessions end.
 			if err != nil {
 				return fmt.Errorf("restoring %s: %w", in.name, err)
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "RESTORED: node %d now forms the new cluster %s,\nwith all keys as of revision %d. "+
-				"Start it with: balsa serve --id %d --data-dir %s --rpc-addr ADDRESS\n\n%s\n\n%s\n",
-				cfg.ID, cluster, contents.Revision, cfg.ID, shell.Command(cfg.DataDir), replaceWithBackupAdvice, inspectAdvice)
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "RESTORED: node %d has all keys as of revision %d,\n"+
+				"for the new cluster %s.\n"+
+				"Start it with: balsa serve --id %[1]d --data-dir %[4]s --rpc-addr ADDRESS\n\n%s\n",
+				cfg.ID, contents.Revision, cluster, shell.Command(cfg.DataDir),
+				nextSteps(replaceWithBackupAdvice, fmt.Sprint(uint64(cfg.ID))))
 			return err
 		},
 	}

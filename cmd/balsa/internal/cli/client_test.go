@@ -67,7 +67,7 @@ func TestNodeThatHasAnsweredNeedsNoStart(t *testing.T) {
 	defer opened.Close()
 	check(syscall.ETIMEDOUT, true)
 	check(io.ErrUnexpectedEOF, false)
-	if _, err := opened.Metrics(t.Context()); err != nil {
+	if err := opened.Backup(t.Context(), func(io.Reader) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 	check(syscall.ETIMEDOUT, false)

@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"balsa/api/wire"
+	"balsa/cmd/balsa/internal/overview"
 	"balsa/gossip/autopilot"
 	"balsa/gossip/cluster"
 )
@@ -30,6 +30,9 @@ nodes that are waiting, and creates nothing.
 
 Run it once, by hand. Do not run it if the nodes should have data, or from a script that
 runs at every start: nodes that have lost their disks would become a new, empty cluster.
+
+After balsa restore or balsa recover, name that node, too. The cluster then begins with its
+data, and the other nodes, which must be empty, join it.
 
 It waits for nodes that are still starting, up to --timeout. It creates nothing if a node
 cannot be reached, or if a node or one of its seeds belongs to another cluster. It is safe
@@ -102,6 +105,12 @@ func (o *memberCommand) listWaiting(cmd *cobra.Command) error {
 	case status.ClusterID != "":
 		_, err = fmt.Fprintf(out, "cluster %s exists already; new nodes join it through their seeds: see %s\n",
 			status.ClusterID, o.command("members"))
+		for _, m := range status.Members {
+			if m.Restored {
+				_, err = fmt.Fprintf(out, "Node %d was restored or recovered. If this cluster works, "+
+					"replace node %[1]d instead: see %s\n", m.ID, o.command("status"))
+			}
+		}
 		if status.LastIndex == 1 && status.LeaderID == 0 {
 			_, err = fmt.Fprintln(out, "It has had no leader yet. "+repeatInit)
 		}
@@ -112,15 +121,7 @@ func (o *memberCommand) listWaiting(cmd *cobra.Command) error {
 	for _, m := range waiting {
 		fmt.Fprintf(t, "%d\t%s\t%s\t%s\n", m.ID, m.RPCAddr, m.APIAddr, m.GossipAddr)
 	}
-	fmt.Fprintln(t, "\nThese nodes have no data. If they should have some, do not create a cluster: check --data-dir.")
-	inCluster := func(m wire.Member) bool { return m.Status == wire.StatusAlive && !m.Waiting }
-	if i := slices.IndexFunc(status.Members, inCluster); i >= 0 {
-		fmt.Fprintf(t, "Node %d belongs to a cluster already. If these nodes should join it, see %s\n%s\n",
-			status.Members[i].ID, o.command("status"), repeatInit)
-		fmt.Fprintln(t, "For a separate cluster, add the IDs of its first voters to this command.")
-	} else {
-		fmt.Fprintln(t, o.howToInit(waiting))
-	}
+	fmt.Fprintf(t, "\n%s\n", o.howToInit(status, waiting))
 	return t.Flush()
 }
 
@@ -132,18 +133,32 @@ type waitingNodes struct {
 	Waiting   []wire.Member `json:"waiting"`
 }
 
-// howToInit returns the step that leads to a cluster of these nodes, which are in ascending order of ID.
-func (o *memberCommand) howToInit(waiting []wire.Member) string {
-	words := []string{"init"}
-	for i, m := range waiting {
-		if i > 0 && m.ID == waiting[i-1].ID {
+// howToInit returns the next step for the waiting nodes, which are in ascending order of ID.
+func (o *memberCommand) howToInit(status wire.ClusterStatus, waiting []wire.Member) string {
+	inCluster := func(m wire.Member) bool { return m.Status == wire.StatusAlive && !m.Waiting }
+	text := "These nodes have no data. If they should have some, do not create a cluster: check --data-dir.\n" +
+		"If all data is lost, restore a backup: see balsa restore --help.\n"
+	restored := slices.IndexFunc(waiting, func(m wire.Member) bool { return m.Restored })
+	switch member := slices.IndexFunc(status.Members, inCluster); {
+	case restored >= 0 && status.InitRefusal != "":
+		return overview.Sentence(status.InitRefusal)
+	case restored >= 0:
+		text = fmt.Sprintf("Node %d was restored or recovered, so the cluster begins with its data. "+
+			"The old cluster must be stopped for good.\n", waiting[restored].ID)
+	case member >= 0:
+		return text + fmt.Sprintf("Node %d belongs to a cluster already. If these nodes should join it, see %s\n%s\n"+
+			"For a separate cluster, add the IDs of its first voters to this command.",
+			status.Members[member].ID, o.command("status"), repeatInit)
+	case status.InitRefusal != "":
+		return text + overview.Sentence(status.InitRefusal)
+	}
+	for i, m := range waiting[1:] {
+		if m.ID == waiting[i].ID {
 			return fmt.Sprintf("Two nodes have the ID %d. Stop one, or give it another --id and --data-dir.", m.ID)
 		}
-		if i < autopilot.DefaultMaxVoters {
-			words = append(words, strconv.FormatUint(m.ID, 10))
-		}
 	}
-	text := "For a new cluster, wait until all of its first voters are listed, and then run:\n  " + o.command(words...)
+	text += "For a new cluster, wait until all of its first voters are listed, and then run:\n  " +
+		o.command(overview.InitCommand(waiting)...)
 	if len(waiting) > autopilot.DefaultMaxVoters {
 		text += "\nThe other nodes then join as learners, through their seeds."
 	}

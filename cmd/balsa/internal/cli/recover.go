@@ -26,15 +26,27 @@ const revisionsHelp = `New revisions, and so the tokens of locks, continue from 
 are higher than all earlier ones only if no clock was wrong. To be certain, set --min-revision
 to the highest revision that a client may have seen.`
 
-const replaceWithSurvivorAdvice = `To replace the old cluster, KEEP ALL OTHER NODES STOPPED, even those that seem lost: with their
-old data, a majority of them would accept writes beside the new cluster. Start this node, and
-check its data. Then rename the other nodes' data directories, which may have the only copy of
-the lost writes, and start those nodes with this node's gossip address as --seed-gossip-addrs.`
+const replaceWithSurvivorAdvice = `To replace the old cluster, KEEP ALL OTHER NODES STOPPED, even those that seem
+lost: with their old data, a majority of them would accept writes beside the new cluster. Rename
+their data directories, which may have the only copy of the lost writes.`
 
-// inspectAdvice is for an operator who tests a backup, or rescues a diverged node's writes. restore and
-// recover cannot tell that from replacing the cluster, so they print the advice for both cases.
-const inspectAdvice = `If you are not replacing the cluster, and only need this copy of the data, start this node on
-other ports and without seeds, and leave the old cluster running.`
+// nextSteps returns what follows a restore or recovery of a node. Neither command can tell a replacement of the
+// cluster from an attempt to repair one node, or from a test of a backup, so this covers all three.
+func nextSteps(replace, id string) string {
+	return `If the old cluster works, and you want to repair one node, replace that node instead: remove it,
+and start it with a new data directory.
+
+` + replace + `
+
+Then start this node with its usual settings, and the others with new data directories and with
+this node's gossip address among their seeds. They wait until you run the following command.
+Add the IDs of the other nodes to it, so that it checks them, too.
+
+  balsa init ` + id + `
+
+If you only need this copy of the data, leave the old cluster running, and start this node
+on loopback, on other ports and without seeds. It then needs no balsa init.`
+}
 
 // offlineNode contains the flags that select the data directory of a node that is not running.
 type offlineNode struct {
@@ -94,15 +106,15 @@ func newRecover() *cobra.Command {
 		Use:     "recover",
 		Short:   "Recover a cluster that has permanently lost its majority",
 		GroupID: groupServer,
-		Long: `Turn one remaining node of a cluster that has permanently lost its majority into a new
-single-node cluster. Stop the node first.
+		Long: `Turn one remaining node of a cluster that has permanently lost its majority into the
+first node of a new cluster. Stop the node first.
 
 Writes that this node never received are lost, even if they were acknowledged. If several
 nodes remain, first run this command on each without --` + recoverFlag + `:
 it then changes no data, prints the last log entry, and exits with 1. Recover from the node
 whose last entry has the highest term and, among equal terms, the highest index.
 
-` + replaceWithSurvivorAdvice + "\n\n" + inspectAdvice + `
+` + nextSteps(replaceWithSurvivorAdvice, "ID") + `
 
 If the log of the node is lost, the command continues from its state, which may lack the
 last minute of writes before a crash.
@@ -135,9 +147,9 @@ last minute of writes before a crash.
 			if !confirmed {
 				return errNotConfirmed
 			}
-			fmt.Fprintf(out, "\nRECOVERED: node %d now forms the new cluster %s.\n"+
-				"Writes after entry %d are lost.\n\n%s\n\n%s\n",
-				cfg.ID, r.NewCluster, r.Last.Index, replaceWithSurvivorAdvice, inspectAdvice)
+			fmt.Fprintf(out, "\nRECOVERED: node %d has the data for the new cluster %s.\n"+
+				"Writes after entry %d are lost.\n\n%s\n",
+				cfg.ID, r.NewCluster, r.Last.Index, nextSteps(replaceWithSurvivorAdvice, fmt.Sprint(uint64(cfg.ID))))
 			return nil
 		},
 	}

@@ -20,6 +20,7 @@
 //	lock.go, services.go       balsa lock, elect, register and services
 //	long_lived_client.go       the client of a command that runs for months
 //	program.go                 a program of the user; package supervise runs it
+//	overview.go                chooses the node whose overview balsa status and balsa members show
 //	init.go                    balsa init
 //	members.go                 membership commands; members_view.go prints their tables, members_wait.go is --wait
 //	backup.go                  balsa backup, inspect and restore; rotate.go deletes old backups

@@ -30,15 +30,21 @@ func newStatus() *cobra.Command {
 		Short:      "Show whether the cluster works, and what to do",
 		GroupID:    groupClient,
 		Long: `Show whether writes work, what to do if not, and the state of every node. One reachable
-endpoint is enough: that node asks all others.
+endpoint is enough: that node asks all others. If it has no leader, the command asks the other
+endpoints, too, because that node may be empty or left over from an earlier cluster.
 
 Writes count as working only if the leader passes /readyz. The exit code is 5 if they do not, or if
 no node responds.
 
-Before you stop a node, for example to upgrade it, add --wait. The command then waits until all
-voters respond, are up to date and are connected to each other, and until no node reports a file
-that it cannot reload. If that takes too long, the exit code is 5, too. It waits for at least 3
-seconds, so that it judges no report from before its start.`,
+Before you stop a node, for example to upgrade it, add --wait. The command then waits until:
+
+  - all voters respond, are up to date and are connected to each other,
+  - no running learner is about to become a voter,
+  - no node reports a file that it cannot reload, and all token files have the same clients.
+
+If that takes too long, the exit code is 5, too. It waits for at least 3 seconds, so that it judges
+no report from before its start. It cannot see a node that has not joined yet, so after you add or
+replace a voter, first run balsa promote ID --wait.`,
 		Example: `  balsa status
   balsa status --wait 1m`,
 		Args: noArguments,
@@ -87,7 +93,7 @@ func (c *connection) waitUntilUpToDate(cmd *cobra.Command, wait time.Duration) (
 }
 
 // checkVoters returns an error if writes fail or, if all voters must be up to date, one of them is not.
-// In that case, it also returns one if any node has refused to reload a file.
+// In that case, it also returns one while the voters are about to change, or the files of a node need attention.
 func checkVoters(o wire.Overview, all bool) error {
 	if o.Severity == wire.SeverityOutage || o.LeaderID == 0 {
 		return outageError(o.Heading)
@@ -96,6 +102,11 @@ func checkVoters(o wire.Overview, all bool) error {
 		switch {
 		case all && m.ReloadError != "":
 			return outageError(m.ReloadError)
+		case all && m.ClientsDiffer:
+			return outageError(fmt.Sprintf("the clients of node %d differ from those of the other nodes: "+
+				"copy the same token file to all nodes", m.ID))
+		case all && m.AwaitsVote:
+			return outageError(fmt.Sprintf("node %d is not a voter yet: %s", m.ID, cmp.Or(m.Note, m.Condition)))
 		case !all || m.Role == wire.RoleLearner || m.Role == wire.RoleNone: // m.Voter omits the old voters of a joint configuration
 		case m.Condition != wire.ConditionLeader && m.Condition != wire.ConditionUpToDate:
 			return outageError(fmt.Sprintf("node %d is not up to date: %s", m.ID, m.Condition))
@@ -103,6 +114,9 @@ func checkVoters(o wire.Overview, all bool) error {
 			return outageError(fmt.Sprintf("node %d does not answer node %d: "+
 				"check its process, its certificate and the network", m.ID, o.NodeID))
 		}
+	}
+	if all && o.Change != nil {
+		return outageError("a membership change is in progress")
 	}
 	return nil
 }
@@ -112,17 +126,6 @@ type outageError string
 
 func (e outageError) Error() string { return string(e) }
 func (e outageError) Unwrap() error { return client.ErrUnavailable }
-
-// overview returns the overview of the first endpoint that responds.
-func (c *connection) overview(ctx context.Context, cmd *cobra.Command) (wire.Overview, error) {
-	endpoints, err := c.open(cmd)
-	if err != nil {
-		return wire.Overview{}, err
-	}
-	defer endpoints.Close()
-	overview, err := endpoints.View(ctx)
-	return overview, c.withAdvice(err)
-}
 
 // printStatus prints the conclusions, and then a table of the nodes.
 func printStatus(w io.Writer, o wire.Overview) error {

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"balsa/api/client"
@@ -196,18 +195,10 @@ func TestRecoverClusterFromLastNode(t *testing.T) {
 
 	old := nodes[0]
 	old.args = []string{"--stabilization-time", "1s", "--seed-gossip-addrs", left.gossip}
-	old.restart(t)
-	testcluster.Eventually(t, "both nodes report that two clusters have met", func(ctx context.Context) error {
-		for _, n := range []*node{left, old} {
-			if s, err := n.status(ctx); err != nil || !strings.Contains(s.Message, "two clusters meet in gossip") {
-				return fmt.Errorf("node %d reports %q, %v", n.id, s.Message, err)
-			}
-		}
-		return nil
-	})
-	left.waitForVoters(t, 1)
-	old.signal(syscall.SIGTERM)
-	old.exitCode()
+	old.process = start(t, old.serve(t)...)
+	if code := old.exitCode(); code != exitError || !strings.Contains(old.out.String(), "must not run") {
+		t.Fatalf("the old node ended with code %d: %s", code, old.out)
+	}
 	if err := os.RemoveAll(old.dir); err != nil {
 		t.Fatal(err)
 	}

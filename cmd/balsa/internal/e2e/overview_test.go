@@ -51,6 +51,12 @@ func waitForHeading(t *testing.T, heading string, nodes ...*node) {
 	}
 }
 
+// followInit runs the command in the text of the advice to recover or restore a cluster.
+func followInit(t *testing.T, a wire.Advice) {
+	t.Helper()
+	follow(t, wire.Advice{Command: regexp.MustCompile(`balsa init \d --endpoints [\d.]+:\d+`).FindString(a.Text)})
+}
+
 // advice waits until the node gives the advice with this title.
 func (n *node) advice(t *testing.T, title string) (found wire.Advice) {
 	t.Helper()
@@ -135,6 +141,7 @@ func TestAdviceRepairsCluster(t *testing.T) {
 	spare.exitCode()
 	follow(t, last)
 	spare.restart(t)
+	followInit(t, last)
 	waitForHeading(t, singleVoter, spare)
 	more := spare.advice(t, "Start two more nodes")
 	started := []*node{startAdvised(t, 5, more), startAdvised(t, 6, more)}
@@ -229,6 +236,7 @@ func TestAdviceForMajorityWithEmptyDirectories(t *testing.T) {
 	survivor.stopCleanly(t)
 	follow(t, last)
 	survivor.restart(t)
+	followInit(t, last)
 	waitForHeading(t, allHealthy, nodes...)
 	wantValue(t, clientOf(t, lost[1]), "key", "value")
 }

@@ -50,6 +50,22 @@ func TestStatusReportsFilesThatWereNotReloaded(t *testing.T) {
 	c.waitForStatus(exitOK, "Writes work")
 }
 
+func TestStatusNamesNodeThatMissedRevocation(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	c := startSecureCluster(t)
+	current, err := os.ReadFile(c.tokenFile)
+	own := filepath.Join(t.TempDir(), "tokens")
+	noErrors(t, err, os.WriteFile(own, append([]byte("revoked write certificate\n"), current...), 0o600))
+	missed := c.nodes[1]
+	missed.kill()
+	missed.args = append(missed.args, "--token-file", own)
+	missed.restart(t)
+	c.waitForStatus(exitUnavailable, "the clients of node 2 differ")
+	noErrors(t, os.WriteFile(own, append([]byte("# another comment\n"), current...), 0o600))
+	c.waitForStatus(exitOK, "Writes work")
+}
+
 // Otherwise anyone who can read the configuration of Prometheus could download a backup.
 func TestGuidesGivePrometheusLimitedToken(t *testing.T) {
 	level.CI(t)

@@ -264,6 +264,9 @@ func TestRemediesForSingleNode(t *testing.T) {
 		advice := learner.advice(t, "Last resort, if node 1 is permanently lost")
 		learner.stopCleanly(t)
 		follow(t, advice)
+		learner.restart(t)
+		followInit(t, advice)
+		learner.kill() // the cluster must not need a second init
 		*n = *learner
 	})
 	run("damaged restart counter", func(t *testing.T, n *node) {

@@ -59,6 +59,7 @@ func TestEmptiedFoundersWaitForRecovery(t *testing.T) {
 		t.Fatalf("recover ended with %d: %s", code, out)
 	}
 	survivor.restart(t)
+	survivor.wantInit(t, nodes, exitOK, "with the data of node 4")
 	for _, n := range nodes {
 		n.ready(t)
 		wantValue(t, clientOf(t, n), "key", "value")

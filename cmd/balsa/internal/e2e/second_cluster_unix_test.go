@@ -44,5 +44,5 @@ func TestJointFoundersOnlyLogCallsOfAnotherCluster(t *testing.T) {
 	status, err := n.status(t.Context())
 	n.kill()
 	noErrors(t, err, os.WriteFile(filepath.Join(n.dir, "wrong-cluster-"+status.ClusterID), nil, 0o600))
-	n.refusal(t, "Start it with its old --data-dir")
+	n.refusal(t, "start this node with its old --data-dir")
 }

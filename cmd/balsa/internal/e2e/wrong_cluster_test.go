@@ -22,11 +22,11 @@ func TestNodeInWrongDirectoryStaysStopped(t *testing.T) {
 
 	first.kill()
 	first.dir = wrong
-	first.refusal(t, "Start it with its old --data-dir")
+	first.refusal(t, "start this node with its old --data-dir")
 	second.kill()
 	second.dir = filepath.Join(t.TempDir(), "n2")
 	second.restart(t)
-	message := first.refusal(t, "Start it with its old --data-dir") // as a supervisor would try
+	message := first.refusal(t, "start this node with its old --data-dir") // as a supervisor would try
 	second.wantNoAcknowledgement(t)
 	if s, err := second.status(t.Context()); err != nil || s.ClusterID != "" {
 		t.Fatalf("node 2 belongs to cluster %q, %v", s.ClusterID, err)

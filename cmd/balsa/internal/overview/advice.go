@@ -9,6 +9,7 @@ import (
 	"balsa/api/wire"
 	"balsa/cmd/internal/english"
 	"balsa/cmd/internal/shell"
+	"balsa/gossip/autopilot"
 )
 
 // command returns a command that sends a request to the node that makes the overview: unlike the
@@ -58,7 +59,7 @@ func (c *cluster) startVoters(failed []*node, missing int) []wire.Advice {
 	var steps []wire.Advice
 	for _, n := range failed {
 		switch {
-		case n.condition != unreachable, n.failure == Rejected && n.successor == nil:
+		case n.condition != unreachable, n.Restored, n.failure == Rejected && n.successor == nil:
 			steps = append(steps, c.repair(n)...)
 			continue
 		case !n.isStopped():
@@ -167,6 +168,7 @@ func (c *cluster) recoverCluster(failed []*node, missing int) []wire.Advice {
 	if len(others) > 0 {
 		text += fmt.Sprintf(". Then %s", rejoin(and(others), len(others), best))
 	}
+	text += thenInit(best)
 	if replaced := only(failed, hasSuccessor); len(replaced) > 0 {
 		text += fmt.Sprintf(". The new %s then %s", and(replaced), verb(replaced, "joins by itself", "join by themselves"))
 	}
@@ -178,6 +180,11 @@ func (c *cluster) recoverCluster(failed []*node, missing int) []wire.Advice {
 		Title: title, Text: Sentence(text),
 		Command: shell.Command("balsa", "recover", "--id", fmt.Sprint(best.ID), "--data-dir", best.report.DataDir, "--i-know-data-may-be-lost"),
 	}}
+}
+
+// thenInit returns the last sentence of the steps that restore or recover a cluster on one node.
+func thenInit(n *node) string {
+	return ". Finally, run " + shell.Command("balsa", "init", fmt.Sprint(n.ID), "--endpoints", addresses(n))
 }
 
 // rejoin tells how n nodes join a cluster as new ones. It avoids "an empty directory", which an
@@ -242,6 +249,10 @@ func (c *cluster) repair(n *node) []wire.Advice {
 // restart returns the steps for a member that does not respond.
 func (c *cluster) restart(n *node) []wire.Advice {
 	switch {
+	case n.Restored: // see besideRestored
+		return nil
+	case n.successor != nil && n.successor.Restored:
+		return []wire.Advice{startWithOldData(n)}
 	case n.successor != nil && c.canChange():
 		return []wire.Advice{startWithOldData(n), c.replaceDisk(n.ID, addresses(c.self))}
 	case n.successor != nil:
@@ -314,6 +325,19 @@ func canReplace(learner *node) bool {
 // promotes reports whether the leader promotes the learner when it is needed.
 func (c *cluster) promotes(learner *node) bool {
 	return c.leader != nil && c.leader.report != nil && c.leader.report.Autopilot && !learner.StayLearner
+}
+
+// awaitingVotes returns the live learners of which the leader promotes at least one, once it has caught up.
+func (c *cluster) awaitingVotes() []*node {
+	if c.leader == nil || c.leader.report == nil {
+		return nil
+	}
+	live := c.filter(func(n *node) bool { return n.isMember() && !n.votes() && canReplace(n) })
+	maxVoters := cmp.Or(c.leader.report.MaxVoters, autopilot.DefaultMaxVoters)
+	needed := autopilot.Promotions(len(c.voters()), len(only(live, c.promotes)), maxVoters) > 0
+	return only(live, func(n *node) bool {
+		return needed && c.promotes(n) || slices.Contains(c.leader.report.Promotions, n.ID)
+	})
 }
 
 // addVoters returns the advice for a small cluster in which a failure stops writes although all

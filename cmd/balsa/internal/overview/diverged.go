@@ -25,7 +25,8 @@ func DivergedAdvice(id uint64, dataDir, savedDir, endpoints, seeds string) []wir
 	}, {
 		Title: "Turn the saved directory into a separate cluster",
 		Text: "Keep the other nodes running, with their data. " +
-			"Start the new cluster with other ports and no seeds, compare the keys of the two, and repeat the writes that are missing.",
+			"Start the new cluster on loopback, with other ports and no seeds. " +
+			"Compare the keys of the two, and repeat the writes that are missing.",
 		Command: shell.Command("balsa", "recover", "--id", fmt.Sprint(id), "--data-dir", savedDir,
 			"--i-know-data-may-be-lost"),
 	}}

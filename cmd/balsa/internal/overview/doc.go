@@ -27,7 +27,8 @@
 //	diverged.go  advice for a diverged log, missing_files.go for deleted files
 //	timeouts.go  advice for timeouts that are too short, and the times that depend on them
 //	ttl_limit.go advice for too many keys with a ttl
-//	reload.go    advice for certificates, keys and tokens that a node has refused to reload
+//	reload.go    advice for certificates, keys and tokens that a node has refused to reload, or that differ
+//	restored.go  advice for a restored node that waits for balsa init
 //	events.go    the important events of all nodes, in one order
 //	absences.go  the events of members that stopped responding
 //	members.go   the table of the members

@@ -138,6 +138,9 @@ func (c *cluster) past(n *node, start int64) []view.Period {
 
 // status describes a node in a few words each: its condition, and a detail.
 func (c *cluster) status(n *node) (status, detail string) {
+	if n.Restored {
+		return "restored", "waits for balsa init"
+	}
 	if len(c.Self.Voters) == 0 { // this node does not know the members
 		if n == c.self {
 			return c.Self.State, ""

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"slices"
 	"strings"
 
 	"balsa/api/wire"
@@ -9,9 +10,12 @@ import (
 // members returns the table of the members and other nodes in gossip.
 func (c *cluster) members() []wire.MemberReport {
 	var all []wire.MemberReport
+	awaiting, differing := c.awaitingVotes(), c.withOtherClients()
 	for _, n := range c.nodes {
 		condition, _ := c.status(n)
 		m := wire.MemberReport{Member: n.Member, Voter: n.voter, Condition: condition, Responds: n.responds}
+		m.AwaitsVote = slices.Contains(awaiting, n)
+		m.ClientsDiffer = slices.Contains(differing, n)
 		if r := n.report; n.responds {
 			m.Version = r.Version
 			m.Term, m.FirstIndex, m.LastIndex = r.Term, r.FirstIndex, r.LastIndex

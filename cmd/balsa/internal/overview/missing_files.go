@@ -102,6 +102,7 @@ func (c *cluster) rescue() []wire.Advice {
 	if others := c.filter(func(n *node) bool { return n != best && n.isMember() }); len(others) > 0 {
 		text += ". Then " + rejoin(and(others), len(others), best)
 	}
+	text += thenInit(best)
 	return []wire.Advice{
 		{
 			Title:   "Otherwise save the data",

@@ -134,6 +134,20 @@ func situations() []situation {
 		}})
 		return f
 	}
+	// restored marks the last node in the reports of the others.
+	restored := func(f *fakeCluster) *fakeCluster {
+		for _, n := range f.nodes {
+			n.change = func(r *Report) { r.Members[len(r.Members)-1].Restored = true }
+		}
+		return f
+	}
+	awaitsInit := func(r *Report) {
+		for i := range r.Members {
+			r.Members[i].Waiting = true
+		}
+		r.Members[1].Restored = true
+	}
+	clients := func(digest string) func(*Report) { return func(r *Report) { r.Clients = digest } }
 	blocked := threeVoters().fail(3, minute, Refused).reporting(1, recovering)
 	blocked.terms = blocked.terms[:1]
 	return []situation{
@@ -246,6 +260,16 @@ func situations() []situation {
 			r.Message = "waiting to be added to a cluster: node 3 is already a member with another data directory"
 			r.ReplacesMember = true
 		}), 3},
+		{"a restored node waits for init", waiting(awaitsInit), 3},
+		{"a restored node has an old one as a seed", waiting(func(r *Report) {
+			awaitsInit(r)
+			r.InitRefusal = "node 2 was restored or recovered, but node 3 has node 4 as a seed"
+		}), 3},
+		{"a voter was restored", restored(threeVoters().wipe(1)), 2},
+		{"a voter was recovered, and one is dead",
+			restored(leaderless(threeVoters(), minute).fail(2, minute, Refused)), 1},
+		{"a node has missed a revocation, and one reports no clients",
+			voters(4).reporting(1, clients("old")).reporting(2, clients("new")).reporting(3, clients("new")), 1},
 		{"a node starts", waiting(func(r *Report) { r.State, r.ClusterID = "starting", "5b0c2c3e-8f0e-4c53-9f65-5c7c7a3c1a11" }), 3},
 		{"a node was removed", removed, 1},
 	}
@@ -480,6 +504,41 @@ func TestLagIsUnknownWithoutLeadersReport(t *testing.T) {
 	for _, m := range o.Members {
 		if m.Lag != nil {
 			t.Errorf("node %d lags by %d", m.ID, *m.Lag)
+		}
+	}
+}
+
+func TestOnlyLearnersThatWillVoteAwaitVotes(t *testing.T) {
+	with := func(f *fakeCluster, learners int) *fakeCluster {
+		for range learners {
+			f.learner().behind = 500_000
+		}
+		return f
+	}
+	manual := func(r *Report) { r.Autopilot = false }
+	for name, test := range map[string]struct {
+		cluster *fakeCluster
+		want    []uint64
+	}{
+		"replacement":   {with(voters(2), 1), []uint64{3}},
+		"second voter":  {with(voters(1), 1), []uint64{2}},
+		"pair":          {with(voters(3), 2), []uint64{4, 5}},
+		"requested":     {with(voters(3), 1).reporting(3, func(r *Report) { r.Promotions = []uint64{4} }), []uint64{4}},
+		"fourth node":   {cluster: with(voters(3), 1)},
+		"enough voters": {cluster: with(voters(5), 2)},
+		"dead":          {cluster: with(voters(2), 1).fail(3, minute, Refused)},
+		"dead partner":  {cluster: with(voters(3), 2).fail(5, minute, Refused)},
+		"no autopilot":  {cluster: with(voters(2), 1).reporting(2, manual)},
+		"demoted":       {cluster: with(voters(2), 1).reporting(2, func(r *Report) { r.Members[2].StayLearner = true })},
+	} {
+		var got []uint64
+		for _, m := range Build(test.cluster.input(1)).Members {
+			if m.AwaitsVote {
+				got = append(got, m.ID)
+			}
+		}
+		if !slices.Equal(got, test.want) {
+			t.Errorf("%s: the nodes %v await a vote, want %v", name, got, test.want)
 		}
 	}
 }

@@ -60,6 +60,10 @@ type Report struct {
 	Conflicts []string `json:"conflicts,omitempty"`
 	// ReloadErrors describe the certificates, gossip keys and tokens that the node has refused to reload.
 	ReloadErrors []string `json:"reload_errors,omitempty"`
+	// Clients is a hash of the clients in the node's token file, or "" if it has no such file.
+	Clients string `json:"clients,omitempty"`
+	// Promotions are the learners that this leader promotes at an operator's request, once they have caught up.
+	Promotions []uint64 `json:"promotions,omitempty"`
 	// Timeouts is set if a voter is too far away for the timeouts of the node.
 	Timeouts TimeoutAdvice `json:"timeouts,omitzero"`
 	// TTLUsage counts the keys and sessions with a ttl.

@@ -14,7 +14,8 @@ import (
 // Build returns the overview of the cluster that results from the input.
 func Build(in Input) wire.Overview {
 	c := newCluster(in)
-	conclusion := c.withReloadAdvice(c.withTTLAdvice(c.withTimeoutAdvice(c.withReadiness(c.conclude()))))
+	conclusion := c.withRestoredAdvice(c.withReadiness(c.conclude()))
+	conclusion = c.withClientsAdvice(c.withReloadAdvice(c.withTTLAdvice(c.withTimeoutAdvice(conclusion))))
 	o := wire.Overview{
 		NodeID: in.Self.NodeID, ClusterID: in.Self.ClusterID, ClusterName: in.Self.ClusterName,
 		Severity: conclusion.severity, Heading: conclusion.heading, Text: sentences(conclusion.reasons),
@@ -47,6 +48,15 @@ type conclusion struct {
 	since  int64
 	// needed names the voters that must be back before writes work.
 	needed string
+}
+
+// needsAttention adds reasons for an operator to act.
+func (r conclusion) needsAttention(reasons ...string) conclusion {
+	if r.severity != wire.SeverityOutage {
+		r.severity = wire.SeverityAttention
+	}
+	r.reasons = append(r.reasons, reasons...)
+	return r
 }
 
 // writesWork is the value of conclusion.writes if writes work.
@@ -173,7 +183,8 @@ func (c *cluster) noMajority(works func(*node) bool) conclusion {
 	}
 	missing := c.missing(failed, works)
 	r.needed = "balsa recover"
-	if repairable := slices.DeleteFunc(slices.Clone(failed), func(n *node) bool { return n.condition == diverged }); missing <= len(repairable) {
+	repairable := only(failed, func(n *node) bool { return n.condition != diverged && !n.Restored })
+	if missing <= len(repairable) {
 		r.needed = choose(missing, repairable)
 		r.reasons = append(r.reasons, fmt.Sprintf("as soon as %s %s back, the cluster recovers by itself", r.needed, verb(failed[:missing], "is", "are")))
 	}
@@ -320,11 +331,12 @@ func (c *cluster) works() conclusion {
 		r.reasons = c.praise(voters)
 	}
 	r.reasons = append(r.reasons, c.changes()...)
+	awaiting := c.awaitingVotes()
 	for _, n := range c.nodes {
 		switch {
-		case len(voters) < 3 && n.isMember() && !n.votes() && n.condition == healthy && c.promotes(n):
+		case n.condition == healthy && slices.Contains(awaiting, n):
 			r.reasons = append(r.reasons, name(n.ID)+" becomes a voter soon")
-		case !n.isMember() && n.Status == wire.StatusAlive:
+		case !n.isMember() && n.Status == wire.StatusAlive && !n.Restored:
 			text, rejected := c.describeNonMember(n)
 			r.reasons = append(r.reasons, text)
 			if rejected {
@@ -380,6 +392,9 @@ func (c *cluster) describe(n *node) string {
 	who := name(n.ID)
 	switch n.condition {
 	case unreachable:
+		if n.Restored {
+			return who + " no longer takes part"
+		}
 		if n.since == 0 {
 			return who + " is unreachable"
 		}

@@ -238,6 +238,8 @@ func (c *cluster) diagnose(n *node) (condition, int64) {
 		heard = true // without a leader, or before the first reply to a new one, only gossip knows
 	}
 	switch {
+	case n.Restored: // it responds, but no longer as a member
+		return unreachable, 0
 	case n.responds && n.report.State == StateDiverged:
 		return diverged, 0
 	case !n.responds && (!heard || n.failure == Refused) || n.failure != "" && silent:

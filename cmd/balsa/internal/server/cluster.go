@@ -72,11 +72,10 @@ func (s clusterView) Ready(ctx context.Context) error {
 
 // Status implements [api.Cluster].
 func (s clusterView) Status(ctx context.Context) (wire.ClusterStatus, error) {
-	identity := s.logStore.Identity()
 	out := wire.ClusterStatus{NodeID: uint64(s.cfg.ID), Role: raft.Follower.String()}
 	out.Full, _ = s.full.Load().(string)
-	if id := gossip.UUID(identity.ClusterID); id != (gossip.UUID{}) {
-		out.ClusterID = id.String()
+	if s.hasJoined() {
+		out.ClusterID = gossip.UUID(s.logStore.Identity().ClusterID).String()
 	}
 	m := s.member.Load()
 	if reason := s.diverged.Load(); reason != nil {
@@ -87,6 +86,9 @@ func (s clusterView) Status(ctx context.Context) (wire.ClusterStatus, error) {
 		out.State, out.Message = stateWaiting, s.describeWaiting()
 		if out.ClusterID != "" {
 			out.State = stateStarting
+		}
+		if err := s.cluster.InitRefusal(); err != nil {
+			out.InitRefusal = err.Error()
 		}
 		out.Members = mergeMembers(raft.Status{}, 0, s.gossip.Members())
 		out.Message += s.conflicts()
@@ -362,6 +364,7 @@ func roleOf(c raft.Member, status raft.Status) string {
 func addGossip(m *wire.Member, g gossip.Member) {
 	m.RPCAddr, m.APIAddr, m.GossipAddr = g.RPCAddr, g.APIAddr, g.GossipAddr
 	m.Status, m.StatusSince = string(g.Status), g.Since.UnixMilli()
+	m.Restored = g.Restored && g.Status == gossip.StatusAlive
 }
 
 // addProgress adds the replication progress of a member, which only the leader knows.

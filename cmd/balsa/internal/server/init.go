@@ -31,6 +31,10 @@ func (s clusterView) Init(ctx context.Context, ids []uint64) (wire.InitResult, e
 		return out, nil
 	}
 	out.Message = fmt.Sprintf("created cluster %s with %s", result.Cluster, result.Voters)
+	if result.Restored != 0 {
+		out.Message = fmt.Sprintf("created cluster %s with the data of node %d; other nodes join it through their seeds",
+			result.Cluster, result.Restored)
+	}
 	if problem := s.cfg.MaxVotersProblem(len(ids)); problem != "" {
 		out.Message += "; warning: " + problem
 	}

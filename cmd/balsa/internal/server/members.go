@@ -237,6 +237,10 @@ func (s *server) newLearner(request wire.MemberRequest) (raft.Member, error) {
 		if g.ID != request.ID || g.Status != gossip.StatusAlive {
 			continue
 		}
+		if g.Restored {
+			return m, wire.NewProblem(wire.InvalidChange, fmt.Sprintf(
+				"node %d was restored or recovered: to let it join, start it with a new data directory", g.ID))
+		}
 		if m.Instance == (raft.InstanceID{}) {
 			m.Instance = raft.InstanceID(g.InstanceID)
 		}

@@ -100,6 +100,12 @@ func (s *server) report(ctx context.Context) (overview.Report, error) {
 	}
 	r.Conflicts = append(r.Conflicts, s.expiryWarnings(time.Now())...)
 	r.ReloadErrors = s.reloadErrors()
+	if s.access != nil {
+		r.Clients = s.access.Digest()
+	}
+	for id := range s.promotions.Range {
+		r.Promotions = append(r.Promotions, uint64(id.(raft.NodeID)))
+	}
 	if damage := s.damage.Load(); damage != nil {
 		r.Conflicts = append(r.Conflicts, *damage)
 	}

@@ -25,7 +25,7 @@ type member struct {
 	tasks     *background // the goroutines that use the parts above
 }
 
-// hasJoined reports whether the log belongs to a cluster.
+// hasJoined reports whether the log belongs to a cluster that has begun.
 func (s *server) hasJoined() bool {
 	select {
 	case <-s.cluster.Joined():

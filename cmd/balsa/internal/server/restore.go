@@ -14,7 +14,7 @@ import (
 	"balsa/raft/logstore"
 )
 
-// Restore creates the data directory of a node that forms a new single-node cluster with the
+// Restore creates the data directory of a node from which a new cluster can begin with the
 // contents of a backup. It returns a description of the backup and the ID of the new cluster.
 //
 // It verifies the whole backup before it writes anything. If it fails, it deletes what it has

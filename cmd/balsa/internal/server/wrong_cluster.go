@@ -17,7 +17,7 @@ import (
 const firstMinute = time.Minute
 
 // stopIfWrongCluster stops a node that has probably created its cluster by mistake. Otherwise the node
-// would tell clients that their keys do not exist, and accept writes that the real cluster never sees. Refusing
+// would give clients missing or outdated keys, and accept writes that the real cluster never sees. Refusing
 // clients is not enough, because other nodes would join the new cluster and serve those clients.
 //
 // A cluster from balsa init only logs the call. It gets one from any node that is left over from an earlier
@@ -59,10 +59,11 @@ func (s *server) wrongClusterError(caller string) error {
 	if absolute, err := filepath.Abs(file); err == nil { // the mistake may be the working directory
 		file = absolute
 	}
-	return fmt.Errorf("this node is probably in the wrong cluster: it found no data in %s and created a new cluster, "+
-		"but %s of another cluster called it as a member. Start it with its old --data-dir. If that is lost, start it with %s. "+
-		"If the new cluster is intended, delete the file %s, "+
-		"and start that cluster again with its own --cluster-name, "+
-		"on addresses that the other cluster and its clients do not use",
-		filepath.Dir(file), caller, s.cfg.Wording.NewDirectory(), file)
+	return fmt.Errorf("this node is probably in the wrong cluster: it created a new one, because %s was empty or "+
+		"restored, but %s of another cluster called it as a member. "+
+		"If that cluster works, start this node with its old --data-dir. "+
+		"If that is lost, replace this node: %s on another one, and start it with %s. "+
+		"If the new cluster is intended, stop the other one for good, or give the new one its own --cluster-name, "+
+		"and addresses that the other cluster and its clients do not use. Then delete the file %s, and start again",
+		filepath.Dir(file), caller, s.cfg.Wording.Remove, s.cfg.Wording.NewDirectory(), file)
 }
