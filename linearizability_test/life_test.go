@@ -38,6 +38,7 @@ var lifeNemeses = []combination{
 		l.promote(l.learners()...)
 		l.outage(l.nodes[0], stopped, powerLost) // the founder returns with its settings for a cluster of one
 	})},
+	{workload: "mixed", sample: true, nemesis: lifeOf("mistaken restores", 3, 0, (*life).restoreByMistake)},
 }
 
 // life is a run in which the members change.
@@ -53,7 +54,8 @@ type life struct {
 func lifeOf(name string, founders, newcomers int, live func(*life)) nemesis {
 	return nemesis{
 		name: name, nodes: founders, spares: newcomers, stopsMajority: true, maxRate: 800,
-		timeout: lightLoad.timeout, // the machine may become busy during such a long run
+		usesSample: true,
+		timeout:    lightLoad.timeout, // the machine may become busy during such a long run
 		// A short log makes nodes catch up from snapshots. The test promotes learners, not the autopilot.
 		flags: []string{"--log-retention", "16", "--stabilization-time", "1h", "--shutdown-timeout", "300ms"},
 		prepare: func(c *cluster) {
@@ -253,7 +255,7 @@ func (l *life) grow() {
 	}
 }
 
-// initByMistake asks the first of the nodes, which has no data, to create a cluster of them. It must refuse.
+// initByMistake asks the first of the nodes, to create a cluster of them. It must refuse.
 func (l *life) initByMistake(nodes ...*process) {
 	var ids []uint64
 	for _, p := range nodes {

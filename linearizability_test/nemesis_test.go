@@ -34,6 +34,8 @@ type nemesis struct {
 	// small, and wait behind several large ones in the log, so they may take longer than
 	// maxWriteGap. Instead, writeLargeValues checks that the cluster accepts writes.
 	writesLargeValues bool
+	// usesSample means that inject needs the clients of all routes, which otherwise only quick runs have.
+	usesSample bool
 	// timeout limits the operations of the clients; 0 means 1 s. The default is short, because
 	// a client that waits for a dead node does nothing else.
 	timeout time.Duration
@@ -70,7 +72,7 @@ type testRun struct {
 
 	run             *torture.Run
 	report          torture.Report // of run, when it has stopped
-	routes          *routeClients  // nil unless the combination is quick
+	routes          *routeClients  // nil unless the combination is quick, or uses the sample
 	faults, leaders atomic.Int64
 	electionsBefore int     // elections won before the first fault
 	writesPerSecond float64 // successful ones while the nemesis ran

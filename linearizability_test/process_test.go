@@ -30,6 +30,9 @@ type process struct {
 	afterStart func()
 
 	started, paused bool
+	// supervised makes died restart the process, as systemd would. restarts counts how often it has.
+	supervised bool
+	restarts   int
 }
 
 func (p *process) start() {
@@ -91,6 +94,11 @@ func (p *process) waitExit() int {
 // died returns an error if the process has exited unexpectedly.
 func (p *process) died() error {
 	if !p.started || p.Running() {
+		return nil
+	}
+	if p.supervised {
+		p.restarts++
+		p.start()
 		return nil
 	}
 	return fmt.Errorf("n%d has exited unexpectedly with code %d:\n%s", p.ID, p.waitExit(), p.Output().Tail(40))

@@ -244,7 +244,7 @@ func (s *testRun) execute(c combination, seed uint64) (lost error) {
 	}
 	defer func() { s.report = s.run.Stop(s.t.Context()) }() // even if the nemesis ends the test
 
-	if c.quick {
+	if c.quick || c.usesSample {
 		s.routes = s.startRouteClients(seed)
 		defer s.routes.stop()
 	}

@@ -93,10 +93,27 @@ func (r release) unpack(t *testing.T, name string) (dir string, c contents) {
 	return dir, decode[contents](t, readFile(t, filepath.Join(dir, contentsFile)))
 }
 
-// withoutSessions returns the keys that remain after a restore, which ends all sessions.
+// withoutSessions returns the keys that a restore leaves unchanged.
 func (c contents) withoutSessions() contents {
 	c.Items = slices.DeleteFunc(slices.Clone(c.Items), func(item client.Item) bool { return item.Session != 0 })
 	return c
+}
+
+// verifyRestored is like verifyKeys, but expects the keys of sessions in new ones, and with new revisions.
+func (c contents) verifyRestored(t *testing.T, n *testcluster.Node) error {
+	t.Helper()
+	errs := []error{c.withoutSessions().verifyKeys(t, n)}
+	for _, old := range c.Items {
+		if old.Session == 0 {
+			continue
+		}
+		got, err := clientOf(t, n).Get(t.Context(), old.Key)
+		isRenewed := got.Session > old.Revision && got.Revision >= got.Session
+		if err != nil || !bytes.Equal(got.Value, old.Value) || !isRenewed {
+			errs = append(errs, fmt.Errorf("the key %+v is now %+v (error: %v)", old, got, err))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // verify returns an error unless the node has all keys and sessions.

@@ -65,7 +65,7 @@ func TestBackupsAreRestored(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "data")
 		mustRun(t, "", testcluster.Program(t), "inspect", path)
 		mustRun(t, "", testcluster.Program(t), "restore", path, "--id", "1", "--data-dir", dir)
-		check(t, c.withoutSessions().verifyKeys(t, startAlone(t, dir)))
+		check(t, c.verifyRestored(t, startAlone(t, dir)))
 	})
 }
 

@@ -3,6 +3,7 @@ package compat
 import (
 	"fmt"
 	"net"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -79,4 +80,41 @@ func TestInitChangesNothingDuringUpgrade(t *testing.T) {
 		}
 		check(t, c.verify(t, n))
 	}
+}
+
+// The last release must neither add today's restored node, nor take it for an empty one.
+func TestRestoredNodeWaitsBesideLastRelease(t *testing.T) {
+	level.Night(t)
+	t.Parallel()
+	old, nodes := lastRelease().program(t), testcluster.New(t, 3)
+	member, restored, empty := nodes[0], nodes[1], nodes[2]
+	member.Program = old
+	member.Start()
+	testcluster.AwaitReady(member)
+	var c contents
+	c.write(t, member, "")
+	file := filepath.Join(t.TempDir(), "backup")
+	mustRun(t, "", old, "backup", file, "--endpoints", member.API)
+	mustRun(t, "", old, "restore", file, "--id", "2", "--data-dir", restored.Dir)
+	restored.Start()
+	member.Output().Await(t, "none of its seeds belongs to this cluster")
+	if s := statusOf(t, restored); s.State != "waiting" || !strings.Contains(s.Message, "replace node 2 instead") {
+		t.Errorf("the restored node is %s: %s", s.State, s.Message)
+	}
+	if s := statusOf(t, member); len(s.Voters)+len(s.Learners) != 1 {
+		t.Errorf("the old cluster has the voters %v and the learners %v", s.Voters, s.Learners)
+	}
+
+	member.Kill()
+	restored.Kill()
+	restored.Start()
+	empty.Program = old
+	empty.Start()
+	r := run(t, "", old, "init", "2", "3", "--endpoints", empty.API, "--timeout", "1m")
+	if r.code != 1 || statusOf(t, empty).ClusterID != "" {
+		t.Errorf("init of the last release: %+v", r)
+	}
+	testcluster.Init(nodes[1:])
+	testcluster.AwaitReady(empty)
+	check(t, c.withoutSessions().verifyKeys(t, empty))
 }

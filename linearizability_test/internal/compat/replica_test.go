@@ -119,8 +119,8 @@ func replicaConfig(t *testing.T, id raft.NodeID) cluster.Config {
 	return cluster.Config{ID: id, DataDir: t.TempDir(), RPCAddr: a[0], GossipAddr: a[1], Logger: slog.New(slog.DiscardHandler)}
 }
 
-// replicate starts today's replica, and waits until it serves a sum.
-func replicate(t *testing.T, cfg cluster.Config, want int) *cluster.Replica {
+// replicate starts today's replica, and waits until it serves a sum. It calls Init with the voters, if there are any.
+func replicate(t *testing.T, cfg cluster.Config, want int, voters ...raft.NodeID) *cluster.Replica {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -128,6 +128,9 @@ func replicate(t *testing.T, cfg cluster.Config, want int) *cluster.Replica {
 	r, err := cluster.Replicate(ctx, cfg, s)
 	check(t, err)
 	t.Cleanup(func() { _ = r.Close() })
+	if len(voters) > 0 {
+		check(t, r.Init(ctx, voters...))
+	}
 	if check(t, r.Read(ctx, func() { got = s["/a"] })); got != want {
 		t.Fatalf("the sum on node %d is %d, want %d", cfg.ID, got, want)
 	}
@@ -139,7 +142,7 @@ func TestDirectoriesOfReplicasAreRestored(t *testing.T) {
 	forEachArchive(t, replicaArchive, func(t *testing.T, dir string) {
 		cfg := replicaConfig(t, 2)
 		check(t, cluster.Restore(t.Context(), cfg, sum{}, dir))
-		replicate(t, cfg, additions)
+		replicate(t, cfg, additions, cfg.ID)
 	})
 }
 
@@ -191,7 +194,7 @@ func TestReplicasOfReleaseAreReplaced(t *testing.T) {
 	check(t, r.Backup(ctx, &backup))
 	writeFile(t, file, backup.String())
 	check(t, cluster.Restore(ctx, cfg, sum{}, file))
-	replicate(t, cfg, 4)
+	replicate(t, cfg, 4, cfg.ID)
 	web, _ = startOld(2, cfg.GossipAddr)
 	awaitCounter(t, web)
 	add(t, web, 5)

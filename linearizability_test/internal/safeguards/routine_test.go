@@ -73,6 +73,7 @@ func backUpAndRestore(c *busyCluster) {
 	restored := c.newNodes(1)[0]
 	c.mustRun("restore", c.backUp(), "--id", "1", "--data-dir", restored.dir)
 	restored.start()
+	restored.eventually("begins its cluster", func() error { return restored.f.program.init(restored, "1") })
 	restored.wantKeys(before)
 	restored.stopCleanly()
 }
