@@ -92,11 +92,9 @@ func productionCommands(t *testing.T) string {
 	for command, before := range map[string]string{
 		"install_node() {": "echo 'election-timeout = \"500ms\"' >>common.toml\n",
 		"allow_node db3 ":  "machine 3 db3\n", // which replaces the machine with an empty one
-		"empty_node() {": "until balsa put late write --endpoints 10.0.0.3:8080; do sleep 0.2; done\n" +
-			"machine 1 db1\nmachine 2 db2\n" +
-			"allow_node db1 10.0.0.1\nupdate_firewalls db3\ninstall_node 1\n" +
-			"allow_node db2 10.0.0.2\nupdate_firewalls db1 db3\ninstall_node 2\n",
-		"allow_node db5 ": "machine 5 db5\n",
+		"allow_node db1 ":  "balsa put late write --endpoints 10.0.0.3:8080 --retry\nmachine 1 db1\nmachine 2 db2\n",
+		"empty_node() {":   "ssh root@db2 'rm -r /var/lib/balsa/*'\n", // as on a new disk
+		"allow_node db5 ":  "machine 5 db5\n",
 		// Around the renewal of the clients' certificates.
 		"for name in alice ops; do\n":     "cp /run/ops/etc/balsa/certs/client.crt expiring.crt\n",
 		"balsa cert ca --certs-dir new\n": "if cmp expiring.crt /run/ops/etc/balsa/certs/client.crt; then exit 1; fi\nbalsa get hello\n",
