@@ -154,6 +154,12 @@ func (s *Server) answerInit(
 		if len(s.cfg.Seeds) > 0 && s.Gossip.Self().GossipAddr == "" {
 			return a, errors.New("its host name does not resolve yet, so it cannot ask its seeds for their cluster")
 		}
+		if s.restored {
+			select {
+			case <-time.After(time.Until(s.opened.Add(callWait))):
+			case <-ctx.Done():
+			}
+		}
 		s.Gossip.CallSeeds(ctx)
 	}
 	a = s.describe()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"time"
 
 	"balsa/gossip"
 	"balsa/gossip/cluster/internal/bootstrap"
@@ -39,6 +40,10 @@ func (s *Server) isAsRestored() bool {
 
 // waitsAsRestored reports whether this server has restored data, and Init has not started it yet.
 func (s *Server) waitsAsRestored() bool { return s.restored && !s.joined.Load() }
+
+// callWait is how long a restored node runs before it answers Init. Without seeds, it learns of its old cluster only
+// from a call, and a leader pauses for up to half of this time between two attempts.
+const callWait = 2 * time.Second
 
 // awaitFirstTerm waits until a restored node that Init has started leads. After a crash before that, it waits again.
 func (s *Server) awaitFirstTerm(ctx context.Context) error {

@@ -59,9 +59,13 @@ func TestRestoredNodeWithoutSeedsHeedsCall(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.restore(m.foundWithBackup(1), 1)
 		m.configs[1].Seeds = nil
-		m.start(1)
+		for range 3 { // a script runs Init at once, while the leader pauses
+			m.stop(1)
+			time.Sleep(10 * time.Second)
+			m.start(1)
+			wantError(t, m.tryInit(1), "as a member", "replace node 1 instead")
+		}
 		m.expectWaiting(ids(1), "as a member", "replace node 1 instead")
-		wantError(t, m.tryInit(1), "as a member", "replace node 1 instead")
 		m.stop(1, 2, 3)
 		m.start(1)
 		m.expectWaiting(ids(1), "waits for Replica.Init")

@@ -63,6 +63,7 @@ func notNamed(id, chosen uint64) error {
 			"To do without that data, stop node %[1]d, set its data directory aside, and restart the waiting nodes", id)
 	}
 	return fmt.Errorf("node %d and node %d were both restored or recovered, and would be two clusters. "+
-		"Choose one node. Stop the other restored ones, set their data directories aside, and start them again",
+		"Choose one node, that with the latest writes. "+
+		"Stop the other restored ones, set their data directories aside, and start them again",
 		min(id, chosen), max(id, chosen))
 }
