@@ -57,9 +57,10 @@ type Client struct {
 
 // File is an open token file. It is safe for concurrent use.
 type File struct {
-	path    string
-	current atomic.Pointer[clients]
-	digest  atomic.Pointer[string] // of current
+	path      string
+	current   atomic.Pointer[clients]
+	digest    atomic.Pointer[string] // of current
+	reloading atomic.Bool
 	// lastLine is the line of the last client in the file, or "": see [File.ReloadWhenComplete].
 	lastLine string
 }

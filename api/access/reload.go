@@ -37,6 +37,8 @@ const (
 // last clients seem to be revoked. If the line of the last client is missing, this therefore waits until the line is
 // back, or until the file has stopped growing.
 func (f *File) ReloadWhenComplete(ctx context.Context) error {
+	f.reloading.Store(true)
+	defer f.reloading.Store(false)
 	longest, grown := 0, time.Now()
 	for {
 		read, err := readFile(f.path)
@@ -57,6 +59,9 @@ func (f *File) ReloadWhenComplete(ctx context.Context) error {
 		}
 	}
 }
+
+// IsReloading reports whether [File.ReloadWhenComplete] runs, so that the clients may be about to change.
+func (f *File) IsReloading() bool { return f.reloading.Load() }
 
 // use replaces the clients with those in the file.
 func (f *File) use(read content) error {

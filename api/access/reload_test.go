@@ -173,9 +173,14 @@ func TestSlowCopyDisturbsNoOtherClient(t *testing.T) {
 			if _, ok := file.ByCertificate("carol"); !ok {
 				t.Errorf("after %d bytes, carol has no right", i)
 			}
+			if !file.IsReloading() && !strings.Contains(text[:i], strings.TrimSpace(carol)) {
+				t.Errorf("after %d bytes, the file seems to be loaded", i)
+			}
 			write(t, path, text[:i+1])
 		}
-		reloading.Wait()
+		if reloading.Wait(); file.IsReloading() {
+			t.Error("the reload has not ended")
+		}
 		wantRights(t, file, "none admin read")
 	})
 }

@@ -76,7 +76,7 @@
 //
 // # Clusters
 //
-// A client belongs to the cluster that responds first, or to Config.ClusterID. It skips the
+// A client belongs to the cluster that serves it first, or to Config.ClusterID. It skips the
 // addresses of other clusters.
 //
 // It continues in a cluster that was restored or recovered from its own, as soon as only that one

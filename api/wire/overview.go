@@ -91,5 +91,5 @@ type MemberReport struct {
 	ReloadError string `json:"reload_error,omitempty" doc:"Why it has refused to reload files. A restart may fail."`
 	// balsa status --wait waits while one of these is true.
 	AwaitsVote    bool `json:"awaits_vote,omitempty" doc:"true for a live learner that is promoted once it keeps up."`
-	ClientsDiffer bool `json:"clients_differ,omitempty" doc:"true if its token file has other clients than most nodes'."`
+	ClientsDiffer bool `json:"clients_differ,omitempty" doc:"true if its clients differ from most nodes', or change."`
 }

@@ -58,7 +58,7 @@ func (c *connection) addFlags(flags *pflag.FlagSet) {
 	c.flags = flags
 	flags.StringSliceVar(&c.endpoints, endpointsFlag, defaultEndpoints, "API `addresses` of one or more nodes of the cluster, separated by commas")
 	flags.StringVar(&c.clusterID, clusterIDFlag, "",
-		"use only the cluster with this `ID`, not even a restored one (default: the one that responds first)")
+		"use only the cluster with this `ID`, not even a restored one (default: the one that serves first)")
 	flags.DurationVar(&c.timeout, timeoutFlag, 5*time.Second, "how long to retry before giving up; if set, it also ends a request whose data is still flowing")
 	flags.StringVar(&c.certificates.Dir, certsDirFlag, "", "`directory` with ca.crt and, if this client has one, its certificate; switches on TLS")
 	addCertificateFlags(flags, &c.certificates.CA, &c.certificates.Cert, &c.certificates.Key, "client")

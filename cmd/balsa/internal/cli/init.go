@@ -113,6 +113,9 @@ func (o *memberCommand) listWaiting(cmd *cobra.Command) error {
 		}
 		if status.LastIndex == 1 && status.LeaderID == 0 {
 			_, err = fmt.Fprintln(out, "It has had no leader yet. "+repeatInit)
+		} else if status.LeaderID == 0 {
+			_, err = fmt.Fprintf(out, "Node %d has no leader, and may be left over from an earlier cluster: see %s\n",
+				status.NodeID, o.command("status"))
 		}
 		return err
 	}

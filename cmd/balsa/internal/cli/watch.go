@@ -50,7 +50,7 @@ text. Any key that it lacks has been deleted.
 
 The watch and its COMMAND stay with their cluster, and follow it through a restore. If an unrelated
 cluster replaces it at the endpoints, balsa exits with 1. Set --cluster-id if a supervisor restarts
-the watch, because a new process accepts the cluster that responds first.
+the watch, because a new process accepts the cluster that serves it first.
 
 The last example keeps a file current. It waits while the cluster is unavailable (exit code 5), and
 reloads a program only if the file differs from the one that the program has loaded.

@@ -139,6 +139,7 @@ func (c *cluster) recoverCluster(failed []*node, missing int) []wire.Advice {
 	for _, n := range c.nodes {
 		switch {
 		case n.skipped && n.isRunning(): // its log is unknown, but it must stop and rejoin, too
+		case n.Restored: // init starts no cluster beside it
 		case !n.responds || !n.isMember() || n.report.LastIndex == 0:
 			continue
 		case slices.Contains(failed, n):
@@ -169,7 +170,8 @@ func (c *cluster) recoverCluster(failed []*node, missing int) []wire.Advice {
 		text += fmt.Sprintf(". Then %s", rejoin(and(others), len(others), best))
 	}
 	text += thenInit(best)
-	if replaced := only(failed, hasSuccessor); len(replaced) > 0 {
+	replaced := only(failed, func(n *node) bool { return hasSuccessor(n) && !n.successor.Restored })
+	if len(replaced) > 0 {
 		text += fmt.Sprintf(". The new %s then %s", and(replaced), verb(replaced, "joins by itself", "join by themselves"))
 	}
 	if len(failed) > 0 {

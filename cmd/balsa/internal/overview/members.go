@@ -15,7 +15,7 @@ func (c *cluster) members() []wire.MemberReport {
 		condition, _ := c.status(n)
 		m := wire.MemberReport{Member: n.Member, Voter: n.voter, Condition: condition, Responds: n.responds}
 		m.AwaitsVote = slices.Contains(awaiting, n)
-		m.ClientsDiffer = slices.Contains(differing, n)
+		m.ClientsDiffer = slices.Contains(differing, n) || n.responds && n.report.ReloadsClients
 		if r := n.report; n.responds {
 			m.Version = r.Version
 			m.Term, m.FirstIndex, m.LastIndex = r.Term, r.FirstIndex, r.LastIndex

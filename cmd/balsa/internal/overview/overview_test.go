@@ -266,6 +266,7 @@ func situations() []situation {
 			r.InitRefusal = "node 2 was restored or recovered, but node 3 has node 4 as a seed"
 		}), 3},
 		{"a voter was restored", restored(threeVoters().wipe(1)), 2},
+		{"a voter was restored, and one has lost its disk", restored(threeVoters().wipe(2, 1)), 3},
 		{"a voter was recovered, and one is dead",
 			restored(leaderless(threeVoters(), minute).fail(2, minute, Refused)), 1},
 		{"a node has missed a revocation, and one reports no clients",
@@ -540,5 +541,14 @@ func TestOnlyLearnersThatWillVoteAwaitVotes(t *testing.T) {
 		if !slices.Equal(got, test.want) {
 			t.Errorf("%s: the nodes %v await a vote, want %v", name, got, test.want)
 		}
+	}
+}
+
+// While all nodes wait before they revoke the last client, they still agree.
+func TestChangingClientsAreNotFinal(t *testing.T) {
+	f := threeVoters().reporting(2, func(r *Report) { r.ReloadsClients = true })
+	o := Build(f.input(1))
+	if !o.Members[1].ClientsDiffer || o.Members[0].ClientsDiffer || o.Severity != wire.SeverityOK {
+		t.Errorf("the severity is %s, and the members are %+v", o.Severity, o.Members)
 	}
 }

@@ -62,6 +62,8 @@ type Report struct {
 	ReloadErrors []string `json:"reload_errors,omitempty"`
 	// Clients is a hash of the clients in the node's token file, or "" if it has no such file.
 	Clients string `json:"clients,omitempty"`
+	// ReloadsClients is true while a changed token file has not taken effect yet.
+	ReloadsClients bool `json:"reloads_clients,omitempty"`
 	// Promotions are the learners that this leader promotes at an operator's request, once they have caught up.
 	Promotions []uint64 `json:"promotions,omitempty"`
 	// Timeouts is set if a voter is too far away for the timeouts of the node.

@@ -38,7 +38,7 @@ func (c *cluster) withRestoredAdvice(r conclusion) conclusion {
 	case c.Self.ClusterID != "":
 		return c.besideRestored(r, restored, waits)
 	case c.Self.InitRefusal != "":
-		r.reasons, r.advice = []string{c.Self.InitRefusal}, nil
+		r.reasons, r.advice = []string{waits, c.Self.InitRefusal}, nil
 	default:
 		r.reasons = []string{waits}
 		r.advice = []wire.Advice{{

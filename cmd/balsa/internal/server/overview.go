@@ -101,6 +101,7 @@ func (s *server) report(ctx context.Context) (overview.Report, error) {
 	r.Conflicts = append(r.Conflicts, s.expiryWarnings(time.Now())...)
 	r.ReloadErrors = s.reloadErrors()
 	if s.access != nil {
+		r.ReloadsClients = s.access.IsReloading() // first, so that an old digest never looks final
 		r.Clients = s.access.Digest()
 	}
 	for id := range s.promotions.Range {

@@ -62,7 +62,7 @@ type Recovery struct {
 }
 
 // Recover turns the data directory of a node whose cluster has permanently lost its majority
-// into a new single-node cluster. Unless confirmed is set, it changes no data and only returns
+// into the first one of a new cluster. Unless confirmed is set, it changes no data and only returns
 // what it found. The node must not be running. If Recover is interrupted, call it again.
 func Recover(cfg OfflineConfig, confirmed bool) (_ Recovery, err error) {
 	defer func() { err = cluster.ExplainOwner(cfg.DataDir, err) }()
