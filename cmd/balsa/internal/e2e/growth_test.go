@@ -182,9 +182,8 @@ func TestRecoverClusterFromLastNode(t *testing.T) {
 	if out, code := runBalsa(t, append(look, "--"+recoverFlag)...); code != exitOK || !strings.Contains(out, "RECOVERED") || !strings.Contains(out, "KEEP ALL OTHER NODES STOPPED") {
 		t.Fatalf("recover: %d, %s", code, out)
 	}
-	left.args = []string{"--stabilization-time", "1s"}
-	left.restart(t)
-	left.ready(t)
+	left.restart(t) // it has a seed, so it waits for init, and no call of an old node can stop it
+	initCluster(t, []*node{left})
 	left.waitForVoters(t, 1)
 	wantValue(t, clientOf(t, left), "key", "value")
 	revision, err := clientOf(t, left).Put(t.Context(), []byte("key"), []byte("value"))
