@@ -106,8 +106,8 @@ var plantedForSearch = []plantedBug{
 	}},
 	{threeFounders, "not linearizable", mutants.Mutant{
 		Name: "init-ignores-cluster-of-seeds", File: "gossip/cluster/internal/bootstrap/init.go",
-		Old: `range a.Seeds {`,
-		New: `range a.Seeds[:0] {`,
+		Old: `if seed.Cluster == begun ||`,
+		New: `if true ||`,
 	}},
 	{oneFounder, "not linearizable", mutants.Mutant{
 		Name: "founder-restarts-alone", Source: "seaweedfs/seaweedfs#10880", File: "gossip/cluster/bootstrap.go",
