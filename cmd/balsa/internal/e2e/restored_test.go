@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"balsa/api/client"
+	"balsa/api/wire"
 	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
@@ -212,5 +214,33 @@ func TestGoClientContinuesAfterRestore(t *testing.T) {
 	}
 	if _, err := c.CompareAndSet(ctx, key, saved, nil); err != nil {
 		t.Errorf("a write with the restored revision: %v", err)
+	}
+}
+
+// A recovery keeps the identity of the directory, so the old cluster could take the waiting node for its member.
+func TestMistakenRecoveryHarmsNoMember(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	nodes := startCluster(t)
+	original := nodes[2]
+	original.kill()
+	recovered := &node{id: 3, dir: t.TempDir(), args: original.args, api: anyPort, rpc: anyPort, gossip: anyPort}
+	noErrors(t, os.CopyFS(recovered.dir, os.DirFS(original.dir)))
+	wantBalsa(t, exitOK, "balsa init 3", "recover", "--id", "3", "--data-dir", recovered.dir, "--"+recoverFlag)
+	recovered.restart(t)
+	wantBalsa(t, exitOK, "replace node 3 instead", "status", endpointsOf(nodes[0]))
+	recovered.Terminate()
+	if s, err := nodes[0].status(t.Context()); err != nil || s.Members[2].Status == wire.StatusLeft {
+		t.Errorf("the cluster is about to remove node 3: %+v, %v", s.Members, err)
+	}
+
+	// Without a leader, only the logs decide which of two copies stops.
+	nodes[0].kill()
+	nodes[1].kill()
+	recovered.restart(t)
+	original.restart(t)
+	code := recovered.exitCode()
+	if code != exitError || strings.Contains(original.out.String(), "must not run") {
+		t.Errorf("the recovered node ended with %d, and the original has logged: %s", code, original.out)
 	}
 }
