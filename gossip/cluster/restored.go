@@ -28,8 +28,9 @@ func WithOrigin(id gossip.UUID, origin string) gossip.UUID {
 // a term, whereas a leader begins its term with a no-op. The log of a joining follower can end with the same entry, so
 // that configuration must have only this node.
 func (s *Server) isAsRestored() bool {
-	_, log, err := s.logStore.State()                                                       // join reports an error
-	if err != nil || len(log.Spans) == 0 || len(log.Configurations) == 0 || log.Last == 1 { // entry 1 bootstraps
+	// Entry 1 looks the same, but bootstraps a cluster. After an error, join reports it.
+	_, log, err := s.logStore.State()
+	if err != nil || len(log.Spans) == 0 || len(log.Configurations) == 0 || log.Last == 1 {
 		return false
 	}
 	term, last := log.Spans[len(log.Spans)-1], log.Configurations[len(log.Configurations)-1]
@@ -54,13 +55,13 @@ func (s *Server) awaitFirstTerm(ctx context.Context) error {
 // InitRefusal returns the reason why Init would refuse the nodes that wait, as far as this one knows without asking
 // others. It returns nil if there is none, or if this server belongs to a cluster.
 func (s *Server) InitRefusal() error {
+	if s.joined.Load() {
+		return nil
+	}
 	a := s.describe()
 	restored := s.restoredNodes()
 	for _, id := range restored {
 		a.Seeds = append(a.Seeds, bootstrap.Seed{ID: id})
-	}
-	if s.joined.Load() {
-		return nil
 	}
 	return a.CheckSeeds(cmp.Or(restored...), gossip.UUID{})
 }
@@ -92,7 +93,7 @@ func (s *Server) stopIfReplaced(ctx context.Context) {
 			if c.IsSeed && WithOrigin(c.Cluster, own) == c.Cluster {
 				s.fail(fmt.Errorf("this node must not run: its seed, node %d at %s, belongs to cluster %s, which was "+
 					"restored or recovered from this node's cluster. If that restore was a mistake, stop that node, "+
-					"and start this one again. Otherwise, keep this node's data directory, and start it with %s",
+					"and start this one again. Otherwise, keep its data directory, and start this node with %s",
 					c.ID, c.Addr, c.Cluster, s.cfg.Wording.NewDirectory()))
 				return
 			}

@@ -27,10 +27,7 @@ func (c *cluster) withTimeoutAdvice(r conclusion) conclusion {
 	if longest.Problem == "" {
 		return r
 	}
-	if r.severity != wire.SeverityOutage {
-		r.severity = wire.SeverityAttention
-	}
-	r.reasons = append(r.reasons, longest.Problem)
+	r = r.needsAttention(longest.Problem)
 	r.advice = append(r.advice, wire.Advice{
 		Title: "Raise the timeouts",
 		Text:  fmt.Sprintf("Restart the nodes one at a time with %s. Until then, elections and reads on followers can fail.", longest.Flags),
