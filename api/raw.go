@@ -106,7 +106,8 @@ func (h *handler) registerRaw(api huma.API) {
 		Summary:     "Put a value",
 		Description: "Stores the body as the value of the key, whatever its Content-Type. An empty body is an empty value. A Content-Encoding is rejected. " +
 			"With If-Match or If-None-Match, the request is a compare-and-set: it fails with 412 if the key does not have the expected revision.\n\n" +
-			"With `session` or `ttl`, the key expires. A later write without them makes it permanent.",
+			"With `session` or `ttl`, the key expires. A later write without them removes the `ttl`, " +
+			"but leaves the key with its session.",
 		RequestBody:        &huma.RequestBody{Description: "The value."},
 		MaxBodyBytes:       h.config.maxRawBody() + 1,
 		SkipValidateParams: true,

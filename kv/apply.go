@@ -92,7 +92,7 @@ func (s *State) applyEntries(batch *pebble.Batch, entries []raft.Entry, outcomes
 	if err != nil {
 		return err
 	}
-	s.batch.begin(entries, len(all.single) > 0, all.hasOverdue())
+	s.batch.begin(entries, !all.owned.isUnused(), all.hasOverdue())
 	for i := range entries {
 		switch e := &entries[i]; e.Kind {
 		case raft.EntryCommand:
@@ -179,6 +179,7 @@ func (s *State) setKey(batch *pebble.Batch, c command, next keyVersion) error {
 		TTLMillis: uint32(c.lifetime),
 	})
 	if next.owner != 0 {
+		s.sessions.owned.add(c.key)
 		if err := setOwned(batch, next.owner, c.key); err != nil {
 			return err
 		}

@@ -32,7 +32,7 @@ func batchLength(entries []raft.Entry) int {
 // mostChanges returns an upper bound for the keys that an encoded command writes. An update counts as many, because
 // the batch keeps its new value, which can be far longer than the entry.
 func mostChanges(encoded []byte) int {
-	switch rest, _ := skipPrefixes(encoded); {
+	switch rest := skipPrefixes(encoded); {
 	case kindOf(rest) == commandTransaction:
 		return min(len(rest)/leastTxnWrite, MaxTxnSteps)
 	case kindOf(rest).updates():

@@ -31,14 +31,14 @@ type batchScratch struct {
 }
 
 // begin prepares for a batch. The map is needed only if a command may depend on earlier writes of
-// the batch. A put does so if its key may have a lifetime of its own. A single transaction does so
+// the batch. A plain put does so if its key may belong to a session. A single transaction does so
 // if it compares an overdue key, which deletes the key, and then writes it.
-func (b *batchScratch) begin(entries []raft.Entry, anyExpireAlone, anyOverdue bool) {
+func (b *batchScratch) begin(entries []raft.Entry, anyOwned, anyOverdue bool) {
 	clear(b.touched)
 	b.configuration = 0
 	b.changes = make([]changes.Change, 0, len(entries))
-	b.inUse = anyOverdue || len(entries) > 1 && (anyExpireAlone || slices.ContainsFunc(entries, func(e raft.Entry) bool {
-		return e.Kind == raft.EntryCommand && commandReads(e.Data)
+	b.inUse = anyOverdue || len(entries) > 1 && (anyOwned || slices.ContainsFunc(entries, func(e raft.Entry) bool {
+		return e.Kind == raft.EntryCommand && !isPlainPut(e.Data)
 	}))
 	if b.inUse && b.touched == nil {
 		b.touched = make(map[string]keyVersion)

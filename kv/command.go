@@ -322,19 +322,25 @@ func decodePlainWrite(b []byte) (command, error) {
 	return c, nil
 }
 
-// skipPrefixes returns an encoded command from its kind on, and the lifetime in its prefix, or zero. It lets a caller
-// look at a command without decoding it, and checks nothing else: a malformed command is never applied.
-func skipPrefixes(encoded []byte) (rest []byte, lifetime milliseconds) {
-	if kindOf(encoded) == commandInSession && len(encoded) > requestSize {
-		encoded = encoded[requestSize:]
-	}
+// skipPrefixes returns an encoded command from its kind on. It lets a caller look at a command without decoding it,
+// and checks nothing else: a malformed command is never applied.
+func skipPrefixes(encoded []byte) []byte {
+	encoded = skipRequest(encoded)
 	switch kind := kindOf(encoded); {
 	case kind == commandOwned && len(encoded) > ownedSize:
-		return encoded[ownedSize:], 0
+		return encoded[ownedSize:]
 	case kind == commandExpiring && len(encoded) > expiringSize:
-		return encoded[expiringSize:], milliseconds(binary.LittleEndian.Uint32(encoded[1:]))
+		return encoded[expiringSize:]
 	}
-	return encoded, 0
+	return encoded
+}
+
+// skipRequest is like skipPrefixes, but only for the prefix of a request in a session.
+func skipRequest(encoded []byte) []byte {
+	if kindOf(encoded) == commandInSession && len(encoded) > requestSize {
+		return encoded[requestSize:]
+	}
+	return encoded
 }
 
 // kindOf returns the first byte of an encoded command, or zero if it is empty.
@@ -345,8 +351,5 @@ func kindOf(encoded []byte) commandKind {
 	return commandKind(encoded[0])
 }
 
-// commandReads is command.reads for an encoded command.
-func commandReads(encoded []byte) bool {
-	rest, lifetime := skipPrefixes(encoded)
-	return command{kind: kindOf(rest), lifetime: lifetime}.reads()
-}
+// isPlainPut reports whether an encoded command is a put that gives its key neither a session nor a lifetime.
+func isPlainPut(encoded []byte) bool { return kindOf(skipRequest(encoded)) == commandPut }

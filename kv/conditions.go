@@ -1,6 +1,8 @@
 package kv
 
 import (
+	"errors"
+
 	"github.com/cockroachdb/pebble/v2"
 
 	"balsa/raft"
@@ -15,7 +17,7 @@ func (s *State) mayWrite(
 		*o = outcome{code: outcomeSessionEnded}
 		return current, false, nil
 	}
-	if c.reads() || s.sessions.mayExpireAlone(c.key) {
+	if c.reads() || s.sessions.putReads(c.key) {
 		if current, err = s.liveVersion(batch, i, c.key); err != nil {
 			return current, false, err
 		}
@@ -32,23 +34,33 @@ func (s *State) mayWrite(
 	return current, true, nil
 }
 
-// nextVersion takes a key away from the session that owns it, and returns the version that the command writes.
+// putReads reports whether a put that has no lifetime must read the current version of its key.
+func (all *sessions) putReads(key []byte) bool {
+	if all.putsDetach() {
+		return all.mayExpireAlone(key)
+	}
+	return all.owned.mayContain(key)
+}
+
+// nextVersion takes the current version of a key away from its session, and returns the version that the command
+// writes. Unless the command names a session or a lifetime, the key stays with a session that can own it. Otherwise,
+// one mistaken put would turn a lock into a key that is never released.
 func (s *State) nextVersion(
 	batch *pebble.Batch, i raft.Index, c command, current keyVersion, o *outcome,
 ) (next keyVersion, err error) {
-	if err := s.endAlone(batch, current); err != nil {
-		return next, err
-	}
-	next = keyVersion{revision: i, owner: c.owner}
-	if c.lifetime != 0 {
-		if err := s.openSession(batch, i, c, o); err != nil {
-			return next, err
-		}
-		next.owner = i
-	}
 	if current.owner != 0 {
 		// Otherwise, a session that creates and deletes many keys would grow until it ends.
-		err = batch.Delete(ownedKey(current.owner, c.key), nil)
+		if err := errors.Join(s.sessions.disown(batch, current.owner, c.key), s.endAlone(batch, current)); err != nil {
+			return next, err
+		}
+	}
+	next = keyVersion{revision: i, owner: c.owner}
+	switch {
+	case c.lifetime != 0:
+		next.owner = i
+		err = s.openSession(batch, i, c, o)
+	case c.owner == 0 && s.canOwn(current.owner) && !s.sessions.putsDetach(): // rule:expiry.kept balsa
+		next.owner = current.owner
 	}
 	return next, err
 }

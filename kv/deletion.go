@@ -194,14 +194,14 @@ func (d *deletion) deleteOwnedKey(session raft.Index, key []byte) (size int, err
 	if current.owner == session { // rule:expiry.owner balsa
 		return len(key) + size, s.expire(d.batch, d.index, session, key)
 	}
-	return len(key) + size, d.batch.Delete(ownedKey(session, key), nil)
+	return len(key) + size, d.all.disown(d.batch, session, key)
 }
 
 // expire deletes a key because its session has ended. s.batch.key must contain its Pebble key.
 func (s *State) expire(batch *pebble.Batch, i, session raft.Index, key []byte) error {
 	s.batch.record(key, keyVersion{})
 	s.batch.changes = append(s.batch.changes, changes.Change{Revision: uint64(i), Key: key, Deleted: true, Expired: true})
-	return errors.Join(batch.Delete(s.batch.key, nil), batch.Delete(ownedKey(session, key), nil))
+	return errors.Join(batch.Delete(s.batch.key, nil), s.sessions.disown(batch, session, key))
 }
 
 // setCloseWork changes sessions.closeWork. It decides what the next close does, so it is replicated.

@@ -274,8 +274,8 @@ func BenchmarkCloseSession(b *testing.B) {
 }
 
 // backlogLog returns a log in which sessions of all sizes end faster than their keys are deleted, while
-// other commands name these keys. After the given number of rounds, it raises the version from 3 to 4.
-func backlogLog(t *testing.T, seed uint64, oldRounds int) *stepper {
+// other commands name these keys. After the given number of rounds, it raises the version from 3.
+func backlogLog(t *testing.T, seed uint64, oldRounds int, to StateVersion) *stepper {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	p := newStepper(t, openMem(t), versionUnusedSessions)
 	var ids []uint64
@@ -284,7 +284,7 @@ func backlogLog(t *testing.T, seed uint64, oldRounds int) *stepper {
 			if !p.sessions.hasBacklog() {
 				t.Fatal("no deletion is pending when the version is raised")
 			}
-			p.do(raiseTo(versionFairDeletion, 1))
+			p.do(raiseTo(to, 1))
 		}
 		// Sessions with the same name take over each other's keys.
 		id := p.session(fmt.Sprint(rng.IntN(20)), []int{3, 40, 1200, 2500}[max(rng.IntN(4), 3-round)], "")
@@ -306,22 +306,27 @@ func backlogLog(t *testing.T, seed uint64, oldRounds int) *stepper {
 	return p
 }
 
-// The hash is that of release fe347baa for the same log.
+// The hashes are those of the releases fe347baa and 38c68dff for the same logs.
 func TestOldEntriesDeleteInOldOrder(t *testing.T) {
 	level.CI(t)
-	p := backlogLog(t, 1, -1)
-	if !p.sessions.hasBacklog() {
-		t.Fatal("no deletion is pending")
-	}
-	if got, want := contentHash(t, p.State), "1812659e49b9b62800218d94f60057f214a119277fc3f2e0ab6e47c2631eb1b1"; got != want {
-		t.Errorf("the state has the hash %s, want %s", got, want)
+	for oldRounds, want := range map[int]string{
+		-1: "1812659e49b9b62800218d94f60057f214a119277fc3f2e0ab6e47c2631eb1b1",
+		4:  "63ca5a9ca8a76e2afc8b11682211b545f2a17ea104af5de969bfca2471e0f6b0",
+	} {
+		p := backlogLog(t, 1, oldRounds, versionFairDeletion)
+		if !p.sessions.hasBacklog() {
+			t.Fatal("no deletion is pending")
+		}
+		if got := contentHash(t, p.State); got != want {
+			t.Errorf("the state has the hash %s, want %s", got, want)
+		}
 	}
 }
 
 // Replicas apply the log in other batches, restart, and install snapshots, which have no cursors.
 func TestTurnsAreTheSameOnAllReplicas(t *testing.T) {
 	level.CI(t)
-	p := backlogLog(t, 1, 4)
+	p := backlogLog(t, 1, 4, NewestVersion)
 	hashes := map[int]string{len(p.log.entries): contentHash(t, p.State)} // while deletions are pending
 	p.expireAll()
 	p.finish()
@@ -360,7 +365,7 @@ func TestTurnsAreTheSameOnAllReplicas(t *testing.T) {
 // A watch that replays the changes must end with the keys that the state has.
 func TestEachDeletionIsOneChange(t *testing.T) {
 	level.CI(t)
-	p := backlogLog(t, 2, 4)
+	p := backlogLog(t, 2, 4, NewestVersion)
 	p.expireAll()
 	p.finish()
 	exists := map[string]bool{}

@@ -124,6 +124,18 @@ func randomCommands(seed uint64, n int, expiring bool) []raft.Entry {
 	return l.entries
 }
 
+// raisedAt replaces the entry after the first configuration from the given position on, if there is one, with an
+// entry that raises the state version.
+func raisedAt(entries []raft.Entry, from int, to StateVersion) []raft.Entry {
+	for i := from; i+1 < len(entries); i++ {
+		if entries[i].Kind == raft.EntryConfiguration {
+			entries[i+1] = raft.NewEntry(entries[i+1].ID(), raft.EntryCommand, raiseTo(to, entries[i].Index).encode())
+			break
+		}
+	}
+	return entries
+}
+
 // serially applies the entries one by one. It returns their outcomes and the final
 // contents.
 func serially(t *testing.T, entries []raft.Entry) ([]outcome, string) {
@@ -143,7 +155,7 @@ func serially(t *testing.T, entries []raft.Entry) ([]outcome, string) {
 // Rules: apply.deterministic.
 func TestStateDoesNotDependOnBatches(t *testing.T) {
 	for seed := range uint64(5) {
-		entries := randomLog(seed, 600)
+		entries := raisedAt(randomLog(seed, 600), 130*int(seed), NewestVersion)
 		want, wantHash := serially(t, entries)
 		kinds := map[outcomeCode]int{}
 		for _, o := range want {

@@ -3,7 +3,6 @@ package kv
 import (
 	"context"
 	"errors"
-	"hash/crc32"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -136,13 +135,6 @@ func (s *State) endAlone(batch *pebble.Batch, current keyVersion) error {
 		return nil
 	}
 	return s.sessions.end(batch, ending)
-}
-
-// mayExpireAlone reports whether a key may have a lifetime of its own. Most puts then need not read
-// the old version of their key, which can be on disk. The answer is wrong for a key with the checksum
-// of another one, but the same on all replicas.
-func (all *sessions) mayExpireAlone(key []byte) bool {
-	return len(all.single) > 0 && all.single[crc32.Checksum(key, castagnoli)] > 0
 }
 
 // countOwned counts the keys of a session, up to a limit.

@@ -1,6 +1,9 @@
 package kv
 
-import "container/heap"
+import (
+	"container/heap"
+	"hash/crc32"
+)
 
 // The effects of entries in earlier state versions. You can skip this file when you study the store.
 //
@@ -9,8 +12,8 @@ import "container/heap"
 // member keeps it there. So the behaviour in this file must never change.
 //
 // Old states can also contain a key with a lifetime of its own whose session is missing, because earlier
-// releases could end the session and keep the key. endAlone and renewKey accept that. If they returned an
-// error, all nodes would stop at the next write of the key, and again after each restart.
+// releases could end the session and keep the key. endAlone, disown and renewKey accept that. If they returned
+// an error, all nodes would stop at the next write of the key, and again after each restart.
 
 // evictsInOldOrder reports whether used and unused sessions still share one limit, maxOldSessions.
 func (all *sessions) evictsInOldOrder() bool { return all.version < versionUnusedSessions }
@@ -58,6 +61,16 @@ func (d *deletion) endOneByOne() error {
 		}
 	}
 	return nil
+}
+
+// putsDetach reports whether a write that names no session still takes its key away from any session. A put then
+// does not read its key, and leaves it in the list of its old session.
+func (all *sessions) putsDetach() bool { return all.version < versionKeptSession }
+
+// mayExpireAlone is the exception: it reports whether a key may have a lifetime of its own. The answer is wrong for
+// a key with the checksum of another one, but the same on all replicas.
+func (all *sessions) mayExpireAlone(key []byte) bool {
+	return len(all.single) > 0 && all.single[crc32.Checksum(key, castagnoli)] > 0
 }
 
 // raise raises the version, and moves the closed sessions to the heap in which they then belong.

@@ -26,7 +26,7 @@ type operation struct {
 	deletes bool
 	// update, if not nil, computes the new value from the old one and the command's value. All replicas call it, so it
 	// must depend on nothing else. old is a copy, or nil if the key does not exist. With false, it refuses the command.
-	// Like a put, an update makes an expiring key permanent, unless the command has a session or a lifetime.
+	// An update treats the session or the lifetime of its key as a put does.
 	update func(old, argument []byte) (value []byte, ok bool)
 	// refusal tells the client why update returns false.
 	refusal string

@@ -106,9 +106,9 @@ func TestPrefixesDoNotHideThatCommandReads(t *testing.T) {
 	}
 	for _, plain := range commands {
 		for _, c := range []command{plain, in(1, 1, plain)} {
-			want := c.kind != commandPut || c.lifetime != 0
-			if got := commandReads(c.encode()); got != want {
-				t.Errorf("%+v reads: %t", c, got)
+			want := c.kind == commandPut && c.lifetime == 0 && c.owner == 0
+			if got := isPlainPut(c.encode()); got != want {
+				t.Errorf("%+v is a plain put: %t", c, got)
 			}
 		}
 	}

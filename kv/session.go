@@ -102,6 +102,7 @@ type sessions struct {
 	closeWork int
 	// single counts the sessions for a single key by its checksum: see mayExpireAlone.
 	single map[uint32]int
+	owned  ownedFilter
 }
 
 // queues has sessions without a lifetime, least recently used first. The limits apply to each client
@@ -363,6 +364,9 @@ func (s *State) allSessions() (*sessions, error) {
 		return nil, err
 	}
 	if all.closeWork, err = readCloseWork(s.db); err != nil {
+		return nil, err
+	}
+	if err := all.owned.load(s.db); err != nil {
 		return nil, err
 	}
 	var found []*session

@@ -42,8 +42,7 @@ type Op struct {
 	Key    []byte
 	Delete bool
 	Value  []byte
-	// Session is the session that the key belongs to from now on, or zero. If it has ended,
-	// nothing is written, and the error is [ErrSessionEnded].
+	// Session is like that of a [Write]. If it has ended, nothing is written, and the error is [ErrSessionEnded].
 	Session uint64
 }
 
@@ -237,7 +236,7 @@ func decodeTransaction(b []byte) (*transaction, error) {
 // transactionSteps returns the number of comparisons and writes in an encoded command, or zero if it is no
 // transaction. Unlike decodeTransaction, it allocates nothing.
 func transactionSteps(encoded []byte) int {
-	encoded, _ = skipPrefixes(encoded)
+	encoded = skipPrefixes(encoded)
 	if kindOf(encoded) != commandTransaction {
 		return 0
 	}

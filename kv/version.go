@@ -37,11 +37,13 @@ const (
 	// versionFairDeletion changes when the keys of a session that has ended are deleted: see
 	// deletion.go and overdue.go.
 	versionFairDeletion StateVersion = 4
+	// versionKeptSession leaves a key with its session after a write that names none: see nextVersion.
+	versionKeptSession StateVersion = 5
 )
 
 // NewestVersion is the highest version that this program knows. A line in [operations] can add one.
 var NewestVersion = func() StateVersion {
-	newest := versionFairDeletion
+	newest := versionKeptSession
 	for _, op := range operations {
 		newest = max(newest, op.version)
 	}

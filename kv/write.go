@@ -23,8 +23,9 @@ type Write struct {
 	// see operations.go.
 	Update commandKind
 
-	// Session is the session that the key belongs to from now on, or zero. The key is deleted
-	// when that session ends. Only a write that sets a key can have one.
+	// Session is the session that the key belongs to from now on. The key is deleted when that session ends.
+	// Only a write that sets a key can have one. Without Session and Lifetime, the key stays with the session
+	// that it has, but loses a lifetime of its own.
 	Session uint64
 	// Lifetime, if not zero, makes the key expire after this time. Its new revision is then also
 	// the number of a session, with which the key can be renewed. It excludes Session.

@@ -90,9 +90,14 @@ var plantedForSearch = []plantedBug{
 	{randomFaults, wrongEnding, timeoutWithoutLeader},
 	{"During/leader_receives_nothing/registers", "not linearizable", timeoutWithoutLeader},
 	{randomFaults, "until it was overwritten, may have deleted it", mutants.Mutant{
-		Name: "session-deletes-overwritten-key", File: "kv/deletion.go",
-		Old: `	if current.owner == session {`,
-		New: `	if current.revision != 0 {`,
+		Name: "write-does-not-move-key", File: "kv/conditions.go",
+		Old: `case c.owner == 0 && s.canOwn(current.owner) &&`,
+		New: `case s.canOwn(current.owner) &&`,
+	}},
+	{randomFaults, "after the end of its lifetime", mutants.Mutant{
+		Name: "filter-misses-owned-key", File: "kv/apply.go",
+		Old: `s.sessions.owned.add(c.key)`,
+		New: ``,
 	}},
 	{"SyncsReachTheDisk", "synced bytes", mutants.Mutant{
 		Name: "file-system-skips-syncs", File: "gossip/cluster/internal/disk/files.go",

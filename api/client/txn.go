@@ -27,8 +27,8 @@ type Op struct {
 	Key, Value []byte
 	// Delete removes the key. Otherwise, it is set to Value.
 	Delete bool
-	// Session is the number of the session that the key belongs to from now on, or zero. If that
-	// session has ended, nothing is written, and the transaction fails with [ErrSessionEnded].
+	// Session is the number of the session that the key belongs to from now on. With zero, a key stays with its
+	// session. If the named one has ended, nothing is written, and the transaction fails with [ErrSessionEnded].
 	Session uint64
 }
 

@@ -142,6 +142,14 @@ var sessionMutants = []Mutant{
 		KilledBy: tested("kv", "TestSessionDeletesOnlyItsOwnKeys", "FAIL"),
 	},
 	{
+		Name: "plain-write-detaches-key", Rule: "expiry.kept",
+		File:     "kv/conditions.go",
+		Old:      `case c.owner == 0 && s.canOwn(current.owner) &&`,
+		New:      `case false &&`,
+		Why:      "A put to the key of a lock makes it permanent, and all waiters wait for ever.",
+		KilledBy: tested("kv", "TestPlainWriteLeavesKeyWithItsSession", "FAIL"),
+	},
+	{
 		Name: "large-session-finished-first", Rule: "expiry.turns",
 		File:     "kv/deletion.go",
 		Old:      `		share := max(shortTurn, maxEnded/all.byTurn.Len())`,

@@ -109,7 +109,7 @@ func TestLastReleaseRestoresSessionsOfLimitedClients(t *testing.T) {
 	level.Night(t)
 	t.Parallel()
 	program := lastRelease().program(t)
-	n := startAlone(t, filepath.Join(lastRelease().extract(t, secureArchive), "data"))
+	n := startHeldBack(t, filepath.Join(lastRelease().extract(t, secureArchive), "data"))
 	back := restoreWith(t, program, n)
 	for key, want := range map[string]int{"prices/a": http.StatusOK, "shop/lock": http.StatusNotFound} {
 		if got := send(t, back.API, "GET /api/kv/"+key, "").status; got != want {

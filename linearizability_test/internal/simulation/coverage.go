@@ -19,7 +19,7 @@ type Coverage struct {
 	repeated, copies                                            atomic.Int64 // requests sent again, and copies of requests in the log
 	transactions, conflicts                                     atomic.Int64 // responses to transactions, and failed comparisons
 	watchesChecked, sessionsChecked, backupsChecked             atomic.Int64
-	renewals, expired                                           atomic.Int64 // of expiring keys
+	renewals, overwritten, expired                              atomic.Int64 // of expiring keys
 	openWrites                                                  atomic.Int64 // that open_writes.go has sent
 
 	// These count how open writes have ended, unless a leader has answered them.
@@ -72,7 +72,7 @@ func (s *Coverage) Missing() []string {
 		"acknowledged writes checked":           s.acknowledged.Load(),
 		"repeated requests in the log":          min(s.repeated.Load(), s.copies.Load()),
 		"transactions":                          min(s.transactions.Load(), s.conflicts.Load()),
-		"expired keys":                          min(s.renewals.Load(), s.expired.Load()),
+		"expired keys":                          min(s.renewals.Load(), s.overwritten.Load(), s.expired.Load()),
 		"writes that a successor has committed": s.writesOfDeposed.Load(),
 		"dropped writes":                        s.writesDropped.Load(),
 		"writes that have timed out":            s.writesTimedOut.Load(),

@@ -80,6 +80,9 @@ func (d *disk) operation(op errorfs.Op) error {
 	if op.Kind.ReadOrWrite() != errorfs.OpIsWrite || d.repaired.Load() {
 		return nil
 	}
+	if op.Kind == errorfs.OpFileWrite && strings.HasSuffix(op.Path, ".marker.new") {
+		return nil // there are so many that the rest of a start would get no faults
+	}
 	if d.yields.Load() && op.Kind == errorfs.OpFileSyncData && strings.HasSuffix(op.Path, ".log") {
 		for range 1000 {
 			runtime.Gosched()

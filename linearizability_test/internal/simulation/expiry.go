@@ -67,7 +67,24 @@ func (k *expiringKey) write() bool {
 	}) && k.ask(func(ctx context.Context, p *process) error {
 		write.Lifetime, write.Session = 0, k.session
 		return p.store.WriteAll(ctx, []kv.Write{write})[0].Err
+	}) && (k.rng.IntN(2) == 0 || k.overwrite())
+}
+
+// overwrite writes the key without naming its session, with which it must still expire. It reports whether that has
+// certainly happened before the session has ended.
+func (k *expiringKey) overwrite() bool {
+	written := k.ask(func(ctx context.Context, p *process) error {
+		if k.rng.IntN(2) == 0 {
+			return p.store.WriteAll(ctx, []kv.Write{{Key: k.key}})[0].Err
+		}
+		_, err := p.store.Txn(ctx, kv.Txn{Then: []kv.Op{{Key: k.key}}})
+		return err
 	})
+	if !written || time.Now().After(k.until) {
+		return false
+	}
+	k.w.seen.overwritten.Add(1)
+	return true
 }
 
 // renewAndExpire renews the session up to three times, and reads the key until it has expired.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -169,11 +170,12 @@ func (r *registerCommand) keepRegistered(ctx context.Context, c *longLivedClient
 // number of its revision.
 func isDetached(item client.Item) bool { return item.Session == 0 || item.Session == item.Revision }
 
-// reclaim writes the record again if its key is detached or missing. A person may have overwritten or deleted
+// reclaim writes the record again if its key is edited, detached or missing. A person may have overwritten or deleted
 // it, or another process with the same instance name may have ended.
 func reclaim(ctx context.Context, c *longLivedClient, session *client.Session, key, value []byte) error {
 	item, err := c.Get(ctx, key)
-	if !isDetached(item) || err != nil && !errors.Is(err, client.ErrNotFound) {
+	isEdited := item.Session == session.ID() && !bytes.Equal(item.Value, value)
+	if !isEdited && !isDetached(item) || err != nil && !errors.Is(err, client.ErrNotFound) {
 		return err
 	}
 	_, err = c.Txn(ctx, client.Txn{
@@ -183,7 +185,8 @@ func reclaim(ctx context.Context, c *longLivedClient, session *client.Session, k
 	return err
 }
 
-// deleteIfDetached deletes a key that was detached from its session since the last call of reclaim.
+// deleteIfDetached deletes a key that has left its session since the last call of reclaim: a client has given it a
+// ttl, or has deleted it and written it again.
 func deleteIfDetached(c *longLivedClient, key []byte) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second+2*c.latency)
 	defer cancel()

@@ -79,6 +79,27 @@ func TestLockCommand(t *testing.T) {
 // The next holder must not run before the command of the killed one has ended.
 //
 // Pitfall 141.
+func TestOverwrittenLockIsPassedOn(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	n := aloneNode(t)
+	elect := func() *process { return start(t, "elect", "leader", "v", "--wait", "1m", "--endpoints", n.api) }
+	leader := elect()
+	leader.out.Await(t, "elected")
+	for _, write := range [][]string{{"put", "leader", "X"}, {"txn", "--put", "leader=X"}, {"import", "-"}} {
+		standby := elect()
+		standby.out.Await(t, "waiting")
+		if _, errs, code := n.balsa(t, `{"key":"leader","value":"X"}`, write...); code != exitOK {
+			t.Fatal(errs)
+		}
+		if code := leader.exitCode(); code != exitConflict {
+			t.Errorf("after %s, the leader has exited with %d: %s", write[0], code, leader.out)
+		}
+		standby.out.Await(t, "elected")
+		leader = standby
+	}
+}
+
 func TestLockOfKilledHolderIsPassedOn(t *testing.T) {
 	level.Alone(t)
 	n := aloneNode(t)

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,10 +61,21 @@ func TestEditedRegistrationEndsWithItsProcess(t *testing.T) {
 		}
 		return nil
 	}
-	for _, edit := range [][]string{{"put", key, "edited"}, {"put", key, "edited", "--ttl", "1h"}} {
+	killed := start(t, "register", "web", "--address", "a:1", "--ttl", "2s", "--endpoints", n.api)
+	killed.out.Await(t, "registered")
+	killed.signal(syscall.SIGSTOP) // so that it cannot take the key back
+	item, _ := clientOf(t, n).Get(t.Context(), []byte(key))
+	n.balsa(t, "", "put", key, "edited", "--if-revision", fmt.Sprint(cmp.Or(item.Revision, 1))) // unless it has expired
+	killed.kill()
+	testcluster.Eventually(t, "the key of a killed process expires", wantGone)
+
+	const put = "balsa put " + key + " edited"
+	for _, edit := range []string{put, put + " --ttl 1h", "balsa del " + key + " && " + put} {
 		service := start(t, "register", "web", "--address", "a:1", "--ttl", "2s", "--endpoints", n.api)
 		service.out.Await(t, "registered")
-		n.write(t, "", edit...)
+		if code := startProgram(t, "env", "BALSA_ENDPOINTS="+n.api, "sh", "-c", edit).exitCode(); code != exitOK {
+			t.Fatalf("%s: exit code %d", edit, code)
+		}
 		testcluster.Eventually(t, "the key is taken back", func(context.Context) error {
 			if out, _, _ := n.balsa(t, "", "get", key); out != `{"address":"a:1"}` {
 				return errors.New(out)
@@ -74,8 +86,8 @@ func TestEditedRegistrationEndsWithItsProcess(t *testing.T) {
 		testcluster.Eventually(t, "the key expires", wantGone)
 
 		// This job ends before the next check.
-		job := start(t, append([]string{"register", "web", "--address", "a:1", "--ttl", "1h", "--endpoints", n.api,
-			"--", "balsa"}, edit...)...)
+		job := start(t, "register", "web", "--address", "a:1", "--ttl", "1h", "--endpoints", n.api,
+			"--", "sh", "-c", edit)
 		if code := job.exitCode(); code != exitOK {
 			t.Fatalf("exit code %d: %s", code, job.out)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"balsa/api/client"
 	"balsa/api/wire"
+	"balsa/kv"
 	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
@@ -84,7 +85,7 @@ func TestNewCommandsWaitForLastUpgradedNode(t *testing.T) {
 		}
 	}
 	for _, n := range nodes {
-		n.waitForStateVersion(t, 4, "")
+		n.waitForStateVersion(t, uint32(kv.NewestVersion), "")
 		if _, err := clientOf(t, n).Txn(t.Context(), newCommand); err != nil {
 			t.Errorf("a transaction through node %d: %v", n.id, err)
 		}
@@ -160,7 +161,7 @@ func TestRemovingLastOldNodeRaisesVersion(t *testing.T) {
 	if out, code := runBalsa(t, "remove", "3", "--endpoints", first.api); code != 0 {
 		t.Fatalf("balsa remove: exit code %d: %s", code, out)
 	}
-	first.waitForStateVersion(t, 4, "")
+	first.waitForStateVersion(t, uint32(kv.NewestVersion), "")
 }
 
 // A server with an older program would stop at the first new command. It is not added, and both
@@ -172,14 +173,15 @@ func TestOldProgramDoesNotJoin(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	first := startNode(t, 1, filepath.Join(dir, "1"))
-	first.waitForStateVersion(t, 4, "")
+	first.waitForStateVersion(t, uint32(kv.NewestVersion), "")
 	// The answer of a follower, which knows no reason, must not hide that of the leader.
 	startNode(t, 3, filepath.Join(dir, "3"), "--seed-gossip-addrs", first.gossip).ready(t)
 	second := &node{program: "balsa-old", id: 2, dir: filepath.Join(dir, "2"), api: anyPort, rpc: anyPort, gossip: anyPort,
 		args: []string{"--seed-gossip-addrs", first.gossip}}
 	second.restart(t)
 
-	const reason = "its version of balsa is too old, because it knows only state version 1, and the leader 4"
+	reason := fmt.Sprint("its version of balsa is too old, because it knows only state version 1, and the leader ",
+		kv.NewestVersion)
 	testcluster.Eventually(t, "the cluster reports the reason", func(ctx context.Context) error {
 		o, err := first.overview(ctx)
 		if slices.Contains(o.Learners, 2) {
