@@ -104,9 +104,9 @@ type Config struct {
 	// even if this node has no cluster yet. It must be quick and must not call Close.
 	OnWrongCluster func(peer Identity)
 	// OnReceiving, if set, is called while a long call with Raft messages is arriving:
-	// for each part that is not the last, but at most every 10 ms. Over a slow link, one
-	// message can take longer than an election timeout, and its first bytes already
-	// prove that the peer is alive. It must be quick and must not call Close.
+	// for each part that is not the last, but at most every 10 ms, and only during its first
+	// [Limits.Stall]. Over a slow link, one message can take longer than an election timeout,
+	// and its first bytes already prove that the peer is alive. It must be quick and must not call Close.
 	OnReceiving func(peer raft.NodeID)
 	// SnapshotRate limits the data rate of each snapshot that this node sends, in bytes
 	// per second. Zero means [DefaultSnapshotRate], a negative number no limit. Rates

@@ -49,7 +49,7 @@ func (t *Transport) forward(ctx context.Context, to raft.NodeID, method string, 
 	// The write buffer has a copy now. A call that is abandoned stays in memory until after its
 	// deadline, and no limit would count its command.
 	request.Payload = nil
-	return c.await(ctx, abandoned, call, request.Timeout)
+	return c.await(ctx, abandoned, call)
 }
 
 // limitCommand returns a context with a deadline that is at most [Limits.Command] away.
@@ -64,19 +64,18 @@ func (t *Transport) limitCommand(ctx context.Context) (context.Context, context.
 // await waits for the result of a call. net/rpc's error only tells whether the request was sent; the
 // cause of the connection tells what went wrong.
 func (c *forwardConn) await(
-	ctx context.Context, abandoned <-chan struct{}, call *netrpc.Call, timeout time.Duration,
+	ctx context.Context, abandoned <-chan struct{}, call *netrpc.Call,
 ) (reply []byte, sent bool, err error) {
 	deadline, _ := ctx.Deadline()
-	limit := timeout + c.limits.Stall
 	select {
 	case <-call.Done:
 	case <-ctx.Done():
 		// The reply object must not be reused: net/rpc may write to it until the
 		// connection is closed.
-		c.closeIfOverdue(call, time.Until(deadline)+c.limits.Stall, limit)
+		c.closeIfOverdue(call, deadline)
 		return nil, true, ctx.Err()
 	case <-abandoned:
-		c.closeIfOverdue(call, time.Until(deadline)+c.limits.Stall, limit)
+		c.closeIfOverdue(call, deadline)
 		return nil, true, lostAfterSending(errAbandoned)
 	}
 	answer := call.Reply.(*result)

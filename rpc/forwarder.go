@@ -171,13 +171,13 @@ func (c *forwardConn) reason() error {
 	return errClosedByPeer
 }
 
-// closeIfOverdue closes the connection if an abandoned call has no reply after wait, and the peer has been silent
-// for limit. A healthy peer replies within the command's timeout, counted from its arrival. Otherwise the peer hangs
-// or is gone, and other calls on this connection should fail as well.
-func (c *forwardConn) closeIfOverdue(call *netrpc.Call, wait, limit time.Duration) {
-	time.AfterFunc(wait, func() {
+// closeIfOverdue closes the connection if an abandoned call still has no reply well after its deadline. A healthy
+// peer gives up at the deadline and replies. Otherwise, the peer hangs or the link is too slow. Other calls would wait
+// behind this one, and its command could replace a newer value long after its client has given up.
+func (c *forwardConn) closeIfOverdue(call *netrpc.Call, deadline time.Time) {
+	time.AfterFunc(time.Until(deadline)+c.limits.Stall, func() {
 		if len(call.Done) == 0 {
-			c.closeIfOverdue(call, c.failIfSilent(limit), limit)
+			c.fail(errStalled)
 		}
 	})
 }

@@ -122,9 +122,9 @@ type frameReader struct {
 	// parts is how many parts of the current frame have arrived.
 	parts int
 	// receiving, if set, is called when a part of a frame has arrived and more is missing, at most once per
-	// receivingInterval. receivedAt is the time of the last call.
-	receiving  func()
-	receivedAt time.Time
+	// receivingInterval. It gets the time since the frame began. receivedAt is the time of the last call.
+	receiving         func(elapsed time.Duration)
+	began, receivedAt time.Time
 	// reuse makes all frames share one buffer, reusable. It requires that the body of a
 	// frame is no longer used when the next frame is read.
 	reuse    bool
@@ -220,9 +220,12 @@ func (r *frameReader) awaitPart() {
 	case r.parts == 1 || r.tcp.isMember == nil || r.tcp.isMember():
 		r.tcp.SetReadDeadline(time.Now().Add(r.tcp.stall))
 	}
+	if r.parts == 1 {
+		r.began = time.Now()
+	}
 	if r.parts > 0 && r.receiving != nil && time.Since(r.receivedAt) >= receivingInterval {
 		r.receivedAt = time.Now()
-		r.receiving()
+		r.receiving(time.Since(r.began))
 	}
 	r.parts++
 }

@@ -187,7 +187,7 @@ func TestArrivingFrameIsReported(t *testing.T) {
 		r := rawReader(there, p.buffer, p.requests(), time.Second)
 		var reports []time.Duration
 		began := time.Now()
-		r.receiving = func() { reports = append(reports, time.Since(began)) }
+		r.receiving = func(time.Duration) { reports = append(reports, time.Since(began)) }
 
 		whole := mustFrame(t, frameDeliver, 1, &batch{appendEntries(1, 2, 1, 100)})
 		go func() {

@@ -9,6 +9,7 @@ import (
 	netrpc "net/rpc"
 	"os"
 	"runtime/debug"
+	"time"
 
 	"balsa/raft"
 )
@@ -88,10 +89,11 @@ func (in *inbound) serve() {
 	in.fail(io.EOF)
 }
 
-// reportProgress tells the peer and the host that a part of a request has arrived.
-func (in *inbound) reportProgress() {
+// reportProgress tells the peer and the host that a part of a request has arrived. That keeps the host from starting
+// an election, so it is told only for the stall timeout: a leader that needs longer for one frame should be replaced.
+func (in *inbound) reportProgress(elapsed time.Duration) {
 	_ = in.writer.put(frameProgress, 0, 0, &struct{}{}) // a full buffer has replies, which show progress
-	if in.class == classRaft && in.t.config.OnReceiving != nil {
+	if in.class == classRaft && in.t.config.OnReceiving != nil && elapsed < in.tcp.stall {
 		in.t.config.OnReceiving(in.peer.Node)
 	}
 }

@@ -125,8 +125,13 @@ func TestLargeMessageCrossesSlowLink(t *testing.T) {
 		if !b.host.has(7) || len(a.host.losses()) > 0 {
 			t.Errorf("arrived: %v, lost connections: %v", b.host.has(7), a.host.losses())
 		}
-		if n := reports.Load(); n < large/packet {
-			t.Errorf("the host has learned of %d parts, want one for each packet, so that it starts no election", n)
+		const want = int64(stall/time.Second) * slowRate / packet
+		if n := reports.Swap(0); n < want || n > want+2 {
+			t.Errorf("the host has learned of %d parts, want one for each of the first %d packets", n, want)
+		}
+		a.Send([]raft.Message{appendEntries(1, 2, 1, 5*packet), numberedMessage(1, 2, 8)})
+		if timeUntil(func() bool { return b.host.has(8) }); reports.Load() < 4 {
+			t.Errorf("the host has learned of %d parts of the next message", reports.Load())
 		}
 	})
 }
@@ -142,28 +147,26 @@ func TestSnapshotCrossesSlowLink(t *testing.T) {
 	})
 }
 
-// The callers give up, but their commands take effect, and later commands do not fail.
-func TestLargeCommandAndReplyCrossSlowLink(t *testing.T) {
-	onSlowLinks(t, func(t *testing.T, link *slowLink) {
+// Its client may have written a newer value since.
+func TestOverdueCommandIsNotExecuted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var executed atomic.Int64
-		a, b := link.pair(t, &host{execute: func(ctx context.Context, command []byte) []byte {
-			if executed.Add(1); len(command) == large {
-				<-ctx.Done() // the cluster is slow, too
-			}
-			return command
+		a, _ := new(slowLink).pair(t, &host{execute: func(context.Context, []byte) []byte {
+			executed.Add(1)
+			return nil
 		}})
-		ctx, cancel := context.WithTimeout(t.Context(), 2*stall)
+		ctx, cancel := context.WithTimeout(t.Context(), stall)
 		defer cancel()
 		if _, sent, err := a.Forward(ctx, 2, make([]byte, large)); !sent || !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatalf("sent: %v, error: %v", sent, err)
 		}
-		connection := a.knownPeer(2).forwarder.current
-		time.Sleep(3 * large / slowRate * time.Second)
-		if _, _, err := a.Forward(t.Context(), 2, nil); err != nil || connection.cause() != nil {
-			t.Errorf("the next command: %v, the first connection: %v", err, connection.cause())
+		time.Sleep(stall + time.Second)
+		if _, _, err := a.Forward(t.Context(), 2, nil); err != nil {
+			t.Errorf("the next command: %v", err)
 		}
-		if executed.Load() != 2 || b.Stats().RefusedConnections > 0 {
-			t.Errorf("%d commands were executed, want 2", executed.Load())
+		time.Sleep(time.Hour)
+		if executed.Load() != 1 {
+			t.Errorf("%d commands were executed, want only the second", executed.Load())
 		}
 	})
 }

@@ -27,14 +27,18 @@ import (
 type text struct {
 	b []byte
 	// onApply, if set, is called halfway through Apply, and unmarshalErr is the error of UnmarshalBinary.
-	onApply      func(command string)
-	unmarshalErr error
-	marshalTime  time.Duration
+	onApply        func(command string)
+	unmarshalErr   error
+	marshalTime    time.Duration
+	withoutResults bool
 }
 
 func (m *text) Apply(command []byte) []byte {
 	if m.b = append(m.b, command...); m.onApply != nil {
 		m.onApply(string(command))
+	}
+	if m.withoutResults {
+		return nil
 	}
 	return m.b
 }
