@@ -377,3 +377,10 @@ func (r *crashRun) reopen(disk *vfs.MemFS) (*Store, Identity, error) {
 	}
 	return s, id, nil
 }
+
+// isCrashPoint reports whether a test should crash before an operation. It omits the hundreds of writes that fill a
+// new marker: a crash before their sync can lose any part of them, too.
+func isCrashPoint(op errorfs.Op) bool {
+	fillsMarker := op.Kind == errorfs.OpFileWrite && op.Path == testMarker+".new"
+	return op.Kind.ReadOrWrite() == errorfs.OpIsWrite && !fillsMarker
+}

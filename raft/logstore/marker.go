@@ -3,6 +3,7 @@ package logstore
 import (
 	"errors"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -166,10 +167,13 @@ func (m *marker) create(s markerState) error {
 	if err != nil {
 		return err
 	}
-	if _, err = file.Write(content); err == nil {
-		err = file.Sync()
+	// After one large write, Linux caches the file in large pieces, and counts a whole one for each later write.
+	for piece := range slices.Chunk(content, slotSize) {
+		if _, err := file.Write(piece); err != nil {
+			return errors.Join(err, file.Close())
+		}
 	}
-	if err = errors.Join(err, file.Close()); err != nil {
+	if err := errors.Join(file.Sync(), file.Close()); err != nil {
 		return err
 	}
 	if err := m.fs.Rename(temporary, m.name); err != nil {

@@ -442,6 +442,24 @@ func TestSavesFailAfterMarkerFailure(t *testing.T) {
 	}
 }
 
+// After one large write, Linux would count hundreds of KiB for each small one on XFS.
+func TestMarkerIsCreatedInSmallWrites(t *testing.T) {
+	writes := 0
+	fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if strings.HasPrefix(op.Path, testMarker) && op.Kind == errorfs.OpFileWrite {
+			writes++
+		}
+		return nil
+	}))
+	m := newMarker(fs, testDir, Options{})
+	if err := errors.Join(fs.MkdirAll(testDir, 0o700), m.write(markerState{}), m.close()); err != nil {
+		t.Fatal(err)
+	}
+	if writes != markerSize/4096 {
+		t.Errorf("%d writes for %d bytes, want 4 KiB in each", writes, markerSize)
+	}
+}
+
 // A crash during the creation of a store leaves nothing that prevents a second attempt.
 func TestInterruptedCreationIsRepeated(t *testing.T) {
 	fs := vfs.NewMem()

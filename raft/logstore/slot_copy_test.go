@@ -182,7 +182,7 @@ func TestPowerFailureWhileCopyIsAppended(t *testing.T) {
 	var crashes []*vfs.MemFS
 	rng := rand.New(rand.NewPCG(1, 3))
 	s := mustOpen(t, errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
-		if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
+		if isCrashPoint(op) {
 			mu.Lock()
 			defer mu.Unlock()
 			crash := vfs.CrashCloneCfg{UnsyncedDataPercent: 50 * rng.IntN(3), RNG: rng}

@@ -81,7 +81,7 @@ func TestCrashAtEveryWriteOfUpgrade(t *testing.T) {
 			s := mustOpen(t, errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
 				mu.Lock()
 				defer mu.Unlock()
-				if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
+				if isCrashPoint(op) {
 					for _, percent := range []int{0, 100} {
 						crashes = append(crashes, disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rng}))
 					}

@@ -55,6 +55,8 @@ type Disk struct {
 	// untilCheck counts down the bytes that the stores may write before checkDue gets a value.
 	untilCheck atomic.Int64
 	checkDue   chan struct{}
+	// released counts the files that release has deleted.
+	released atomic.Uint64
 
 	mu sync.Mutex
 	// held is the number of files in the reserve.
@@ -189,10 +191,14 @@ func roomFor(free, reserve uint64, before raft.Room) raft.Room {
 	return raft.RoomForAll
 }
 
-// release deletes a file of the reserve, and reports whether there was one.
-func (d *Disk) release() bool {
+// release deletes a file of the reserve, and reports whether there was one. before is the value of d.released when
+// the failed write began. Writes that fail together share one file, because the rest is needed for the next start.
+func (d *Disk) release(before uint64) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if d.released.Load() != before {
+		return true
+	}
 	if d.held == 0 {
 		return false
 	}
@@ -201,17 +207,20 @@ func (d *Disk) release() bool {
 		d.log.Warn("cannot use the disk space that is reserved", "error", err)
 		return false
 	}
+	d.released.Add(1)
 	return true
 }
 
 // retry calls write, and repeats it with space from the reserve if there is none left, on the disk or
 // within a quota of the file system.
 func (d *Disk) retry(write func() error) error {
-	err := write()
-	for (vfs.IsNoSpaceError(err) || errors.Is(err, syscall.EDQUOT)) && d.release() {
-		err = write()
+	for {
+		before := d.released.Load()
+		err := write()
+		if isFull := vfs.IsNoSpaceError(err) || errors.Is(err, syscall.EDQUOT); !isFull || !d.release(before) {
+			return err
+		}
 	}
-	return err
 }
 
 // GetDiskUsage returns the free space without the part that only the log and the state may use.

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -207,5 +208,35 @@ func TestCheckIsDueAfterManyBytes(t *testing.T) {
 		if _, err := f.Write(make([]byte, 1<<20)); err != nil || len(d.CheckDue()) != want {
 			t.Errorf("after %d MiB, %d checks are due (error %v)", want+1, len(d.CheckDue()), err)
 		}
+	}
+}
+
+// On btrfs, even the marker's writes need space, so it fails together with the log.
+func TestWritesThatFailTogetherShareOneFileOfReserve(t *testing.T) {
+	files := &smallDisk{MemFS: vfs.NewMem()}
+	files.free.Store(900 << 20)
+	d := open(t, files)
+	check(t, d, raft.RoomForAll)
+	files.free.Store(0)
+	const writers = 3
+	var failing, writing sync.WaitGroup
+	failing.Add(writers)
+	for range writers {
+		writing.Go(func() {
+			err := d.retry(func() error {
+				if files.free.Load() > 0 {
+					return nil
+				}
+				failing.Done()
+				failing.Wait()
+				return syscall.ENOSPC
+			})
+			if err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	if writing.Wait(); d.held != 3 {
+		t.Errorf("%d of 4 files are left in the reserve, want 3", d.held)
 	}
 }
