@@ -73,18 +73,20 @@ func (b *requestBody) Read(p []byte) (int, error) {
 // Close implements [io.Closer]. It does nothing, so that drain can read the rest.
 func (b *requestBody) Close() error { return nil }
 
+// needsDrain reports whether a long rest of the body may still arrive.
+func (b *requestBody) needsDrain() bool {
+	if b.content == nil || b.complete {
+		return false
+	}
+	isShort := b.r.ContentLength > 0 && b.r.ContentLength-b.received <= shortRest
+	waitsForPermission := b.received == 0 && b.r.Header.Get("Expect") != ""
+	return !isShort && !waitsForPermission
+}
+
 // drain receives the rest of a long body after the response. If the server closed the
 // connection at once, the kernel would reset it because of the unread data. Clients that read
 // no response before they have sent the whole request would then get none.
 func (b *requestBody) drain() {
-	switch {
-	case b.content == nil, b.complete:
-		return
-	case b.r.ContentLength > 0 && b.r.ContentLength-b.received <= shortRest:
-		return
-	case b.received == 0 && b.r.Header.Get("Expect") != "":
-		return // the client waits for permission to send the body
-	}
 	connection := http.NewResponseController(b.w)
 	_ = connection.EnableFullDuplex() // otherwise net/http may close the body when it sends the response
 	_ = connection.SetReadDeadline(time.Now().Add(drainTime))

@@ -8,6 +8,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"balsa/api"
@@ -168,4 +169,35 @@ func TestClientThatSendsWholeBodyGetsRejection(t *testing.T) {
 	if store.Calls() != 0 {
 		t.Error("a rejected body reached the store")
 	}
+}
+
+// A proxy takes the following bytes for a part of the body, so it has not checked them.
+func TestRestOfBrokenBodyIsNoRequest(t *testing.T) {
+	const hidden = "PUT /api/kv/hidden HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nv"
+	const inChunks = " HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n"
+	for _, route := range []string{"PUT /api/kv/k", "POST /api/write", "POST /api/unknown", "DELETE /api/kv/k"} {
+		for _, body := range []string{"1\r\nv\r\n0\r\nbroken\r\n", "0\r\nbroken\r\n", "1\r\nv\r\nno size\r\n"} {
+			synctest.Test(t, func(t *testing.T) {
+				store := apitest.NewStore(t)
+				n := startVirtual(t, api.Config{Store: apitest.Always(store)}, api.Limits{})
+				c := n.connect().begin(route + inChunks + body + hidden)
+				if got := c.reply(); got.status < 400 || !c.isClosed() || store.Calls() != 0 {
+					t.Errorf("%s with %q: status %d, and %d calls of the store", route, body, got.status, store.Calls())
+				}
+			})
+		}
+	}
+}
+
+func TestChunkedBodyKeepsConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startVirtual(t, api.Config{Store: apitest.Always(apitest.NewStore(t))}, api.Limits{}).connect()
+		for route, body := range map[string]string{"PUT /api/kv/k": "v", "POST /api/write": `{"key":"k","value":"v"}`} {
+			c.begin(fmt.Sprintf("%s HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n"+
+				"%x\r\n%s\r\n0\r\nA: b\r\n\r\n", route, len(body), body))
+			if got := c.reply(); got.status != 200 || c.get("/api/kv/k").body != "v" {
+				t.Errorf("%s: %d %s", route, got.status, got.body)
+			}
+		}
+	})
 }

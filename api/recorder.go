@@ -28,18 +28,26 @@ type recorder struct {
 	rest           func() // see afterRouting
 }
 
-func (w *recorder) WriteHeader(status int) {
-	if w.status == 0 {
-		w.status = status
+// setStatus records the status, unless the response has begun.
+func (w *recorder) setStatus(status int) {
+	if w.status != 0 {
+		return
 	}
+	w.status = status
+	if w.body.needsDrain() {
+		// If the drain failed, net/http would run the following bytes as a new request (golang/go#81143).
+		w.Header().Set("Connection", "close")
+	}
+}
+
+func (w *recorder) WriteHeader(status int) {
+	w.setStatus(status)
 	w.ResponseWriter.WriteHeader(status)
 }
 
 // Write sends p part by part, and restarts the timeout after each.
 func (w *recorder) Write(p []byte) (sent int, err error) {
-	if w.status == 0 {
-		w.status = http.StatusOK
-	}
+	w.setStatus(http.StatusOK)
 	for {
 		n, err := w.ResponseWriter.Write(httpserver.WithinPart(p[sent:], w.bytes))
 		sent += n
@@ -89,7 +97,10 @@ func (h *handler) finish(w *recorder, r *http.Request) {
 		h.handlePanic(w, r, panicked)
 	} else {
 		h.reportOperation(w, w.status) // first, because a client can take seconds to send the rest
-		w.body.drain()
+		if w.body.needsDrain() {
+			w.setStatus(http.StatusOK) // as the drain does, if there is no response yet
+			w.body.drain()
+		}
 	}
 	h.logAccess(w, r)
 }

@@ -163,7 +163,10 @@ func addProblems(responses map[string]*huma.Response, schemas huma.Registry, uri
 }
 
 // requestSchemas are the schemas that reject unknown fields.
-var requestSchemas = []string{"WriteRequest", "BatchRequest", "BatchOperation", "Txn", "Condition", "TxnOperation", "MemberRequest", "TransferRequest", "SessionRequest"}
+var requestSchemas = []string{
+	"WriteRequest", "BatchRequest", "BatchOperation", "Txn", "Condition", "TxnOperation",
+	"MemberRequest", "TransferRequest", "SessionRequest", "InitRequest",
+}
 
 // mountDocument serves the OpenAPI document of the operations on api. The first request
 // renders it.

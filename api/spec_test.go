@@ -46,6 +46,30 @@ func TestSpecIsValidOpenAPI31(t *testing.T) {
 	}
 }
 
+func TestSpecAllowsNoUnknownFieldsInRequests(t *testing.T) {
+	var check func(operation string, schema *openapi3.SchemaRef)
+	check = func(operation string, schema *openapi3.SchemaRef) {
+		if schema == nil {
+			return
+		}
+		allowed := schema.Value.AdditionalProperties.Has
+		if len(schema.Value.Properties) > 0 && (allowed == nil || *allowed) {
+			t.Errorf("%s: %s allows unknown fields, which the node rejects", operation, schema.Ref)
+		}
+		check(operation, schema.Value.Items)
+		for _, field := range schema.Value.Properties {
+			check(operation, field)
+		}
+	}
+	for _, item := range loadSpec(t).Paths.Map() {
+		for _, operation := range item.Operations() {
+			if body := operation.RequestBody; body != nil && body.Value.Content["application/json"] != nil {
+				check(operation.OperationID, body.Value.Content["application/json"].Schema)
+			}
+		}
+	}
+}
+
 // oapi-codegen declares types for each schema and each operation, all in one package.
 func TestSpecLeadsToDistinctGoNames(t *testing.T) {
 	spec := loadSpec(t)

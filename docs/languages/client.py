@@ -81,7 +81,7 @@ def call(method: str, path: str, body: object = None, idempotency_key: str = "",
 def read(key: str) -> tuple[str | None, int]:
     """Returns the value and the revision, which is 0 if the key does not exist."""
     try:
-        item = call("GET", "/api/consistent_read/" + quote(key, safe=""))
+        item = call("GET", "/api/read/" + quote(key, safe=""))
     except Problem as problem:
         if problem.type == "/problems/key-not-found":
             return None, 0

@@ -26,6 +26,6 @@ export function fail(problem: Schemas["Problem"]): never {
 
 /** Returns the value and the revision, which is 0 if the key does not exist. */
 export async function read(key: string, signal?: AbortSignal): Promise<{ value?: string; revision: number }> {
-  const { data, error } = await api.GET("/api/consistent_read/{key}", { params: { path: { key } }, signal });
+  const { data, error } = await api.GET("/api/read/{key}", { params: { path: { key } }, signal });
   return data ?? (error.type === "/problems/key-not-found" ? { revision: 0 } : fail(error));
 }
