@@ -46,6 +46,24 @@ func TestFileNamesClientsAndRights(t *testing.T) {
 	}
 }
 
+func TestLineThatIsCommentedOutGrantsNothing(t *testing.T) {
+	for mark, isComment := range map[string]bool{
+		"#": true, ";": true, "; ": true, " ;;": true, "//": true, "// ": true, "\ufeff//": true,
+		"--": false, "/*": false, "<!--": false, "%": false, "!": false, "'": false, "::": false, "REM ": false,
+	} {
+		path := filepath.Join(t.TempDir(), "tokens")
+		write(t, path, mark+"alice write sha256:"+hash+"\n_bob read certificate")
+		file, err := access.Open(path)
+		_, hasAlice := file.ByToken("12345")
+		if _, hasBob := file.ByCertificate("_bob"); hasAlice || !hasBob || (err == nil) != isComment {
+			t.Errorf("with %q, alice has access: %v, bob: %v; the error is %v", mark, hasAlice, hasBob, err)
+		}
+		if _, err := access.AddToken(filepath.Join(t.TempDir(), "tokens"), mark+"alice", access.Read); err == nil {
+			t.Errorf("a name can begin with %q", mark)
+		}
+	}
+}
+
 func TestFileMayComeFromAnyEditor(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "tokens")
 	for _, text := range []string{

@@ -8,9 +8,9 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -54,10 +54,7 @@ func readFile(path string) (content, error) {
 }
 
 func read(file *os.File) (string, error) {
-	text, err := io.ReadAll(io.LimitReader(file, maxFile+1))
-	if len(text) > maxFile {
-		return "", fmt.Errorf("%s is longer than %d bytes", file.Name(), maxFile)
-	}
+	text, err := platform.ReadAtMost(file, maxFile, file.Name())
 	return string(text), err
 }
 
@@ -94,7 +91,7 @@ func parse(path, text string) content {
 func (c clients) add(line string) error {
 	words, _, _ := strings.Cut(line, "#")
 	fields := strings.Fields(words)
-	if len(fields) == 0 {
+	if len(fields) == 0 || beginsWith(fields[0], commentMarks) {
 		return nil
 	}
 	if len(fields) < 3 {
@@ -149,11 +146,25 @@ func parseProof(name, word string) (proof, error) {
 		"balsa token adds such a line", kindCertificate, kindToken, kindLimitedCertificate, kindLimitedToken)
 }
 
+// If the mark of a comment became a part of the name, a token that was commented out would keep working.
+var (
+	commentMarks = []string{";", "//"}
+	// otherCommentMarks make a line invalid. Some begin a comment of several lines, whose other lines would count.
+	otherCommentMarks = []string{"/*", "<!--", "--", "::", "%", "!", "'"}
+)
+
+func beginsWith(word string, marks []string) bool {
+	return slices.ContainsFunc(marks, func(mark string) bool { return strings.HasPrefix(word, mark) })
+}
+
 // checkName rejects names that could not stand in the file, or be confused in a log.
 func checkName(name string) error {
 	isOther := func(r rune) bool { return r <= ' ' || r > '~' || r == '#' || r == '"' }
 	if name == "" || len(name) > maxName || strings.ContainsFunc(name, isOther) {
 		return fmt.Errorf("the name of a client must have 1 to %d ASCII characters, without spaces, quotes and #", maxName)
+	}
+	if beginsWith(name, commentMarks) || beginsWith(name, otherCommentMarks) {
+		return errors.New("the name of a client must not begin like a comment; to comment out a line, begin it with #")
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package platform
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"os"
 
@@ -23,6 +24,28 @@ func PlainText(text []byte) []byte {
 
 // ReadText reads a file that a user may have edited, and converts it with [PlainText].
 func ReadText(file string) ([]byte, error) {
-	text, err := os.ReadFile(file)
+	text, err := ReadFile(file)
 	return PlainText(text), err
+}
+
+// maxFile is more than any certificates, keys or source code have.
+const maxFile = 4 << 20
+
+// ReadFile is like [os.ReadFile], but fails for more than 4 MiB: a user may name a backup or a device by mistake.
+func ReadFile(name string) ([]byte, error) {
+	file, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return ReadAtMost(file, maxFile, name)
+}
+
+// ReadAtMost is like [io.ReadAll], but fails if there are more bytes than a limit. The error contains the name.
+func ReadAtMost(in io.Reader, limit int, name string) ([]byte, error) {
+	content, err := io.ReadAll(io.LimitReader(in, int64(limit)+1))
+	if len(content) > limit {
+		return nil, fmt.Errorf("%s is longer than %d bytes: check that it is the right file", name, limit)
+	}
+	return content, err
 }

@@ -23,6 +23,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"balsa/raft/platform"
 )
 
 const caKeyFile = "ca.key"
@@ -140,7 +142,7 @@ func createOwner(dir, name string, k kind, template *x509.Certificate) (string, 
 		copied = append(copied, GossipKeyFile)
 	}
 	for _, file := range copied {
-		content, err := os.ReadFile(filepath.Join(dir, file))
+		content, err := platform.ReadFile(filepath.Join(dir, file))
 		if err != nil {
 			return "", err
 		}

@@ -6,7 +6,6 @@ import (
 	"encoding/asn1"
 	"encoding/pem"
 	"fmt"
-	"os"
 	"strings"
 
 	"balsa/raft/platform"
@@ -17,7 +16,7 @@ import (
 
 // readPEM reads a file with certificates or a key.
 func readPEM(path string) ([]byte, error) {
-	raw, err := os.ReadFile(path)
+	raw, err := platform.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
