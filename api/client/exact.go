@@ -103,9 +103,7 @@ func (l *exactList) read(ctx context.Context, prefix []byte, isRetry bool) error
 			return err
 		}
 		for _, item := range page.Items {
-			if err := l.earlier.add(item); err != nil {
-				return err
-			}
+			l.earlier.add(item)
 		}
 	}
 	return nil

@@ -2,7 +2,6 @@ package client
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"sync/atomic"
 )
@@ -44,9 +43,11 @@ func (c *listChanges) start(ctx context.Context) {
 		defer close(c.ended)
 		w := c.watch
 		w.after = c.revision.Load()
-		w.yield = func(update Update, _ error) bool { return c.add(update) == nil }
-		err := w.run(ctx)
-		c.err = cmp.Or(c.log.err, err)
+		w.yield = func(update Update, _ error) bool {
+			c.add(update)
+			return true
+		}
+		c.err = w.run(ctx)
 	}()
 }
 
@@ -59,8 +60,8 @@ func (c *listChanges) stop() {
 	}
 }
 
-// add collects the changes of one revision. After an error, the list has a part of them, and is useless.
-func (c *listChanges) add(update Update) error {
+// add collects the changes of one revision.
+func (c *listChanges) add(update Update) {
 	for _, change := range update.Changes {
 		if bytes.Compare(change.Key, c.options.After) <= 0 {
 			continue // the watch reports the whole prefix
@@ -77,16 +78,13 @@ func (c *listChanges) add(update Update) error {
 			change.TTL = 0
 		}
 		c.latest[string(change.Key)] = c.log.size()
-		if err := c.log.add(change.Item); err != nil {
-			return err
-		}
+		c.log.add(change.Item)
 	}
 	c.revision.Store(update.Revision)
 	select {
 	case c.advanced <- struct{}{}:
 	default: // the last value has not been received yet
 	}
-	return nil
 }
 
 // failure returns the error of the watch, if it has ended before a revision.
@@ -120,7 +118,7 @@ func (c *listChanges) catchUp(ctx context.Context, revision uint64) error {
 	}
 	c.stop()
 	c.revision.Store(max(c.revision.Load(), revision))
-	return c.log.err
+	return nil
 }
 
 // isQuietUpTo reports whether a node confirms that no change up to a revision is missing. It only saves time:

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"iter"
 	"net/http"
 	"os"
@@ -273,10 +272,7 @@ func TestLongListUsesPrivateFile(t *testing.T) {
 	failing.Store(false)
 
 	t.Setenv("TMPDIR", filepath.Join(dir, "missing"))
-	got, err := collect(c.All(t.Context(), nil, client.ListOptions{}))
-	if got != "" || !errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), "$TMPDIR") {
-		t.Errorf("without a directory: got %q, %v", got, err)
-	}
+	wantList(t, c, client.ListOptions{}, all)
 	wantList(t, c, client.ListOptions{Inexact: true}, all)
 	wantList(t, c, client.ListOptions{After: []byte("kl"), Limit: 1}, "km kn ko kp")
 	for update, err := range c.Follow(t.Context(), nil) {

@@ -81,7 +81,7 @@ func (options ListOptions) request(prefix []byte) request {
 //
 // If there is more than one page, All watches the prefix while it reads them, and returns the first key
 // after the last page has arrived. It keeps more than 8 MiB of keys and values in a private file in
-// [os.TempDir], and fails with an [io/fs.PathError] if it cannot. It fails with [ErrCompacted] if
+// [os.TempDir], or in memory if it cannot write there. It fails with [ErrCompacted] if
 // writers outrun the watch three times. ListOptions.Inexact needs neither the watch nor the file.
 //
 // The timeouts in Config apply to each page. A deadline of ctx limits the whole list.

@@ -4,19 +4,19 @@ import (
 	"bytes"
 	"crypto/rand"
 	"encoding/binary"
-	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"runtime"
 	"time"
 )
 
-// spoolMemory is the size from which a list needs a file. Containers often have no directory for temporary files.
+// spoolMemory is the size from which a list needs a file.
 const spoolMemory = 8 << 20
 
-// spool is a sequence of items. Whenever they exceed its memory, it moves them to a temporary file. Its owner
-// must call close.
+// spool is a sequence of items. Whenever they exceed its memory, it moves them to a temporary file. If it
+// cannot, as in many containers, they stay in memory. Its owner must call close.
 type spool struct {
 	memory int
 	count  int
@@ -24,15 +24,13 @@ type spool struct {
 	file   *os.File
 	stored int64
 	buffer []byte
-	// err is the last error of add.
-	err error
 }
 
 // An item begins with five numbers: the lengths of its key and value, its revision, its session and its ttl.
 // The length of a nil value is -1.
 const itemHeader = 5 * 8
 
-func (s *spool) add(item Item) error {
+func (s *spool) add(item Item) {
 	length := int64(len(item.Value))
 	if item.Value == nil {
 		length = -1
@@ -43,12 +41,9 @@ func (s *spool) add(item Item) error {
 	}
 	s.buffer = append(append(s.buffer, item.Key...), item.Value...)
 	s.count++
-	if len(s.buffer) > s.memory {
-		if err := s.flush(); err != nil {
-			s.err = fmt.Errorf("a long list needs a temporary file: %w; set $TMPDIR to a directory with room", err)
-		}
+	if len(s.buffer) > s.memory && s.flush() != nil {
+		s.memory = math.MaxInt
 	}
-	return s.err
 }
 
 func (s *spool) flush() (err error) {
@@ -56,13 +51,17 @@ func (s *spool) flush() (err error) {
 		if s.file, err = createTemporary(); err != nil {
 			return err
 		}
-		s.memory = min(s.memory, 256<<10) // from now on, the buffer only saves system calls
+	}
+	if _, err := s.file.Write(s.buffer); err != nil {
+		return err
+	}
+	if s.stored == 0 { // from now on, the buffer only saves system calls
+		s.memory = min(s.memory, 256<<10)
 		defer func() { s.buffer = nil }()
 	}
-	n, err := s.file.Write(s.buffer)
-	s.stored += int64(n)
+	s.stored += int64(len(s.buffer))
 	s.buffer = s.buffer[:0]
-	return err
+	return nil
 }
 
 // createTemporary returns a private file that disappears when it is closed, even if the process is killed.

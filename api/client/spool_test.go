@@ -2,6 +2,8 @@ package client
 
 import (
 	"bytes"
+	"fmt"
+	"os"
 	"reflect"
 	"testing"
 	"time"
@@ -20,8 +22,12 @@ func TestSpoolReturnsItemsFromAnyOffset(t *testing.T) {
 			}
 			items = append(items, item)
 			offsets = append(offsets, s.size())
-			if err := s.add(item); err != nil {
-				t.Fatal(err)
+			if s.add(item); i == 30 && s.file != nil { // as if the disk were full
+				readOnly, err := os.Open(fmt.Sprint("/proc/self/fd/", s.file.Fd()))
+				if err == nil {
+					s.close()
+					s.file = readOnly
+				}
 			}
 		}
 		for i, offset := range offsets {
