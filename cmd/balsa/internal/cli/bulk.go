@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -42,6 +41,7 @@ func (k *writeCommand) writeMany(cmd *cobra.Command, c *client.Client, what stri
 	w := &bulkWriter{
 		client: c,
 		fence:  k.fence,
+		locks:  k.locks,
 		batch:  map[string]client.Op{},
 		ttls:   map[string]time.Duration{},
 	}
@@ -76,8 +76,9 @@ func (k *writeCommand) deletePrefix(cmd *cobra.Command, prefix string) error {
 // bulkWriter writes batches of keys.
 type bulkWriter struct {
 	client *client.Client
-	// fence guards each write, unless it is nil.
+	// fence guards each write, unless it is nil. locks has the keys that it compares.
 	fence *client.Fence
+	locks []string
 	// batch contains the operations that have not been sent yet, by their keys.
 	batch map[string]client.Op
 	// ttls has the ttl of each put in batch that has one.
@@ -91,13 +92,8 @@ type bulkWriter struct {
 	single bool
 }
 
-// maxKeys returns how many keys fit into a batch. The fence takes the place of one.
-func (w *bulkWriter) maxKeys() int {
-	if w.fence != nil {
-		return batchKeys - 1
-	}
-	return batchKeys
-}
+// maxKeys returns how many keys fit into a batch. Each lock takes the place of one.
+func (w *bulkWriter) maxKeys() int { return batchKeys - len(w.locks) }
 
 // putAll writes all items. If several have the same key, the last one is written last.
 func (w *bulkWriter) putAll(ctx context.Context, items iter.Seq2[client.Item, error]) error {
@@ -147,7 +143,7 @@ func (w *bulkWriter) deleteAll(ctx context.Context, prefix []byte) error {
 
 func (w *bulkWriter) deleteItems(ctx context.Context, items []client.Item) error {
 	for _, item := range items {
-		if w.fence != nil && bytes.Equal(item.Key, w.fence.Key()) {
+		if slices.Contains(w.locks, string(item.Key)) {
 			continue // the later batches need the lock, and its holder deletes it
 		}
 		if err := w.add(ctx, client.DeleteOp(item.Key)); err != nil {

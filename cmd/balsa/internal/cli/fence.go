@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"os"
 	"strconv"
 	"strings"
@@ -22,6 +24,26 @@ const lockVariable = envPrefix + "LOCK"
 // lockClusterVariable names the cluster of that lock. Another cluster may issue the same tokens.
 const lockClusterVariable = lockVariable + "_CLUSTER"
 
+// outerLocksVariable has the locks of the jobs around that one, like the query of a URL: CLUSTER=KEY@TOKEN&...
+const outerLocksVariable = envPrefix + "OUTER_LOCKS"
+
+// lockEnvironment returns the variables of a job under a lock.
+func (c *connection) lockEnvironment(lock *client.Lock) []string {
+	cluster, outer := c.opened.ClusterID(), url.Values{}
+	if held := os.Getenv(lockVariable); held != "" {
+		outer, _ = url.ParseQuery(os.Getenv(outerLocksVariable))
+		outer.Add(cmp.Or(os.Getenv(lockClusterVariable), cluster), held)
+	}
+	if parent := c.parentCluster(); parent != cluster { // a restore has ended these locks, so writes must fail
+		outer[cluster] = append(outer[cluster], outer[parent]...)
+	}
+	return []string{
+		fmt.Sprintf("%s=%s@%d", lockVariable, lock.Key(), lock.Token()),
+		lockClusterVariable + "=" + cluster,
+		outerLocksVariable + "=" + outer.Encode(),
+	}
+}
+
 const (
 	ifHeldFlag = "if-held"
 	unfenced   = "to write without the lock, add --" + ifHeldFlag + "=false"
@@ -31,8 +53,9 @@ const (
 type writeCommand struct {
 	keyCommand
 	ifHeld bool
-	// fence is set by open, unless the writes are unfenced.
+	// fence and the keys of its locks are set by open, unless the writes are unfenced.
 	fence *client.Fence
+	locks []string
 }
 
 func (w *writeCommand) addFlags(cmd *cobra.Command) {
@@ -54,30 +77,40 @@ func cannotFence(cmd *cobra.Command, what string) error {
 	return usageErrorf(cmd, "a lock cannot fence %s; %s", what, unfenced)
 }
 
-// open returns a client. If the writes are fenced, it uses only the cluster of the lock.
+// open returns a client. If the writes are fenced, it uses only the cluster of the innermost lock, and they need
+// all locks that the job has in that cluster.
 func (w *writeCommand) open(cmd *cobra.Command) (*client.Client, error) {
 	if !w.isFenced() {
 		return w.connection.open(cmd)
 	}
-	held := os.Getenv(lockVariable)
-	at := strings.LastIndexByte(held, '@')
-	token, err := strconv.ParseUint(held[at+1:], 10, 64)
-	if at < 1 || err != nil || token == 0 {
-		return nil, usageErrorf(cmd, "a fenced write needs a lock in $%s, as KEY@TOKEN, but it is %q; "+
-			"run this command with: balsa lock KEY -- COMMAND", lockVariable, held)
+	ofLock := os.Getenv(lockClusterVariable)
+	if w.clusterID != "" && ofLock != "" && !strings.EqualFold(w.clusterID, ofLock) {
+		return nil, usageErrorf(cmd, "the lock is held in cluster %s, but --cluster-id is %s; %s",
+			ofLock, w.clusterID, unfenced)
 	}
-	if ofLock := os.Getenv(lockClusterVariable); ofLock != "" {
-		if w.clusterID != "" && !strings.EqualFold(w.clusterID, ofLock) {
-			return nil, usageErrorf(cmd, "the lock is held in cluster %s, but --cluster-id is %s; %s",
-				ofLock, w.clusterID, unfenced)
-		}
-		w.clusterID = ofLock
+	w.clusterID = cmp.Or(ofLock, w.clusterID)
+	outer, err := url.ParseQuery(os.Getenv(outerLocksVariable))
+	if err != nil {
+		return nil, usageErrorf(cmd, "$%s is not as balsa lock has set it: %v; %s", outerLocksVariable, err, unfenced)
 	}
 	c, err := w.connection.open(cmd)
-	if err == nil {
-		w.fence = c.Fence([]byte(held[:at]), token)
+	if err != nil {
+		return nil, err
 	}
-	return c, err
+	nest := c.Fence
+	for _, held := range append(outer[ofLock], os.Getenv(lockVariable)) {
+		at := strings.LastIndexByte(held, '@')
+		token, err := strconv.ParseUint(held[at+1:], 10, 64)
+		if at < 1 || err != nil || token == 0 {
+			c.Close()
+			return nil, usageErrorf(cmd, "a fenced write needs a lock in $%s, as KEY@TOKEN, but it is %q; "+
+				"run this command with: balsa lock KEY -- COMMAND", lockVariable, held)
+		}
+		w.locks = append(w.locks, held[:at])
+		w.fence = nest([]byte(held[:at]), token)
+		nest = w.fence.Nested
+	}
+	return c, nil
 }
 
 // writeFenced carries out an operation if the lock is still held and, unless expected is nil, the key
@@ -117,10 +150,10 @@ func (w *writeCommand) explain(err error) error {
 		return &lockError{fmt.Sprintf("the lock is lost, or belongs to another cluster (%v); %s", err, unfenced),
 			client.ErrLockLost}
 	case failed.Kind == client.ErrForbidden:
-		return fmt.Errorf("%w; a fenced write also reads the lock %s; %s", err, word(w.fence.Key()), unfenced)
+		return fmt.Errorf("%w; a fenced write also reads the key of each lock, %q; %s", err, w.locks, unfenced)
 	case failed.Problem != nil && failed.Problem.Type == wire.TooLarge:
 		return fmt.Errorf("%w; a fenced write also has at most %d MiB and %d steps, unlike one with --%s=false",
-			err, kv.MaxTxnBytes>>20, kv.MaxTxnSteps-1, ifHeldFlag)
+			err, kv.MaxTxnBytes>>20, kv.MaxTxnSteps-len(w.locks), ifHeldFlag)
 	}
 	return w.connection.withAdvice(err)
 }

@@ -44,7 +44,9 @@ A pipe with more than 32 MiB needs space in $TMPDIR for that.
 Existing keys are overwritten with the file's values, and other keys stay as they are. If a key
 occurs twice, the last value wins.
 
-A key with a ttl gets the time that it had left at the export, but at least 2s.
+A key with a ttl gets the time that it had left at the export, but at least 2s. Any other key that
+already belongs to a session, such as a lock, stays with it, and is deleted when that session ends.
+To make it permanent, delete it first.
 
 The exports of etcd and Consul have no such times, so etcd's leased keys are skipped, and so are the
 keys of consul lock and of Lock and Semaphore in Consul's Go client. Consul's export does not mark
@@ -96,7 +98,7 @@ If the cluster fails meanwhile, some keys have been written. Run the command aga
 	flagvalue.AddChoice(flags, &options.Format, "format", "the program that has written the keys, if jq has removed the fields that show it", dump.Auto, dump.Balsa, dump.Consul, dump.Etcd)
 	flags.BoolVar(&options.AllowIncomplete, "allow-incomplete", false, "import a file even if it is cut off, or lacks keys or all values")
 	flags.BoolVar(&options.IncludeExpiring, includeExpiringFlag, false,
-		"also write the keys of sessions and leases; they become permanent")
+		"also write the keys of sessions and leases; new ones become permanent")
 	return cmd
 }
 

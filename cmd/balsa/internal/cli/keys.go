@@ -51,7 +51,8 @@ func newPut() *cobra.Command {
 		Use:        "put KEY VALUE",
 		SuggestFor: []string{"set", "write", "kv put"},
 		Short:      "Write a key",
-		Long:       "Write a key. If VALUE is -, the value is read from stdin.\n\n" + retryHelp,
+		Long: "Write a key. If VALUE is -, the value is read from stdin, which must not be empty.\n\n" +
+			retryHelp,
 		Example: `  balsa put hello world
   balsa put config - < config.json
   balsa put config v2 --if-revision 12 --retry
@@ -66,6 +67,10 @@ func newPut() *cobra.Command {
 				var err error
 				if value, err = io.ReadAll(io.LimitReader(cmd.InOrStdin(), maxFromStdin)); err != nil {
 					return fmt.Errorf("reading the value from stdin: %w", err)
+				}
+				if len(value) == 0 { // probably, the command before this one in a pipeline has failed
+					return usageErrorf(cmd, `stdin is empty, so nothing was written; `+
+						`to store an empty value, use balsa put KEY ""`)
 				}
 			}
 			c, err := k.open(cmd)

@@ -28,7 +28,7 @@ func newList() *cobra.Command {
 		Short:      "List keys and their values",
 		Long: `List the keys that begin with PREFIX, or all keys, in the order of their bytes. Each line
 contains a key and its value. Text with spaces or special characters is quoted. With --output
-json, each line is a JSON object.
+json, each line is a JSON object, with the session and the remaining ttl of a key that has them.
 
 ` + exactHelp,
 		Example: `  balsa list
@@ -37,9 +37,8 @@ json, each line is a JSON object.
 		RunE: func(cmd *cobra.Command, args []string) error {
 			print := printText
 			if k.output == outputJSON {
-				print = func(out *bufio.Writer, item client.Item) error {
-					return printLine(out, wire.Item{KeyValue: wire.NewKeyValue(item.Key, item.Value), Revision: item.Revision})
-				}
+				print = printItem
+				options.Sessions = true // otherwise, an import of the output would make locks permanent
 			}
 			options.Inexact = !exact
 			return k.printAll(cmd, args, options, limit, print)
@@ -80,7 +79,7 @@ func (k *keyCommand) printAll(cmd *cobra.Command, args []string, options client.
 
 // exactHelp ends the help of list and export.
 const exactHelp = `The output shows the keys as of one revision, so it begins when all of them have been read.
-More than 8 MiB need space in $TMPDIR.`
+More than 8 MiB are kept in $TMPDIR, or in memory if balsa cannot write there.`
 
 func addExactFlag(cmd *cobra.Command, exact *bool) {
 	cmd.Flags().BoolVar(exact, "exact", true,
@@ -106,6 +105,15 @@ func printText(out *bufio.Writer, item client.Item) error {
 		_, _ = out.WriteString(" " + word(item.Value))
 	}
 	return out.WriteByte('\n') // a writer that has failed returns the same error again
+}
+
+// printItem prints a key as a line of JSON.
+func printItem(out *bufio.Writer, item client.Item) error {
+	line := wire.Item{KeyValue: wire.NewKeyValue(item.Key, item.Value), Revision: item.Revision, Session: item.Session}
+	if item.TTL != 0 {
+		line.TTL = item.TTL.String()
+	}
+	return printLine(out, line)
 }
 
 // printLine prints v as one line of JSON.

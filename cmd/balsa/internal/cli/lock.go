@@ -102,8 +102,9 @@ has the lock KEY at a time.
 
 A process can be suspended, lose its lock, and continue without noticing. So under the lock, balsa
 put, del, txn and import are fenced: they write nothing and exit with 4 once another process could
-have the lock. If locks are nested, the innermost one counts. To write to another cluster, or with a
-token that cannot read KEY, give those commands --if-held=false.
+have the lock. If locks are nested, the writes go to the cluster of the innermost one, and need all
+locks in that cluster. To write to another cluster, or with a token that cannot read KEY, give those
+commands --if-held=false.
 
 To fence writes to other systems, pass on the token: $` + lockVariable + ` contains KEY@TOKEN, and each holder
 has a higher token than the one before. The system must reject tokens that are lower than the
@@ -178,8 +179,7 @@ func (l *lockCommand) run(cmd *cobra.Command, key, value string, words []string)
 	if program == nil {
 		return l.leadWithoutProgram(s.Context(), cmd, c, lock)
 	}
-	program.Env = append(l.jobEnvironment(),
-		fmt.Sprintf("%s=%s@%d", lockVariable, key, lock.Token()), lockClusterVariable+"="+c.ClusterID())
+	program.Env = append(l.jobEnvironment(), l.lockEnvironment(lock)...)
 	err = s.Run(program, lockLease{lock, session})
 	if _, cut := errors.AsType[*supervise.CutShortError](err); cut {
 		return &lockError{"the command was cut short, because its lock could not be kept" + l.whyLost(c, lock), err}

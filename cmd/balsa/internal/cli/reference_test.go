@@ -42,6 +42,7 @@ Other variables:
 |---|---|
 | ~BALSA_LOCK~ | ~KEY@TOKEN~ of a lock; set by ~balsa lock~ and ~balsa elect~, and fences ~put~, ~del~, ~txn~ and ~import~ |
 | ~BALSA_LOCK_CLUSTER~ | the ID of the cluster of that lock; set and read in the same way |
+| ~BALSA_OUTER_LOCKS~ | the locks around that one, if they are nested; set and read in the same way |
 | ~BALSA_PARENT_CLUSTER~ | ~ID@ENDPOINTS~; set for each job, so that it refuses an unrelated cluster at these endpoints |
 | ~NO_COLOR~ | no colours |
 | ~NOTIFY_SOCKET~ | a node reports its start and its state to systemd |

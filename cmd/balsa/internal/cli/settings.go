@@ -112,7 +112,9 @@ func warnOfUnknownVariables(cmd *cobra.Command) {
 // unknownVariables returns the variables that look like settings, but that no command uses.
 // They are not an error: they may belong to another version of balsa or to another program.
 func unknownVariables(root *cobra.Command) (unknown []string) {
-	known := map[string]bool{lockVariable: true, lockClusterVariable: true, parentClusterVariable: true}
+	known := map[string]bool{
+		lockVariable: true, lockClusterVariable: true, outerLocksVariable: true, parentClusterVariable: true,
+	}
 	for _, c := range root.Commands() {
 		c.Flags().VisitAll(func(f *pflag.Flag) {
 			for _, name := range f.Annotations[variableAnnotation] {
@@ -165,10 +167,17 @@ func readConfig(cmd *cobra.Command, config *pflag.Flag, given map[*pflag.Flag]bo
 	return readFile(cmd.Flags(), config.Value.String(), in, given)
 }
 
+// maxConfig limits the length of the file that --config names.
+const maxConfig = 1 << 20
+
 // readFile sets the flags that are not in given and have a key in the file.
 func readFile(flags *pflag.FlagSet, path string, file io.Reader, given map[*pflag.Flag]bool) error {
+	text, err := platform.ReadAtMost(platform.DecodeText(file), maxConfig, path)
+	if err != nil {
+		return fmt.Errorf("--config: %w", err)
+	}
 	var keys map[string]any
-	if _, err := toml.NewDecoder(platform.DecodeText(file)).Decode(&keys); err != nil {
+	if err := toml.Unmarshal(text, &keys); err != nil {
 		if syntax, ok := errors.AsType[toml.ParseError](err); ok {
 			return fmt.Errorf(`--config %s, line %d: %s; the file must be TOML in UTF-8, with lines such as data-dir = '/var/lib/balsa'`,
 				path, syntax.Position.Line, syntax.Message)

@@ -3,6 +3,8 @@ package cli
 import (
 	"fmt"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -28,8 +30,8 @@ RIGHT is one of these, and includes the ones before it:
   admin  change the membership, the leader and the log level, and take profiles
 
 With --prefix or --read-prefix, the client may use only the keys that begin with these bytes, and
-only its own sessions. It can make no backups and read no metrics. End a prefix with a slash: "shop"
-also includes "shopping".
+only its own sessions. It can make no backups and read no metrics. A prefix must end with a slash or
+another separator.
 
 With --limited and no prefixes, the client may read /metrics and nothing else. Use that for Prometheus.
 
@@ -73,6 +75,12 @@ func (t *tokenCommand) run(cmd *cobra.Command, args []string) error {
 	for i, prefix := range append(t.prefixes, t.readPrefixes...) {
 		if strings.HasSuffix(prefix, "*") {
 			return usageErrorf(cmd, "invalid prefix %q: a prefix is no pattern, so omit the *", prefix)
+		}
+		last, _ := utf8.DecodeLastRuneInString(prefix)
+		if unicode.In(last, unicode.Letter, unicode.Number, unicode.Mark) {
+			return usageErrorf(cmd, "the prefix %q would also include %q: end it with a slash, as in %q. "+
+				"To grant a single key, edit the client's line afterwards and remove the slash; "+
+				"that also grants all keys that begin with this one", prefix, prefix+"0/password", prefix+"/")
 		}
 		prefixes = append(prefixes, access.Prefix{Bytes: prefix, ReadOnly: i >= len(t.prefixes)})
 	}

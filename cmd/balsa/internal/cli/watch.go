@@ -66,14 +66,22 @@ reloads a program only if the file differs from the one that the program has loa
     cp config.jsonl config.loaded'`,
 		Args: wordsBeforeCommand(false, "a prefix"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if w.existing && (w.after != 0 || cmd.Flags().Changed("after")) {
+			if w.existing && w.after != 0 {
 				return usageErrorf(cmd, "--existing begins with the current keys, so it cannot be used with --after")
 			}
 			w.program, w.lost = args[1:], w.existing
 			return w.run(cmd, []byte(args[0]))
 		},
 	}
-	cmd.Flags().Uint64Var(&w.after, "after", 0, "start after this `revision`; the nodes only have recent changes (default the current revision)")
+	const afterUsage = "start after this `revision`; the nodes only have recent changes (default the current revision)"
+	cmd.Flags().Func("after", afterUsage, func(text string) error {
+		after, err := strconv.ParseUint(text, 10, 64)
+		if err != nil {
+			return errors.New("want a revision, or 0 for all changes")
+		}
+		w.after = max(after, 1) // Watch takes 0 for now. The first entry of a log is a configuration, not a change.
+		return nil
+	})
 	cmd.Flags().BoolVar(&w.existing, "existing", false, "begin with all existing keys, and send them again if changes were lost")
 	w.addFlags(cmd)
 	return cmd

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"balsa/cmd/internal/shell"
 	"balsa/linearizability_test/level"
 )
 
@@ -57,6 +58,9 @@ func TestFencedCommandsKeepTheirResults(t *testing.T) {
 		{"balsa txn --if leader@1 --put a=1", exitConflict, "balsa: http"}, // not "the lock is lost"
 		{manyKeys + " | sed s/many/leader/ | balsa import - && balsa del --prefix leader",
 			exitOK, "keys deleted: 2500"},
+		{manyKeys + " | balsa lock 'many/a&b=@1' -- balsa lock inner -- balsa import -", exitOK, "keys written: 2500"},
+		{"balsa lock many/ -- balsa lock inner -- balsa del --prefix many/", exitOK, "keys deleted: 2500"},
+		{"balsa lock inner -- balsa put leader new", exitError, "another key"},
 		{"balsa put leader new", exitError, "another key"},
 		{"balsa txn --put leader=new", exitError, "another key"},
 		{`echo '{"key":"leader","value":"new"}' | balsa import -`, exitError, "another key"},
@@ -73,7 +77,7 @@ func TestJobWritesNothingOnceItsLockIsLost(t *testing.T) {
 	run := func(c fencedCommand) {
 		t.Helper()
 		c.check(t, startProgram(t, "env", "BALSA_LOCK="+strings.TrimSpace(lost), "BALSA_ENDPOINTS="+n.api,
-			"sh", "-c", c.line))
+			"BALSA_LOCK_CLUSTER="+n.cluster(t), "sh", "-c", c.line))
 	}
 	n.write(t, "", "txn", "--put", "app/a=next", "--put", "app/b=next")
 	before, _, _ := n.balsa(t, "", "export")
@@ -89,14 +93,31 @@ func TestJobWritesNothingOnceItsLockIsLost(t *testing.T) {
 		manyKeys + " | balsa import -",
 	} {
 		run(fencedCommand{line, exitConflict, "the lock is lost"})
+		run(fencedCommand{"balsa lock inner -- " + shell.Command("sh", "-c", line), exitConflict, "the lock is lost"})
 	}
+	elsewhere := "balsa lock far --endpoints " + aloneNode(t).api + " -- "
+	run(fencedCommand{elsewhere + "balsa put app/a far", exitOK, "ok, revision"})
+	run(fencedCommand{elsewhere + "balsa lock near --endpoints " + n.api + " -- balsa put app/a late",
+		exitConflict, "the lock is lost"})
 	if after, _, _ := n.balsa(t, "", "export"); after != before {
 		t.Errorf("the keys were %q, and are %q", before, after)
 	}
 	run(fencedCommand{"balsa put app/a late --if-held=false", exitOK, "ok, revision"})
-	run(fencedCommand{"balsa lock inner -- balsa put app/a inner", exitOK, "ok, revision"})
+	run(fencedCommand{"BALSA_LOCK= balsa lock inner -- balsa put app/a inner", exitOK, "ok, revision"})
 	run(fencedCommand{"balsa register web --address a:1 -- balsa services", exitOK, "a:1"})
 	run(fencedCommand{"balsa register web --address a:1 -- balsa del app/a", exitConflict, "the lock is lost"})
+}
+
+// A job follows its cluster through a restore, which ends its lock.
+func TestOuterLockFencesAfterRestore(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	n := aloneNode(t)
+	job, _ := runBalsa(t, "lock", "outer", "--wait", "1m", "--endpoints", n.api, "--", "sh", "-c", "env | grep ^BALSA_")
+	n.restartWith(t, n.restoredDir(t))
+	const line = "balsa lock inner --wait 1m -- balsa put a late"
+	late := startProgram(t, "env", append(strings.Fields(job), "sh", "-c", line)...)
+	fencedCommand{line, exitConflict, "the lock is lost"}.check(t, late)
 }
 
 func TestFencedDeleteOfBusyKey(t *testing.T) {

@@ -111,6 +111,22 @@ func TestTTLSurvivesExportAndImport(t *testing.T) {
 	}
 }
 
+func TestImportOfListMakesNoKeyPermanent(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	from, to := aloneNode(t), aloneNode(t)
+	const job = "(balsa put plain v && balsa put page v --ttl 1h --if-held=false) >/dev/null && balsa list --output json"
+	list, _ := runBalsa(t, "lock", "lock", "--wait", "1m", "--endpoints", from.api, "--", "sh", "-c", job)
+	if out, notes, _ := to.balsa(t, list, "import", "-"); out != "keys written: 2\n" ||
+		!strings.Contains(notes, "omitted 1 key") {
+		t.Fatalf("%q: %s%s", list, out, notes)
+	}
+	page, err := clientOf(t, to).List(t.Context(), nil, client.ListOptions{Sessions: true})
+	if err != nil || len(page.Items) != 2 || page.Items[0].TTL < 50*time.Minute || page.Items[1].Session != 0 {
+		t.Errorf("got %+v, %v", page, err)
+	}
+}
+
 func TestListPrintsOneLinePerKey(t *testing.T) {
 	level.CI(t)
 	t.Parallel()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -12,6 +13,9 @@ import (
 	"time"
 
 	"balsa/api/client"
+	"balsa/kv"
+	"balsa/linearizability_test/level"
+	"balsa/raft"
 )
 
 // readAll returns the keys and values in a file, as key=value.
@@ -137,6 +141,58 @@ func TestErrorsNameTheCause(t *testing.T) {
 		if _, _, err := readAll(text, Options{AllowIncomplete: true}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: error %v, want %q", text, err, want)
 		}
+	}
+}
+
+// repeated is an endless text, and counts the bytes that were read.
+type repeated struct {
+	text string
+	read int
+}
+
+func (r *repeated) Read(p []byte) (int, error) {
+	for i := range p {
+		p[i] = r.text[(r.read+i)%len(r.text)]
+	}
+	r.read += len(p)
+	return len(p), nil
+}
+
+func TestEndlessObjectIsRefused(t *testing.T) {
+	level.CI(t)
+	for _, c := range []struct {
+		start, rest string
+		most        int
+	}{
+		{`{"key":"k","value":"`, "x", 2 * kv.MaxValue},
+		{`{"kvs":[{"key":"`, "eHh4", 2 * kv.MaxValue},
+		{`[{"`, "x", 2 * kv.MaxValue},
+		{`{"other":[`, `"0123456789",`, 2 * kv.MaxValue},
+		{`{"key":"k","value":"v"}`, "       \n", 2 * kv.MaxValue},
+		{`{"key":"k","value":"`, `\u0000`, 7 * kv.MaxValue},
+	} {
+		rest := &repeated{text: c.rest}
+		file := io.MultiReader(strings.NewReader(c.start), io.LimitReader(rest, 8*kv.MaxValue))
+		_, err := Read(file, Options{Format: Auto}, func(client.Item) error { return nil })
+		if !errors.Is(err, raft.ErrTooLarge) || rest.read > c.most {
+			t.Errorf("%s%s...: %v, after %d bytes", c.start, c.rest, err, rest.read)
+		}
+	}
+}
+
+func TestLargestValuesAreRead(t *testing.T) {
+	level.CI(t)
+	var file bytes.Buffer
+	w := NewWriter(&file)
+	for _, b := range []byte{0, 0xff, 'x'} {
+		item := client.Item{Key: bytes.Repeat([]byte{b}, kv.MaxKey), Value: bytes.Repeat([]byte{b}, kv.MaxValue)}
+		if err := errors.Join(w.Write(item), w.Finish()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	summary, err := Read(&file, Options{Format: Auto}, func(client.Item) error { return nil })
+	if err != nil || summary.Keys != 3 {
+		t.Errorf("%d keys, %v", summary.Keys, err)
 	}
 }
 

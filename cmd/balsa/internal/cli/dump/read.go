@@ -136,6 +136,7 @@ func (r *reader) readObject(token jsontext.Token, at place) error {
 	if token.Kind() != '{' {
 		return fmt.Errorf("line %d: want an object with a key and its value, got %.40q", r.lines.number, token.String())
 	}
+	r.lines.beginObject()
 	line, fields, keys := r.lines.number, record{}, -1
 	for {
 		token, err := r.json.ReadToken()

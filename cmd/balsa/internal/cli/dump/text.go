@@ -8,6 +8,9 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"balsa/kv"
+	"balsa/raft"
 )
 
 const byteOrderMark = "\ufeff"
@@ -63,9 +66,28 @@ type lineReader struct {
 	in     *bufio.Reader
 	number int
 	inLine bool
+	// size and escapes count the bytes and the backslashes since the last call of beginObject.
+	size, escapes int
 }
 
+const (
+	// maxObject is enough for the longest key and value in Base64, and all other fields.
+	maxObject = (kv.MaxKey+kv.MaxValue)*4/3 + 1<<20
+	// escapeGrowth is how much longer an escape such as \u0000 is than its byte.
+	escapeGrowth = 5
+)
+
+func (l *lineReader) beginObject() {
+	l.size = 0
+	l.escapes = 0
+}
+
+// Read fails once an object is too long for any cluster, because the decoder keeps a whole value in memory.
 func (l *lineReader) Read(p []byte) (int, error) {
+	if l.size > maxObject+escapeGrowth*min(l.escapes, kv.MaxKey+kv.MaxValue) {
+		return 0, fmt.Errorf("line %d: a key or value is %w: the maximum for a value is %d bytes",
+			l.number, raft.ErrTooLarge, kv.MaxValue)
+	}
 	start, err := l.in.Peek(len(byteOrderMark))
 	if len(start) == 0 || err != nil && err != io.EOF {
 		return 0, err
@@ -81,5 +103,7 @@ func (l *lineReader) Read(p []byte) (int, error) {
 	if end := bytes.IndexByte(text, '\n'); end >= 0 {
 		text, l.inLine = text[:end+1], false
 	}
+	l.size += len(text)
+	l.escapes += bytes.Count(text, []byte(`\`))
 	return l.in.Read(p[:len(text)])
 }
