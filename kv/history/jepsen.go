@@ -59,7 +59,7 @@ func ReadJepsen(r io.Reader) (History, error) { return readJepsen(decodeText(r),
 
 // readJepsen reads a file of about this size.
 func readJepsen(r io.Reader, size int64, initial *Text) (History, error) {
-	var text strings.Builder
+	var text jepsenText
 	text.Grow(int(size))
 	if _, err := io.Copy(&text, io.LimitReader(r, MaxJepsen+1)); err != nil {
 		return History{}, fmt.Errorf("history: %w", err)

@@ -23,6 +23,28 @@ type jepsenEntry struct {
 	line    int
 }
 
+// maxJepsenValue is enough for a read of a set with millions of elements.
+const maxJepsenValue = 32 << 20
+
+// jepsenText collects a file. It refuses an oversized value at once, instead of reading up to [MaxJepsen] first.
+type jepsenText struct {
+	strings.Builder
+	// begin is the position of the last line or map.
+	begin int
+}
+
+// Write implements [io.Writer].
+func (t *jepsenText) Write(p []byte) (int, error) {
+	if i := bytes.LastIndexAny(p, "{\n"); i >= 0 {
+		t.begin = t.Len() + i
+	}
+	if t.Len()-t.begin > maxJepsenValue {
+		return 0, fmt.Errorf("line %d: %w: a value is longer than %d bytes",
+			1+strings.Count(t.String(), "\n"), ErrFormat, maxJepsenValue)
+	}
+	return t.Builder.Write(p)
+}
+
 // eachEntry calls visit for each entry of a history in any notation. It adds the line to errors.
 func eachEntry(text string, visit func(jepsenEntry) error) error {
 	edn := ednReader{text: text}
