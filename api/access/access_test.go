@@ -50,6 +50,7 @@ func TestLineThatIsCommentedOutGrantsNothing(t *testing.T) {
 	for mark, isComment := range map[string]bool{
 		"#": true, ";": true, "; ": true, " ;;": true, "//": true, "// ": true, "\ufeff//": true,
 		"--": false, "/*": false, "<!--": false, "%": false, "!": false, "'": false, "::": false, "REM ": false,
+		"/": false, "*": false, "-": false, ">": false, "(*": false,
 	} {
 		path := filepath.Join(t.TempDir(), "tokens")
 		write(t, path, mark+"alice write sha256:"+hash+"\n_bob read certificate")

@@ -10,9 +10,9 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"balsa/raft/platform"
 	"balsa/rpc/certs"
@@ -91,15 +91,15 @@ func parse(path, text string) content {
 func (c clients) add(line string) error {
 	words, _, _ := strings.Cut(line, "#")
 	fields := strings.Fields(words)
-	if len(fields) == 0 || beginsWith(fields[0], commentMarks) {
+	if len(fields) == 0 || strings.HasPrefix(fields[0], ";") || strings.HasPrefix(fields[0], "//") {
 		return nil
-	}
-	if len(fields) < 3 {
-		return fmt.Errorf("%d words; want NAME RIGHT PROOF", len(fields))
 	}
 	client := Client{Name: fields[0]}
 	if err := checkName(client.Name); err != nil {
 		return err
+	}
+	if len(fields) < 3 {
+		return fmt.Errorf("%d words; want NAME RIGHT PROOF", len(fields))
 	}
 	var ok bool
 	if client.Right, ok = ParseRight(strings.ToLower(fields[1])); !ok {
@@ -146,25 +146,17 @@ func parseProof(name, word string) (proof, error) {
 		"balsa token adds such a line", kindCertificate, kindToken, kindLimitedCertificate, kindLimitedToken)
 }
 
-// If the mark of a comment became a part of the name, a token that was commented out would keep working.
-var (
-	commentMarks = []string{";", "//"}
-	// otherCommentMarks make a line invalid. Some begin a comment of several lines, whose other lines would count.
-	otherCommentMarks = []string{"/*", "<!--", "--", "::", "%", "!", "'"}
-)
-
-func beginsWith(word string, marks []string) bool {
-	return slices.ContainsFunc(marks, func(mark string) bool { return strings.HasPrefix(word, mark) })
-}
-
 // checkName rejects names that could not stand in the file, or be confused in a log.
 func checkName(name string) error {
 	isOther := func(r rune) bool { return r <= ' ' || r > '~' || r == '#' || r == '"' }
 	if name == "" || len(name) > maxName || strings.ContainsFunc(name, isOther) {
 		return fmt.Errorf("the name of a client must have 1 to %d ASCII characters, without spaces, quotes and #", maxName)
 	}
-	if beginsWith(name, commentMarks) || beginsWith(name, otherCommentMarks) {
-		return errors.New("the name of a client must not begin like a comment; to comment out a line, begin it with #")
+	// If the mark of a comment became a part of the name, a token that was commented out would keep working.
+	first := rune(name[0])
+	if !unicode.In(first, unicode.Letter, unicode.Digit) && !strings.ContainsRune("_.@$", first) {
+		return errors.New("the name of a client must begin with a letter, a digit or one of _ . @ $; " +
+			"begin each line of a comment with #")
 	}
 	return nil
 }
