@@ -117,6 +117,9 @@ func (w *watchCommand) run(cmd *cobra.Command, prefix []byte) error {
 			if ctx.Err() != nil || w.lost && !following {
 				break
 			}
+			if errors.Is(err, client.ErrCompacted) && !w.existing {
+				return fmt.Errorf("%w; to begin with all keys, use --existing", err)
+			}
 			if err != nil {
 				if !served || !c.waitsAfter(ctx, err) {
 					return w.connection.withAdvice(err)

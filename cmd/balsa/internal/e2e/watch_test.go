@@ -67,7 +67,7 @@ func TestWatchAfterZeroMissesNoChange(t *testing.T) {
 	start(t, "watch", "", "--after", "0", "--endpoints", n.api).out.Await(t, "put first v")
 
 	n.restartWith(t, n.restoredDir(t))
-	wantBalsa(t, exitError, "no longer available", "watch", "", "--after", "0", "--endpoints", n.api)
+	wantBalsa(t, exitError, "use --existing", "watch", "", "--after", "0", "--endpoints", n.api)
 }
 
 func TestWatchRunsCommandForEachRevision(t *testing.T) {

@@ -65,6 +65,9 @@ func Read(file io.Reader, options Options, each func(client.Item) error) (Summar
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		err = r.incomplete(fmt.Sprintf("it is cut off in line %d, so the export or the copy has failed; repeat that", max(lines.number, 1)))
 	}
+	if errors.Is(err, errLongObject) {
+		err = fmt.Errorf("line %d: %w", lines.number, errLongObject) // without the decoder's words
+	}
 	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
 		err = fmt.Errorf("line %d: %w", r.lineAt(syntax.ByteOffset), explain(syntax))
 	}

@@ -77,6 +77,9 @@ const (
 	escapeGrowth = 5
 )
 
+var errLongObject = fmt.Errorf("the object is %w: remove it, because no cluster accepts a value of over %d bytes",
+	raft.ErrTooLarge, kv.MaxValue)
+
 func (l *lineReader) beginObject() {
 	l.size = 0
 	l.escapes = 0
@@ -85,8 +88,7 @@ func (l *lineReader) beginObject() {
 // Read fails once an object is too long for any cluster, because the decoder keeps a whole value in memory.
 func (l *lineReader) Read(p []byte) (int, error) {
 	if l.size > maxObject+escapeGrowth*min(l.escapes, kv.MaxKey+kv.MaxValue) {
-		return 0, fmt.Errorf("line %d: a key or value is %w: the maximum for a value is %d bytes",
-			l.number, raft.ErrTooLarge, kv.MaxValue)
+		return 0, errLongObject
 	}
 	start, err := l.in.Peek(len(byteOrderMark))
 	if len(start) == 0 || err != nil && err != io.EOF {
