@@ -88,11 +88,10 @@ func (s *State) applyBatch(entries []raft.Entry, outcomes []outcome, results []a
 // applyEntries adds the effects of the entries to the batch and sets their results. All
 // outcomes share one allocation, because a follower does not use them.
 func (s *State) applyEntries(batch *pebble.Batch, entries []raft.Entry, outcomes []outcome, results []any) error {
-	all, err := s.allSessions()
-	if err != nil {
+	if _, err := s.allSessions(); err != nil {
 		return err
 	}
-	s.batch.begin(entries, !all.owned.isUnused(), all.hasOverdue())
+	s.batch.begin(len(entries))
 	for i := range entries {
 		switch e := &entries[i]; e.Kind {
 		case raft.EntryCommand:
@@ -163,14 +162,12 @@ func (s *State) applyWrite(batch *pebble.Batch, i raft.Index, c command, o *outc
 		return nil
 	}
 	o.existed = true
-	s.batch.record(c.key, keyVersion{})
 	s.batch.changes = append(s.batch.changes, changes.Change{Revision: uint64(i), Key: c.key, Deleted: true})
 	return batch.Delete(s.batch.key, nil)
 }
 
 // setKey adds the new version of a key to the batch, and to the changes that watches will report.
 func (s *State) setKey(batch *pebble.Batch, c command, next keyVersion) error {
-	s.batch.record(c.key, next)
 	s.batch.changes = append(s.batch.changes, changes.Change{
 		Revision:  uint64(next.revision),
 		Key:       c.key,

@@ -92,8 +92,8 @@ func (k commandKind) onlyFromLeader() bool {
 	return k == commandRaiseVersion || k == commandAdvanceClock || k == commandAdvanceInTerm
 }
 
-// reads reports whether the effect of the command depends on the previous state of its keys.
-func (c command) reads() bool { return c.kind.isRequest() && c.kind != commandPut || c.lifetime != 0 }
+// reads reports whether a command that writes a key always needs its current version. For other puts, see putReads.
+func (c command) reads() bool { return c.kind != commandPut || c.lifetime != 0 }
 
 // version returns the state version that the command needs.
 func (c command) version() StateVersion {
@@ -325,20 +325,14 @@ func decodePlainWrite(b []byte) (command, error) {
 // skipPrefixes returns an encoded command from its kind on. It lets a caller look at a command without decoding it,
 // and checks nothing else: a malformed command is never applied.
 func skipPrefixes(encoded []byte) []byte {
-	encoded = skipRequest(encoded)
+	if kindOf(encoded) == commandInSession && len(encoded) > requestSize {
+		encoded = encoded[requestSize:]
+	}
 	switch kind := kindOf(encoded); {
 	case kind == commandOwned && len(encoded) > ownedSize:
 		return encoded[ownedSize:]
 	case kind == commandExpiring && len(encoded) > expiringSize:
 		return encoded[expiringSize:]
-	}
-	return encoded
-}
-
-// skipRequest is like skipPrefixes, but only for the prefix of a request in a session.
-func skipRequest(encoded []byte) []byte {
-	if kindOf(encoded) == commandInSession && len(encoded) > requestSize {
-		return encoded[requestSize:]
 	}
 	return encoded
 }
@@ -350,6 +344,3 @@ func kindOf(encoded []byte) commandKind {
 	}
 	return commandKind(encoded[0])
 }
-
-// isPlainPut reports whether an encoded command is a put that gives its key neither a session nor a lifetime.
-func isPlainPut(encoded []byte) bool { return kindOf(skipRequest(encoded)) == commandPut }

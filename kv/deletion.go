@@ -199,7 +199,6 @@ func (d *deletion) deleteOwnedKey(session raft.Index, key []byte) (size int, err
 
 // expire deletes a key because its session has ended. s.batch.key must contain its Pebble key.
 func (s *State) expire(batch *pebble.Batch, i, session raft.Index, key []byte) error {
-	s.batch.record(key, keyVersion{})
 	s.batch.changes = append(s.batch.changes, changes.Change{Revision: uint64(i), Key: key, Deleted: true, Expired: true})
 	return errors.Join(batch.Delete(s.batch.key, nil), s.sessions.disown(batch, session, key))
 }

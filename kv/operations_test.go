@@ -99,16 +99,15 @@ func TestWriteRejectsFieldsThatExcludeEachOther(t *testing.T) {
 	}
 }
 
-func TestPrefixesDoNotHideThatCommandReads(t *testing.T) {
+func TestPrefixesDoNotHideKindOfCommand(t *testing.T) {
 	commands := []command{del("k"), cad("k", 1), transact(transaction{})}
 	for _, c := range []command{put("k", "v"), cas("k", 0, "v")} {
 		commands = append(commands, c, ownedBy(1, c), expiringAfter(2000, c))
 	}
 	for _, plain := range commands {
 		for _, c := range []command{plain, in(1, 1, plain)} {
-			want := c.kind == commandPut && c.lifetime == 0 && c.owner == 0
-			if got := isPlainPut(c.encode()); got != want {
-				t.Errorf("%+v is a plain put: %t", c, got)
+			if got := kindOf(skipPrefixes(c.encode())); got != c.kind {
+				t.Errorf("%+v has the kind %d", c, got)
 			}
 		}
 	}

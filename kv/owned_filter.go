@@ -27,12 +27,10 @@ func (f *ownedFilter) count(key []byte) *uint8 {
 	return &f.counts[crc32.Checksum(key, castagnoli)%ownedFilterSize]
 }
 
-func (f *ownedFilter) isUnused() bool { return f.counts == nil }
-
-func (f *ownedFilter) mayContain(key []byte) bool { return !f.isUnused() && *f.count(key) > 0 }
+func (f *ownedFilter) mayContain(key []byte) bool { return f.counts != nil && *f.count(key) > 0 }
 
 func (f *ownedFilter) add(key []byte) {
-	if f.isUnused() {
+	if f.counts == nil {
 		f.counts = make([]uint8, ownedFilterSize)
 	}
 	if n := f.count(key); *n < math.MaxUint8 {

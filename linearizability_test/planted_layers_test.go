@@ -65,10 +65,10 @@ func (s *Store) syncIsDue() bool {
 // Save applies all`},
 	}},
 	{"HoldInVirtualTime/^writes_share_a_batch$", `not linearizable: key "form`, mutants.Mutant{
-		Name: "owner-hides-comparison",
-		File: "kv/command.go",
-		Old:  `		return encoded[ownedSize:], 0`,
-		New:  `		return encoded, 0`,
+		Name: "owner-hides-write",
+		File: "kv/batch_scratch.go",
+		Old:  `		b.touched[string(c.Key)] = versionAfter(c)`,
+		New:  `		if c.Session == 0 { b.touched[string(c.Key)] = versionAfter(c) }`,
 	}},
 	{"HoldInVirtualTime/^snapshot$", contradiction, mutants.Mutant{
 		Name: "snapshot-keeps-deleted-keys", File: "kv/install.go",

@@ -149,9 +149,9 @@ var hostMutants = []Mutant{
 	},
 	{
 		Name: "transaction-misses-earlier-entries", Rule: "txn.compare",
-		File:     "kv/command.go",
-		Old:      `return c.kind.isRequest() && c.kind != commandPut`,
-		New:      `return c.kind.writes() && c.kind != commandPut`,
+		File:     "kv/transaction.go",
+		Old:      `current, err := s.liveVersion(batch, i, c.key)`,
+		New:      `current, _, err := s.storedVersion()`,
 		Why:      "A transaction does not see earlier changes in the same batch, so its comparisons hold on some nodes and fail on others.",
 		KilledBy: tested("kv", "TestTransactionComparesStateBeforeIt", "outcomes are"),
 	},

@@ -12,10 +12,9 @@ import (
 	"balsa/linearizability_test/internal/routes"
 )
 
-// The state machine remembers the writes within a batch of entries only if one of the batch's commands needs them. If
-// it misjudges one form of a command, two clients can create the same key, and so take the same lock. Any other
-// comparison in the batch hides such a bug, and so does any key with a ttl in the store. So this scenario sends each
-// form of a write alone, and has no other clients.
+// A write must see the earlier writes in its batch of entries, which are not in the store yet. If one form of a command
+// does not, two clients can create the same key, and so take the same lock. Random clients rarely send each form in
+// that position, so this scenario does, and has no other clients.
 var batchScenarios = []Scenario{{
 	Name:   "writes share a batch",
 	Shows:  "every form of a write followed another write of its key in one batch of entries",
@@ -177,8 +176,11 @@ func (t *formTrials) checkOwner(f writeForm, key history.Text) {
 	t.w.insist("a read to succeed", t.w.leader, func(ctx context.Context, p *process) bool {
 		item, found, err := p.store.LinearizableGet(ctx, []byte(key))
 		want := f.route.Expiry.Owner
-		if f.route.Expiry.TTL != "" {
+		switch {
+		case f.route.Expiry.TTL != "":
 			want = item.Revision
+		case want == 0 && f.keyExists: // the write names no session, so the key keeps its own
+			want = t.ownedPut.Expiry.Owner
 		}
 		if found && item.Session != want {
 			t.w.violation("after a %s (%s), %q belongs to session %d, want %d",
