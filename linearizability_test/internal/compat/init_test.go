@@ -1,6 +1,8 @@
 package compat
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -18,7 +20,7 @@ func TestNodeJoinsClusterOfOtherVersion(t *testing.T) {
 	level.Night(t)
 	t.Parallel()
 	old := lastRelease().program(t)
-	for name, programs := range map[string][]string{"new node": {old, old, old, ""}, "old node": {"", "", "", old}} {
+	for name, programs := range map[string][]string{"new node": {old, old, old, ""}, "old node": {old, "", "", old}} {
 		for _, secure := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, ", TLS ", secure), func(t *testing.T) {
 				nodes := testcluster.New(t, len(programs))
@@ -38,6 +40,18 @@ func TestNodeJoinsClusterOfOtherVersion(t *testing.T) {
 
 				nodes[3].Seeds = []string{nodes[2].Gossip}
 				nodes[3].Start()
+				// Only a leader of the last release adds a node that knows no newer state version.
+				testcluster.Eventually(t, "node 4 has joined", func(context.Context) error {
+					try := func(n *testcluster.Node, words ...string) result {
+						words = slices.Concat(words, flags, []string{"--endpoints", n.API})
+						return run(t, "", testcluster.Program(t), words...)
+					}
+					try(nodes[0], "transfer", "1")
+					if r := try(nodes[3], "get", "key"); r.code != 0 {
+						return errors.New(r.stderr)
+					}
+					return nil
+				})
 				if got := balsa(nodes[3], "get", "key"); strings.TrimSpace(got) != "value" {
 					t.Errorf("node 4 reads %q", got)
 				}
@@ -114,6 +128,7 @@ func TestRestoredNodeWaitsBesideLastRelease(t *testing.T) {
 	if r.code != 1 || statusOf(t, empty).ClusterID != "" {
 		t.Errorf("init of the last release: %+v", r)
 	}
+	restartWith(empty, "") // today's leader adds no node with an older state version
 	testcluster.Init(nodes[1:])
 	testcluster.AwaitReady(empty)
 	check(t, c.withoutSessions().verifyKeys(t, empty))

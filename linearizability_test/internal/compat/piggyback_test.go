@@ -20,9 +20,11 @@ import (
 // Without the leader's announcement, a follower would keep node.DefaultTailBytes of its log.
 func TestFollowersOfOtherVersionCompactEarly(t *testing.T) {
 	level.Night(t)
-	nodes := startCluster(t, "", 3)
-	restartWith(nodes[0], lastRelease().program(t))
-	testcluster.AwaitReady(nodes...)
+	nodes := startCluster(t, lastRelease().program(t), 3)
+	for _, n := range nodes[1:] {
+		restartWith(n, "")
+		testcluster.AwaitReady(nodes...)
+	}
 	for _, leader := range nodes[:2] {
 		makeLeader(t, leader)
 		last := statusOf(t, leader).LastIndex
