@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 
@@ -26,7 +27,9 @@ func crashImages(t *testing.T, initial string) (dirs []string) {
 		}
 	}
 	cfg.Log.FS = errorfs.Wrap(withoutSyncs(vfs.Default), errorfs.InjectorFunc(func(op errorfs.Op) error {
-		if op.Kind == errorfs.OpFileWrite || op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData {
+		// A new marker takes hundreds of writes, and counts only after its sync.
+		isWrite := op.Kind == errorfs.OpFileWrite && !strings.HasSuffix(op.Path, ".marker.new")
+		if isWrite || op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData {
 			take()
 		}
 		return nil

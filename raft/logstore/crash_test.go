@@ -184,7 +184,7 @@ func (r *crashRun) options(fs vfs.FS) Options {
 
 func (r *crashRun) run() {
 	fs := errorfs.Wrap(r.disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
-		if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
+		if isCrashPoint(op) {
 			r.crash(op)
 		}
 		return nil
@@ -381,6 +381,9 @@ func (r *crashRun) reopen(disk *vfs.MemFS) (*Store, Identity, error) {
 // isCrashPoint reports whether a test should crash before an operation. It omits the hundreds of writes that fill a
 // new marker: a crash before their sync can lose any part of them, too.
 func isCrashPoint(op errorfs.Op) bool {
-	fillsMarker := op.Kind == errorfs.OpFileWrite && op.Path == testMarker+".new"
-	return op.Kind.ReadOrWrite() == errorfs.OpIsWrite && !fillsMarker
+	return op.Kind.ReadOrWrite() == errorfs.OpIsWrite && !fillsMarker(op)
+}
+
+func fillsMarker(op errorfs.Op) bool {
+	return op.Kind == errorfs.OpFileWrite && op.Path == testMarker+".new"
 }

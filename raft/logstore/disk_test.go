@@ -19,12 +19,15 @@ func TestOpensAfterPowerFailureDuringOpen(t *testing.T) {
 	var mu sync.Mutex
 	disk, saved := vfs.NewCrashableMem(), expected(inTerm(0), nil)
 	fs := errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if !isCrashPoint(op) {
+			return nil
+		}
 		mu.Lock()
 		defer mu.Unlock()
 		after := disk.CrashClone(vfs.CrashCloneCfg{})
 		synced, err := after.List(testDir)
-		if err != nil || op.Kind.ReadOrWrite() != errorfs.OpIsWrite {
-			return nil // or the directory does not exist yet
+		if err != nil {
+			return nil // the directory does not exist yet
 		}
 		names, err := disk.List(testDir)
 		for _, name := range synced {

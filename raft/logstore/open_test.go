@@ -285,9 +285,14 @@ type failingDisk struct {
 
 	operations, tables atomic.Int64
 	repaired           atomic.Bool
+	// hasMarker lets the writes that fill a new marker count as one operation.
+	hasMarker atomic.Bool
 }
 
 func (d *failingDisk) MaybeError(op errorfs.Op) error {
+	if fillsMarker(op) && d.hasMarker.Swap(true) {
+		return nil
+	}
 	if d.repaired.Load() || !writes(op) || d.operations.Add(1) < d.from {
 		return nil
 	}

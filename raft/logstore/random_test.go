@@ -69,7 +69,7 @@ type randomRun struct {
 func (r *randomRun) open() {
 	r.left, r.crashed = 1+r.rng.IntN(150), nil
 	fs := errorfs.Wrap(r.disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
-		if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
+		if isCrashPoint(op) {
 			r.crash()
 		}
 		return nil

@@ -95,7 +95,7 @@ func TestStartWithPaddedWALSurvivesCrash(t *testing.T) {
 	var mu sync.Mutex
 	var images []diskImage
 	s := mustOpen(t, errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
-		if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
+		if isCrashPoint(op) {
 			mu.Lock()
 			defer mu.Unlock()
 			images = append(images, imageOf(t, disk.CrashClone(vfs.CrashCloneCfg{})))
