@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"balsa/raft"
@@ -67,13 +68,22 @@ func TestSilentAddressLeavesTimeForTheNext(t *testing.T) {
 	})
 }
 
-func TestLostPeerIsReportedOnce(t *testing.T) {
-	d := newDirectory()
+func TestLostPeerIsReportedOnce(t *testing.T) { synctest.Test(t, testLostPeerIsReportedOnce) }
+
+func testLostPeerIsReportedOnce(t *testing.T) {
+	d, network := newDirectory(), &pipes{}
 	var dials atomic.Int64
-	a := start(t, d, 1, &host{}, countDials(&dials))
-	b := start(t, d, 2, &host{})
+	a := start(t, d, 1, &host{}, network.join, func(c *Config) {
+		c.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			dials.Add(1)
+			return network.dial(ctx, addr)
+		}
+	})
+	b := start(t, d, 2, &host{}, network.join)
 	sendUntil(t, a, b, 1)
 	sendUntil(t, b, a, 2) // now there is a connection in each direction
+	// A copy of a message that arrived after the first loss would rightly cause a second report.
+	synctest.Wait()
 	if got := a.host.losses(); len(got) != 0 {
 		t.Fatalf("losses of %v reported before any", got)
 	}
