@@ -140,3 +140,14 @@ func TestExampleOfWatchReloadsUntilFileIsLoaded(t *testing.T) {
 	n.write(t, "", "del", "config/a")
 	wantOutput(t, watch, "keys:\n")
 }
+
+func TestWatchAfterZeroMissesNoChange(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	n := aloneNode(t)
+	n.write(t, "", "put", "first", "v")
+	start(t, "watch", "", "--after", "0", "--endpoints", n.api).out.Await(t, "put first v")
+
+	n.restartWith(t, n.restoredDir(t))
+	wantBalsa(t, exitError, "use --existing", "watch", "", "--after", "0", "--endpoints", n.api)
+}

@@ -59,17 +59,6 @@ func TestWatchSurvivesNodeFailures(t *testing.T) {
 	}
 }
 
-func TestWatchAfterZeroMissesNoChange(t *testing.T) {
-	level.CI(t)
-	t.Parallel()
-	n := aloneNode(t)
-	n.write(t, "", "put", "first", "v")
-	start(t, "watch", "", "--after", "0", "--endpoints", n.api).out.Await(t, "put first v")
-
-	n.restartWith(t, n.restoredDir(t))
-	wantBalsa(t, exitError, "use --existing", "watch", "", "--after", "0", "--endpoints", n.api)
-}
-
 func TestWatchRunsCommandForEachRevision(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
