@@ -20,7 +20,6 @@ import (
 	"balsa/cmd/internal/course/judge"
 	"balsa/cmd/internal/lab/instrument"
 	"balsa/raft/mutants"
-	"balsa/raft/platform"
 )
 
 // judgeGo is [folder.judge] for a server in Go.
@@ -63,7 +62,7 @@ func (f folder) gradeGo(built string, passed int, file string) (cases []judge.Ca
 	ctx, cancel := context.WithTimeout(context.Background(), mutants.CheckTimeout)
 	defer cancel()
 	_ = exec.CommandContext(ctx, built, "grade", f.Rule, strconv.Itoa(passed), file).Run() // a server that ends it fails the other cases
-	text, err := platform.ReadFile(file)
+	text, err := os.ReadFile(file)
 	if err = cmp.Or(ctx.Err(), err, json.Unmarshal(text, &cases)); err != nil {
 		return nil, fmt.Errorf("the fixed cases have ended without a result: %w", err)
 	}
@@ -147,7 +146,7 @@ func (f folder) runJudge(built string, seeds judge.Seeds, file string, passed fu
 }
 
 func readReport(file string) (report judge.Report, err error) {
-	text, err := platform.ReadFile(file)
+	text, err := os.ReadFile(file)
 	if err == nil {
 		err = json.Unmarshal(text, &report)
 	}

@@ -28,10 +28,10 @@ func ReadText(file string) ([]byte, error) {
 	return PlainText(text), err
 }
 
-// maxFile is more than any certificates, keys or source code have.
-const maxFile = 4 << 20
+// maxFile is enough for the longest scenario of the simulator. Certificates, keys and source code are far shorter.
+const maxFile = 32 << 20
 
-// ReadFile is like [os.ReadFile], but fails for more than 4 MiB: a user may name a backup or a device by mistake.
+// ReadFile is like [os.ReadFile], but fails for more than 32 MiB: a user may name a backup or a device by mistake.
 func ReadFile(name string) ([]byte, error) {
 	file, err := os.Open(name)
 	if err != nil {
