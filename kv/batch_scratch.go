@@ -12,8 +12,8 @@ import (
 // batchScratch is the working memory of Apply. It is kept between calls to avoid
 // allocations. Only the applier uses it.
 type batchScratch struct {
-	// touched maps the key of each of the first indexed changes to its new version. A compare-and-set in the
-	// same batch therefore sees earlier writes.
+	// touched maps each key that the batch has written to its new version, so that a compare-and-set sees earlier
+	// writes in the same batch. indexed is the number of changes that it contains so far.
 	//
 	// An indexed batch of Pebble would also do that, but it maintains a sorted index of all writes. This map is
 	// filled only when a command reads a key, so a batch of plain puts, which is the common case, does not pay for it.

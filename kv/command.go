@@ -92,7 +92,7 @@ func (k commandKind) onlyFromLeader() bool {
 	return k == commandRaiseVersion || k == commandAdvanceClock || k == commandAdvanceInTerm
 }
 
-// reads reports whether a command that writes a key always needs its current version. For other puts, see putReads.
+// reads reports whether a command that writes a key always needs the key's current version. If not, putReads decides.
 func (c command) reads() bool { return c.kind != commandPut || c.lifetime != 0 }
 
 // version returns the state version that the command needs.

@@ -64,11 +64,11 @@ func (d *deletion) endOneByOne() error {
 }
 
 // putsDetach reports whether a write that names no session still takes its key away from any session. A put then
-// does not read its key, and leaves it in the list of its old session.
+// does not read its key, so the old session still lists it.
 func (all *sessions) putsDetach() bool { return all.version < versionKeptSession }
 
-// mayExpireAlone is the exception: it reports whether a key may have a lifetime of its own. The answer is wrong for
-// a key with the checksum of another one, but the same on all replicas.
+// mayExpireAlone reports whether a key may have a lifetime of its own. Even while putsDetach is true, a put reads
+// such a key. The answer is wrong for a key with the checksum of another one, but the same on all replicas.
 func (all *sessions) mayExpireAlone(key []byte) bool {
 	return len(all.single) > 0 && all.single[crc32.Checksum(key, castagnoli)] > 0
 }

@@ -34,7 +34,8 @@ func (c *connection) lockEnvironment(lock *client.Lock) []string {
 		outer, _ = url.ParseQuery(os.Getenv(outerLocksVariable))
 		outer.Add(cmp.Or(os.Getenv(lockClusterVariable), cluster), held)
 	}
-	if parent := c.parentCluster(); parent != cluster { // a restore has ended these locks, so writes must fail
+	// If the job has followed its cluster through a restore, its earlier locks are lost, and its writes must fail.
+	if parent := c.parentCluster(); parent != cluster {
 		outer[cluster] = append(outer[cluster], outer[parent]...)
 	}
 	return []string{

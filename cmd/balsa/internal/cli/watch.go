@@ -79,7 +79,8 @@ reloads a program only if the file differs from the one that the program has loa
 		if err != nil {
 			return errors.New("want a revision, or 0 for all changes")
 		}
-		w.after = max(after, 1) // Watch takes 0 for now. The first entry of a log is a configuration, not a change.
+		// With 0, Watch would begin at the current state. 1 misses nothing, because the first entry changes no key.
+		w.after = max(after, 1)
 		return nil
 	})
 	cmd.Flags().BoolVar(&w.existing, "existing", false, "begin with all existing keys, and send them again if changes were lost")
