@@ -117,7 +117,7 @@ func (l *exactList) hasEnough(keys int) bool {
 func (l *exactList) merge(ctx context.Context, yield func(Item) bool) error {
 	defer l.close()
 	revision, changed := l.changes.revision.Load(), slices.Sorted(maps.Keys(l.changes.latest))
-	earlier := bufio.NewReader(l.earlier.from(0))
+	earlier := bufio.NewReaderSize(l.earlier.from(0), 64<<10)
 	var listed Item // the next key of the pages; its Key is nil if that is not read yet
 	for unread, last := l.earlier.count, l.last; ; {
 		var err error

@@ -15,7 +15,8 @@ import (
 type ListOptions struct {
 	// After selects only later keys, in the order of their bytes. It need not exist.
 	After []byte
-	// Limit is the maximum number of keys in a page, at most 10,000. Default 1,000.
+	// Limit is the maximum number of keys in a page, at most 10,000. Default 1,000. A long list is
+	// faster with the maximum.
 	Limit int
 	// KeysOnly omits the values.
 	KeysOnly bool

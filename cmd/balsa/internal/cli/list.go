@@ -64,7 +64,7 @@ func (k *keyCommand) printAll(cmd *cobra.Command, args []string, options client.
 		options.Limit = int(min(limit, pageKeys))
 		options.MaxKeys = int(min(limit, math.MaxInt))
 	}
-	out := bufio.NewWriter(cmd.OutOrStdout())
+	out := bufio.NewWriterSize(cmd.OutOrStdout(), 64<<10)
 	for item, err := range c.All(cmd.Context(), []byte(strings.Join(args, "")), options) {
 		if err != nil {
 			_ = out.Flush()

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -208,6 +209,10 @@ func printChanges(out io.Writer, update client.Update) error {
 
 // word returns text that fits into one word of a line. It is quoted only if necessary.
 func word(text []byte) string {
+	mayNeedQuotes := func(c byte) bool { return c <= ' ' || c > '~' || c == '"' || c == '\\' }
+	if len(text) > 0 && !slices.ContainsFunc(text, mayNeedQuotes) {
+		return string(text) // Quote would take a third of the time of a list
+	}
 	quoted := strconv.Quote(string(text))
 	if len(text) == 0 || len(quoted) != len(text)+2 || bytes.ContainsRune(text, ' ') {
 		return quoted
