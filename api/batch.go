@@ -3,8 +3,6 @@ package api
 import (
 	"bytes"
 	"context"
-	"encoding/json/jsontext"
-	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -28,9 +26,13 @@ const maxBatchValues = 4 << 20
 // A batch must fit into one call of Store.WriteAll.
 const _ = uint(kv.MaxBatch - wire.MaxBatchOperations)
 
+// maxBatchObjects is the number of objects in a batch of transactions with one step each: the operation, the
+// transaction and the step.
+const maxBatchObjects = 3 * wire.MaxBatchOperations
+
 // batchOps are the operations of a batch. Each has the ID of the endpoint that executes it
 // alone, and needs the same right.
-var batchOps = []string{wire.OpGet, wire.OpPut, wire.OpDelete}
+var batchOps = []string{wire.OpGet, wire.OpPut, wire.OpDelete, wire.OpTxn}
 
 type batchInput struct {
 	RawBody []byte `contentType:"application/json"`
@@ -50,8 +52,9 @@ func (h *handler) registerBatch(api huma.API) {
 		Path:        "/api/batch",
 		Tags:        []string{tagBatch},
 		Summary:     "Execute many operations",
-		Description: "Executes up to 1,024 reads and writes, which is several times faster than single requests. " +
-			"It is **not a transaction**: each operation has its own result, and some may fail while others succeed. " +
+		Description: "Executes up to 1,024 operations, which is several times faster than single requests. " +
+			"Each comparison and write of a transaction counts as one. " +
+			"The batch itself is **not a transaction**: some operations may fail while others succeed. " +
 			"The status is 200 even if all of them have failed. With any other status except 500, no operation was executed.\n\n" +
 			"If no response arrives, the outcome of all writes is unknown. To repeat them safely, give each an `idempotency_key`. " +
 			"The response has space for values of 4 MiB in total, as JSON text; reads beyond that fail with too-large and can be repeated alone.",
@@ -75,7 +78,7 @@ func (h *handler) batch(ctx context.Context, w http.ResponseWriter, r *request) 
 	b := &batch{handler: h, store: r.store, client: w.(*recorder).client}
 	b.response = bodyInFlight{memory: &h.memory, w: w}
 	defer b.response.end()
-	if p := b.response.reserveOperations(r.body); p != nil {
+	if p := b.response.reserveOperations(r.body, maxBatchObjects); p != nil {
 		return p
 	}
 	began, err := decodeInTurn(ctx, h.decoders, r.body, b.parse)
@@ -118,31 +121,18 @@ func (c *byteCount) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// decodeBatch parses the body of POST /api/batch. It stops after too many operations, because
-// a body with nothing but "{}," would need 40 times its length.
+// decodeBatch parses the body of POST /api/batch.
 func decodeBatch(body []byte) ([]wire.BatchOperation, error) {
-	count := 0
-	limit := json.UnmarshalFromFunc(func(*jsontext.Decoder, *wire.BatchOperation) error {
-		if count++; count > wire.MaxBatchOperations {
-			return wrongBatchLength()
-		}
-		return errors.ErrUnsupported // decode it as usual
-	})
 	// To grow the slice would take a third of the time.
 	expected := min(bytes.Count(body, []byte(`"op"`)), wire.MaxBatchOperations)
 	request := wire.BatchRequest{Operations: make([]wire.BatchOperation, 0, expected)}
 	const want = `; want {"operations":[{"op":"put","key":"...","value":"..."}]}`
-	if err := decodeStrict(body, &request, want, json.WithUnmarshalers(limit)); err != nil {
-		return nil, err
+	err := decodeAtMost(wire.MaxBatchOperations, body, &request, want)
+	if errors.Is(err, errTooManyElements) || err == nil && len(request.Operations) == 0 {
+		err = newProblem(wire.InvalidRequest, fmt.Sprintf("the batch has too many operations or none: "+
+			"send 1 to %d, where each comparison and write of a transaction counts as one", wire.MaxBatchOperations))
 	}
-	if len(request.Operations) == 0 {
-		return nil, wrongBatchLength()
-	}
-	return request.Operations, nil
-}
-
-func wrongBatchLength() *problem {
-	return newProblem(wire.InvalidRequest, fmt.Sprintf("the batch has too many operations or none: send 1 to %d", wire.MaxBatchOperations))
+	return request.Operations, err
 }
 
 // batch is a request for many operations. Each gets the same checks, limits and errors as in
@@ -176,6 +166,7 @@ type batchResult struct {
 	problem     *wire.Problem
 	problemText string // see encodeProblems
 	kv.Item            // without a value if the operation is a write
+	succeeded   *bool  // only of a transaction
 }
 
 // fail keeps only the body of the problem. Its headers would need three times as much memory.
@@ -198,19 +189,29 @@ func (b *batch) sort() {
 			b.reads = append(b.reads, batchRead{key, i})
 			continue
 		}
-		if p := missingRight(b.client, access.Write); p != nil {
-			b.fail(i, p)
+		write, err := b.writeOf(operation, key, value)
+		if err != nil {
+			b.fail(i, b.failed(err))
 			continue
 		}
-		request, p := b.requestOf(operation)
-		if p != nil {
-			b.fail(i, p)
-			continue
-		}
-		b.writes = append(b.writes, kv.Write{Request: request, Key: key, Value: value,
-			Delete: operation.Op == wire.OpDelete, Expected: operation.IfRevision})
+		b.writes = append(b.writes, write)
 		b.writePlaces = append(b.writePlaces, i)
 	}
+}
+
+// writeOf converts a put, a delete or a transaction, if the client may write.
+func (b *batch) writeOf(operation wire.BatchOperation, key, value []byte) (w kv.Write, err error) {
+	if p := missingRight(b.client, access.Write); p != nil {
+		return w, p
+	}
+	w = kv.Write{Key: key, Value: value, Delete: operation.Op == wire.OpDelete, Expected: operation.IfRevision}
+	if operation.Op == wire.OpTxn {
+		if w.Txn, err = txnOf(operation.Txn); err != nil {
+			return w, err
+		}
+	}
+	w.Request, err = b.requestOf(operation)
+	return w, err
 }
 
 // checkOperation rejects an operation with a field that would have no effect, or without one
@@ -219,7 +220,11 @@ func checkOperation(operation wire.BatchOperation, value []byte) *problem {
 	detail := ""
 	switch {
 	case !slices.Contains(batchOps, operation.Op):
-		detail = `"op" must be get, put or delete, not ` + quoteShort(operation.Op)
+		detail = `"op" must be get, put, delete or txn, not ` + quoteShort(operation.Op)
+	case (operation.Op == wire.OpTxn) != (operation.Txn != nil):
+		detail = `a transaction needs both "op":"txn" and the field "txn", with the body of POST /api/txn`
+	case operation.Txn != nil && (operation.Key != "" || operation.KeyBase64 != nil || operation.IfRevision != nil):
+		detail = `the keys and comparisons of a transaction belong in its field "txn"`
 	case operation.Key != "" && operation.KeyBase64 != nil, operation.Value != nil && operation.ValueBase64 != nil:
 		detail = "the key and the value must be text or Base64, not both"
 	case operation.Op == wire.OpPut && value == nil:
@@ -237,7 +242,7 @@ func checkOperation(operation wire.BatchOperation, value []byte) *problem {
 }
 
 // requestOf returns the request of a session that the operation belongs to, if any.
-func (b *batch) requestOf(operation wire.BatchOperation) (kv.RequestID, *problem) {
+func (b *batch) requestOf(operation wire.BatchOperation) (kv.RequestID, error) {
 	if operation.IdempotencyKey == "" {
 		return kv.RequestID{}, nil
 	}
@@ -262,12 +267,17 @@ func (b *batch) submitWrites(ctx context.Context) {
 	for i, o := range b.store.WriteAll(ctx, b.writes) {
 		place, w := b.writePlaces[i], b.writes[i]
 		switch {
+		case o.Err != nil && w.Txn != nil:
+			b.fail(place, b.txnFailed(o.Err))
 		case o.Err != nil:
 			b.fail(place, b.failed(o.Err))
 		case w.Delete && !o.Existed:
 			b.fail(place, newProblem(wire.KeyNotFound, "key "+quoteShort(string(w.Key))+" does not exist"))
 		default:
 			b.results[place].Revision = o.Revision
+			if w.Txn != nil {
+				b.results[place].succeeded = new(o.Succeeded)
+			}
 		}
 	}
 }
@@ -369,7 +379,11 @@ func (b *batch) encode(w io.Writer) {
 			out.WriteString(r.problemText)
 			continue
 		}
-		out.number(`{"revision":`, r.Revision) // the result of a write has nothing else
+		out.number(`{"revision":`, r.Revision)
+		if r.succeeded != nil {
+			out.WriteString(`,"succeeded":`)
+			out.WriteString(strconv.FormatBool(*r.succeeded))
+		}
 		out.optional(`,"applied_index":`, r.Applied)
 		out.optional(`,"session":`, r.Session)
 		if r.Value != nil {

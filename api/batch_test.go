@@ -94,11 +94,17 @@ func TestBatchAnswersEachOperation(t *testing.T) {
 // An invalid operation fails alone. A field that would have no effect makes it invalid.
 func TestBatchRejectsInvalidOperations(t *testing.T) {
 	server := serve(t, apitest.NewStore(t), &apitest.Cluster{})
+	const txn = `"txn":{"then":[{"op":"delete","key":"k"}]}}`
 	for operation, want := range map[string]string{
-		`{}`:                           wire.InvalidRequest,
-		`{"op":"increment","key":"k"}`: wire.InvalidRequest,
-		`{"op":"get"}`:                 wire.InvalidRequest,
-		`{"op":"put","key":"k"}`:       wire.InvalidRequest,
+		`{}`:                                 wire.InvalidRequest,
+		`{"op":"increment","key":"k"}`:       wire.InvalidRequest,
+		`{"op":"txn"}`:                       wire.InvalidRequest,
+		`{"op":"delete","key":"k","txn":{}}`: wire.InvalidRequest,
+		`{"op":"txn","key":"k",` + txn:       wire.InvalidRequest,
+		`{"op":"txn","value":"v",` + txn:     wire.InvalidRequest,
+		`{"op":"txn","if_revision":1,` + txn: wire.InvalidRequest,
+		`{"op":"get"}`:                       wire.InvalidRequest,
+		`{"op":"put","key":"k"}`:             wire.InvalidRequest,
 		`{"op":"put","key":"k","key_base64":"aw==","value":"v"}`:   wire.InvalidRequest,
 		`{"op":"put","key":"k","value":"v","value_base64":"dg=="}`: wire.InvalidRequest,
 		`{"op":"get","key":"k","value":"v"}`:                       wire.InvalidRequest,
@@ -227,9 +233,9 @@ func TestOperationsOfBatchAreCounted(t *testing.T) {
 			counts[fmt.Sprint(operation, " ", status)]++
 		}})
 	sendBatch(t, server.URL, `{"op":"put","key":"k","value":"v"}`, `{"op":"delete","key":"x"}`, `{"op":"get","key":"x"}`,
-		`{"op":"get","key":"y"}`, `{"op":"any text"}`)
+		`{"op":"get","key":"y"}`, `{"op":"any text"}`, txnOperation(`{}`, ""))
 	server.Close() // waits for the handler, which counts its request last
-	want := map[string]int{"put 200": 1, "delete 404": 1, "get 404": 2, "batch 200": 1}
+	want := map[string]int{"put 200": 1, "delete 404": 1, "get 404": 2, "txn 422": 1, "batch 200": 1}
 	if fmt.Sprint(counts) != fmt.Sprint(want) {
 		t.Errorf("the requests were counted as %v, want %v", counts, want)
 	}

@@ -31,7 +31,7 @@ func TestDataInBrowser(t *testing.T) {
 	s.check(err)
 	put := func(ops ...kv.Op) {
 		t.Helper()
-		_, err := s.store.Txn(t.Context(), kv.Txn{Then: ops})
+		_, err := s.store.Write(t.Context(), kv.Write{Txn: &kv.Txn{Then: ops}})
 		s.check(err)
 	}
 	op := func(key, value string, session uint64) kv.Op {

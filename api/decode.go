@@ -7,6 +7,7 @@ import (
 	"io"
 	"mime"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"balsa/api/wire"
@@ -78,12 +79,53 @@ func decodeStrict(body []byte, v any, want string, options ...json.Options) erro
 	return nil
 }
 
+// elementLimit ends decoding after too many operations and comparisons, because a body with nothing but "{}," would
+// need 40 times its length.
+type elementLimit struct {
+	left int
+	// firstStep is set until an operation of a batch has a step. The operation has been counted in its place.
+	firstStep bool
+	option    json.Options
+}
+
+var errTooManyElements = errors.New("too many elements")
+
+// elementLimits are reused, because new unmarshalers must examine all types again.
+var elementLimits = sync.Pool{New: func() any {
+	l := new(elementLimit)
+	l.option = json.WithUnmarshalers(json.JoinUnmarshalers(
+		json.UnmarshalFromFunc(func(*jsontext.Decoder, *wire.BatchOperation) error { return l.count(false) }),
+		json.UnmarshalFromFunc(func(*jsontext.Decoder, *wire.Condition) error { return l.count(true) }),
+		json.UnmarshalFromFunc(func(*jsontext.Decoder, *wire.TxnOperation) error { return l.count(true) })))
+	return l
+}}
+
+func (l *elementLimit) count(isStep bool) error {
+	if !isStep || !l.firstStep {
+		l.left--
+	}
+	if l.firstStep = !isStep; l.left < 0 {
+		return errTooManyElements
+	}
+	return errors.ErrUnsupported // decode it as usual
+}
+
+// decodeAtMost is [decodeStrict] with an [elementLimit]. Beyond it, the error is errTooManyElements.
+func decodeAtMost(elements int, body []byte, v any, want string) error {
+	l := elementLimits.Get().(*elementLimit)
+	defer elementLimits.Put(l)
+	l.left = elements
+	l.firstStep = false
+	err := decodeStrict(body, v, want, l.option)
+	if l.left < 0 {
+		return errTooManyElements
+	}
+	return err
+}
+
 // decodeProblem distinguishes a body that is not JSON (400) from JSON with invalid
 // content (422).
 func decodeProblem(err error, want string) error {
-	if p, ok := errors.AsType[*problem](err); ok {
-		return p
-	}
 	syntactic, _ := errors.AsType[*jsontext.SyntacticError](err)
 	semantic, _ := errors.AsType[*json.SemanticError](err)
 	switch {

@@ -87,6 +87,11 @@ func TestDecodeTxnStopsAfterTooManySteps(t *testing.T) {
 		if p, ok := errors.AsType[*problem](err); !ok || p.Type != wire.TooLarge {
 			t.Errorf("%s: got %v, want %s", list, err, wire.TooLarge)
 		}
+		steps := strings.Repeat("null,", wire.MaxBatchOperations) + "{} this is not read"
+		_, err = decodeBatch([]byte(`{"operations":[{"txn":{"` + list + `":[` + steps))
+		if p, ok := errors.AsType[*problem](err); !ok || p.Type != wire.InvalidRequest {
+			t.Errorf("%s in a batch: got %v, want %s", list, err, wire.InvalidRequest)
+		}
 	}
 }
 

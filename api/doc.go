@@ -20,7 +20,7 @@
 //	PUT    /api/kv/{key}                write bytes; If-Match, If-None-Match: *, ?ttl=, ?session=
 //	DELETE /api/kv/{key}                delete; If-Match
 //	GET    /api/kv                      list keys; ?prefix=, &after=, &limit=, &values=false
-//	POST   /api/batch                   {"operations"}: many reads and writes in one request
+//	POST   /api/batch                   {"operations"}: many operations in one request
 //	POST   /api/txn                     {"if","then","else"}: compare revisions, then write several keys
 //	GET    /api/watch                   follow keys: a stream of changes, or with &wait= one answer
 //	POST   /api/sessions                open a session, which makes retries safe and can own keys
@@ -64,7 +64,7 @@
 // # Batches
 //
 // Most of the time that a node spends on a small request goes into HTTP. POST /api/batch
-// executes many operations for one request. They are independent, not a transaction. All
+// executes many operations for one request. They are independent, and each can be a transaction. All
 // writes enter the log together, and all reads share one confirmation by the leader. If
 // reads and writes are in the same request, the results of the reads wait for the writes, so
 // send them separately.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"balsa/api/access"
@@ -103,15 +104,32 @@ func (s *limitedStore) checkOwn(ctx context.Context, needed access.Right, sessio
 	return err
 }
 
-// checkWrite checks a key, the session of the request, and that to which the key will belong.
-func (s *limitedStore) checkWrite(ctx context.Context, key []byte, request kv.RequestID, owner uint64) error {
-	if err := checkKeys(s.client, access.Write, key); err != nil {
+// checkWrite checks the keys of a write, the session of the request, and those to which the keys will belong. Both
+// branches of a transaction count, because either may be taken. A comparison is a read.
+func (s *limitedStore) checkWrite(ctx context.Context, w kv.Write) error {
+	ops := []kv.Op{{Key: w.Key, Session: w.Session}}
+	if w.Txn != nil {
+		ops = slices.Concat(w.Txn.Then, w.Txn.Else)
+		for _, c := range w.Txn.If {
+			if err := checkKeys(s.client, access.Read, c.Key); err != nil {
+				return err
+			}
+		}
+	}
+	for _, op := range ops {
+		if err := checkKeys(s.client, access.Write, op.Key); err != nil {
+			return err
+		}
+	}
+	if err := s.checkOwn(ctx, access.Write, w.Request.Session, kv.ErrSessionNotFound); err != nil {
 		return err
 	}
-	if err := s.checkOwn(ctx, access.Write, request.Session, kv.ErrSessionNotFound); err != nil {
-		return err
+	for _, op := range ops {
+		if err := s.checkOwn(ctx, access.Write, op.Session, kv.ErrSessionEnded); err != nil {
+			return err
+		}
 	}
-	return s.checkOwn(ctx, access.Write, owner, kv.ErrSessionEnded)
+	return nil
 }
 
 func (s *limitedStore) OpenSession(ctx context.Context) (uint64, error) {
@@ -192,7 +210,7 @@ func (s *limitedStore) Watch(ctx context.Context, after uint64, selection change
 }
 
 func (s *limitedStore) Write(ctx context.Context, w kv.Write) (kv.Result, error) {
-	if err := s.checkWrite(ctx, w.Key, w.Request, w.Session); err != nil {
+	if err := s.checkWrite(ctx, w); err != nil {
 		return kv.Result{}, err
 	}
 	return s.store.Write(ctx, w)
@@ -203,7 +221,7 @@ func (s *limitedStore) WriteAll(ctx context.Context, writes []kv.Write) []kv.Wri
 	var allowed []kv.Write
 	var places []int
 	for i, w := range writes {
-		if outcomes[i].Err = s.checkWrite(ctx, w.Key, w.Request, w.Session); outcomes[i].Err == nil {
+		if outcomes[i].Err = s.checkWrite(ctx, w); outcomes[i].Err == nil {
 			allowed, places = append(allowed, w), append(places, i)
 		}
 	}
@@ -228,23 +246,3 @@ func (s *limitedStore) ReadBarrier(ctx context.Context, reads int) error {
 func (s *limitedStore) Applied() uint64 { return s.store.Applied() }
 
 func (s *limitedStore) Accepts(bytes int) bool { return s.store.Accepts(bytes) }
-
-// Txn checks both branches, because it cannot know which one will be taken. A comparison is a read.
-func (s *limitedStore) Txn(ctx context.Context, t kv.Txn) (kv.TxnResult, error) {
-	for _, c := range t.If {
-		if err := checkKeys(s.client, access.Read, c.Key); err != nil {
-			return kv.TxnResult{}, err
-		}
-	}
-	if err := s.checkOwn(ctx, access.Write, t.Request.Session, kv.ErrSessionNotFound); err != nil {
-		return kv.TxnResult{}, err
-	}
-	for _, branch := range [][]kv.Op{t.Then, t.Else} {
-		for _, op := range branch {
-			if err := s.checkWrite(ctx, op.Key, kv.RequestID{}, op.Session); err != nil {
-				return kv.TxnResult{}, err
-			}
-		}
-	}
-	return s.store.Txn(ctx, t)
-}

@@ -130,6 +130,21 @@ var usesOfRoutes = map[string]struct{ read, write []string }{
 	"GET /api/members":          {},
 }
 
+// A batch has the uses of a transaction, too.
+func init() {
+	inBatch := func(uses []string) (batches []string) {
+		for _, use := range uses {
+			txn, key, _ := strings.Cut(strings.TrimPrefix(use, "POST /api/txn "), "|")
+			batches = append(batches, `POST /api/batch {"operations":[`+txnOperation(txn, key)+`]}`)
+		}
+		return batches
+	}
+	batch, txn := usesOfRoutes["POST /api/batch"], usesOfRoutes["POST /api/txn"]
+	batch.read = append(batch.read, inBatch(txn.read)...)
+	batch.write = append(batch.write, inBatch(txn.write)...)
+	usesOfRoutes["POST /api/batch"] = batch
+}
+
 func TestLimitedClientStaysWithinItsPrefixes(t *testing.T) {
 	s := newShared(t)
 	// Others have keys, and sessions of each kind.
@@ -320,7 +335,8 @@ func TestWatchEndsWithItsPrefix(t *testing.T) {
 	text, err := os.ReadFile(s.path)
 	s.check(err)
 	s.replace(t, strings.Replace(string(text), `read:"prices/"`, `read:"prices/public/"`, 1))
-	_, err = s.store.Txn(ctx, kv.Txn{Then: []kv.Op{{Key: []byte("prices/secret")}, {Key: []byte("shop/a")}}})
+	both := []kv.Op{{Key: []byte("prices/secret")}, {Key: []byte("shop/a")}}
+	_, err = s.store.Write(ctx, kv.Write{Txn: &kv.Txn{Then: both}})
 	s.check(err)
 	for events, want := range map[*bufio.Reader]string{lost: wire.Forbidden, kept: "shop/a"} {
 		for line := ""; !strings.Contains(line, want); {

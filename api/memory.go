@@ -73,9 +73,9 @@ func (t *bodyInFlight) advance(n int, more bool) *problem {
 	return nil
 }
 
-// reserveOperations makes space for the decoded form of a batch or a transaction.
-func (t *bodyInFlight) reserveOperations(body []byte) *problem {
-	return t.advance(operationSize*min(bytes.Count(body, []byte("{")), wire.MaxBatchOperations), false)
+// reserveOperations makes space for the decoded form of a batch or a transaction, which has at most that many objects.
+func (t *bodyInFlight) reserveOperations(body []byte, objects int) *problem {
+	return t.advance(operationSize*min(bytes.Count(body, []byte("{")), objects), false)
 }
 
 func tooManyLargeBodies() *problem {

@@ -164,6 +164,8 @@ func TestNestedOperationsNeedTheirRights(t *testing.T) {
 	for _, branch := range []string{"then", "else"} {
 		txn := `{"if":[{"key":"a","revision":0}],"` + branch + `":[{"op":"put","key":"a","value":"1"}]}`
 		wantProblem(t, send(t, "POST", server.URL+"/api/txn", txn, bearer(k.read)...), wire.Forbidden)
+		got := send(t, "POST", server.URL+"/api/batch", `{"operations":[`+txnOperation(txn, "")+`]}`, bearer(k.read)...)
+		wantTypes(t, batchResults(t, got, 1), wire.Forbidden)
 	}
 	if _, found, _ := store.Get([]byte("a")); found {
 		t.Error("a client with the right to read has written")

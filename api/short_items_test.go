@@ -86,7 +86,7 @@ func TestSlowWatchKeepsNoLogEntry(t *testing.T) {
 		for i := range watches + 2 {
 			path := fmt.Sprint("/api/watch?wait=1m&key=a&after=", n.store.Applied())
 			txn := kv.Txn{Then: []kv.Op{{Key: []byte("a"), Value: make([]byte, watched)}, {Key: []byte("b"), Value: make([]byte, others)}}}
-			if _, err := n.store.Txn(t.Context(), txn); err != nil {
+			if _, err := n.store.Write(t.Context(), kv.Write{Txn: &txn}); err != nil {
 				t.Fatal(err)
 			}
 			if i < watches {

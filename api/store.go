@@ -13,9 +13,8 @@ import (
 // implements it. The caller may reuse the key and value slices as soon as a method
 // returns: the store copies what it keeps.
 type Store interface {
-	// Write sets or deletes a key, and Txn compares and writes several.
+	// Write sets or deletes a key, or carries out a transaction.
 	Write(ctx context.Context, w kv.Write) (kv.Result, error)
-	Txn(ctx context.Context, t kv.Txn) (kv.TxnResult, error)
 	// OpenSession opens a session and returns its number. CloseSession closes a
 	// session, if it exists.
 	OpenSession(ctx context.Context) (uint64, error)

@@ -3,8 +3,6 @@ package api
 import (
 	"bytes"
 	"context"
-	"encoding/json/jsontext"
-	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"net/http"
@@ -59,57 +57,59 @@ func (h *handler) txn(ctx context.Context, w http.ResponseWriter, r *request) er
 	}
 	decoded := bodyInFlight{memory: &h.memory, w: w}
 	defer decoded.end()
-	if p := decoded.reserveOperations(r.body); p != nil {
+	if p := decoded.reserveOperations(r.body, kv.MaxTxnSteps); p != nil {
 		return p
 	}
 	txn, err := decodeInTurn(ctx, h.decoders, r.body, decodeTxn)
 	if err != nil {
 		return err
 	}
-	if txn.Request, err = requestIDOf(r); err != nil {
-		return err
-	}
-	result, err := r.store.Txn(ctx, txn)
-	if conflict, ok := errors.AsType[*kv.ConflictError](err); ok {
-		return txnConflict(conflict)
-	}
+	request, err := requestIDOf(r)
 	if err != nil {
 		return err
+	}
+	result, err := r.store.Write(ctx, kv.Write{Request: request, Txn: txn})
+	if err != nil {
+		return h.txnFailed(err)
 	}
 	h.sendJSON(w, wire.TxnResult{Succeeded: result.Succeeded, Revision: result.Revision})
 	return nil
 }
 
-// txnConflict returns the problem of a failed comparison. It names the key, because the client
+// txnFailed is like failed, for a transaction. It names the key of a conflict, because the client
 // cannot know which comparison has failed.
-func txnConflict(e *kv.ConflictError) *problem {
+func (h *handler) txnFailed(err error) *problem {
+	e, isConflict := errors.AsType[*kv.ConflictError](err)
+	if !isConflict {
+		return h.failed(err)
+	}
 	p := newProblem(wire.PreconditionFailed, conflictDetail("key "+quoteShort(string(e.Key)), e))
 	key := wire.NewKeyValue(e.Key, nil)
 	p.Key, p.KeyBase64, p.Revision = key.Key, key.KeyBase64, &e.Actual
 	return p
 }
 
-// decodeTxn parses the body of POST /api/txn. Like decodeBatch, it stops after too many elements.
-func decodeTxn(body []byte) (kv.Txn, error) {
-	count := 0
-	check := func() error {
-		if count++; count > kv.MaxTxnSteps {
-			return newProblem(wire.TooLarge, fmt.Sprintf("the transaction has more than %d comparisons and operations", kv.MaxTxnSteps))
-		}
-		return errors.ErrUnsupported // decode it as usual
-	}
-	limit := json.JoinUnmarshalers(
-		json.UnmarshalFromFunc(func(*jsontext.Decoder, *wire.Condition) error { return check() }),
-		json.UnmarshalFromFunc(func(*jsontext.Decoder, *wire.TxnOperation) error { return check() }))
+const wantTxn = `; want {"if":[{"key":"...","revision":12}],"then":[{"op":"put","key":"...","value":"..."}]}`
+
+// decodeTxn parses the body of POST /api/txn.
+func decodeTxn(body []byte) (*kv.Txn, error) {
 	var request wire.Txn
-	const want = `; want {"if":[{"key":"...","revision":12}],"then":[{"op":"put","key":"...","value":"..."}]}`
-	if err := decodeStrict(body, &request, want, json.WithUnmarshalers(limit)); err != nil {
-		return kv.Txn{}, err
+	switch err := decodeAtMost(kv.MaxTxnSteps, body, &request, wantTxn); {
+	case errors.Is(err, errTooManyElements):
+		return nil, newProblem(wire.TooLarge,
+			fmt.Sprintf("the transaction has more than %d comparisons and operations", kv.MaxTxnSteps))
+	case err != nil:
+		return nil, err
 	}
-	if count == 0 {
-		return kv.Txn{}, newProblem(wire.InvalidRequest, "the transaction is empty"+want)
+	return txnOf(&request)
+}
+
+// txnOf validates a transaction, and converts it.
+func txnOf(request *wire.Txn) (*kv.Txn, error) {
+	if request.Steps() == 0 {
+		return nil, newProblem(wire.InvalidRequest, "the transaction is empty"+wantTxn)
 	}
-	var txn kv.Txn
+	txn := new(kv.Txn)
 	for i, c := range request.If {
 		key, _ := wire.KeyValue{Key: c.Key, KeyBase64: c.KeyBase64}.Bytes()
 		switch {

@@ -45,7 +45,7 @@ func TestTransactionIsOneEvent(t *testing.T) {
 		n := startWatched(t, api.Config{})
 		n.store.RaiseVersion(t)
 		txn := kv.Txn{Then: []kv.Op{{Key: []byte("b"), Value: []byte("1")}, {Key: []byte("a"), Value: []byte("1")}}}
-		if _, err := n.store.Txn(t.Context(), txn); err != nil {
+		if _, err := n.store.Write(t.Context(), kv.Write{Txn: &txn}); err != nil {
 			t.Fatal(err)
 		}
 		n.events("?after=2").want("id: 3\n" + `data: {"revision":3,"changes":[{"key":"a","value":"1"},{"key":"b","value":"1"}]}`)

@@ -25,7 +25,7 @@
 //
 // # Transactions
 //
-// A transaction compares the revisions of some keys, and then writes others ([Store.Txn]). It
+// A transaction compares the revisions of some keys, and then writes others ([Txn]). It
 // is a single log entry, and Raft applies the entries in order, so it needs no locks: nothing
 // can happen between the comparisons and the writes. All keys that it sets get the same
 // revision.

@@ -110,6 +110,9 @@ func (o outcome) wasApplied() bool {
 func (o outcome) result(c command) (Result, error) {
 	switch o.code {
 	case outcomeApplied:
+		if c.kind == commandTransaction {
+			return Result{Revision: uint64(o.revision), Succeeded: o.existed}, nil
+		}
 		return Result{Revision: uint64(o.revision), Existed: o.existed}, nil
 	case outcomeConflict:
 		if c.kind.updates() && o.failed != 0 {

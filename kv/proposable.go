@@ -14,14 +14,18 @@ func (s *Store) proposable(ctx context.Context, submissions []*submission) []*su
 		return nil
 	}
 	known := make([]*submission, 0, len(submissions))
+	awaited := map[StateVersion]error{} // to wait again for each transaction would use up the time of the others
 	for _, sub := range submissions {
 		c, err := decodeCommand(sub.encoded)
 		if err != nil {
 			sub.outcome = outcome{code: outcomeUnknownCommand}
 			continue
 		}
-		err = s.awaitVersion(ctx, c.version())
-		if err == nil && c.needsRoom() {
+		version := c.version()
+		if _, done := awaited[version]; !done {
+			awaited[version] = s.awaitVersion(ctx, version)
+		}
+		if err = awaited[version]; err == nil && c.needsRoom() {
 			err = s.proposer.CheckRoom()
 		}
 		if err != nil {

@@ -2,7 +2,6 @@ package kv
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -22,10 +21,14 @@ const (
 	MaxTxnBytes = 4 << 20
 )
 
-// Txn is a transaction: see [Store.Txn].
+// Txn is a transaction, for [Write.Txn]. It carries out all writes in Then if all comparisons hold, and those in Else
+// otherwise. No other write happens in between, and readers see all of the writes or none. If a comparison fails and
+// Else is empty, it writes nothing and fails with a [*ConflictError] for that comparison. A transaction without writes
+// only compares.
+//
+// Each branch may contain a key only once; otherwise the error is [ErrKeyRepeated]. The deletion of a key that does
+// not exist has no effect.
 type Txn struct {
-	// Request identifies the transaction in its session, as for a [Write].
-	Request    RequestID
 	If         []Condition
 	Then, Else []Op
 }
@@ -46,37 +49,8 @@ type Op struct {
 	Session uint64
 }
 
-// TxnResult is the result of a transaction.
-type TxnResult struct {
-	// Succeeded reports whether all comparisons held, so that Then was carried out. Otherwise,
-	// Else was.
-	Succeeded bool
-	// Revision is the index of the transaction in the Raft log, and the new revision of every
-	// key that it has set.
-	Revision uint64
-}
-
-// Txn carries out all writes in Then if all comparisons hold, and those in Else otherwise. No
-// other write happens in between, and readers see all of the writes or none. If a comparison
-// fails and Else is empty, Txn writes nothing and returns a [*ConflictError] for that
-// comparison. A transaction without writes only compares.
-//
-// Each branch may contain a key only once; otherwise Txn returns [ErrKeyRepeated]. The deletion
-// of a key that does not exist has no effect. Txn also returns the errors of [Store.Write].
-func (s *Store) Txn(ctx context.Context, t Txn) (TxnResult, error) {
-	c := command{kind: commandTransaction, request: t.Request}
-	var err error
-	if c.transaction, err = s.checkTxn(t); err != nil {
-		return TxnResult{}, err
-	}
-	sub := newSubmission(c)
-	s.submit(ctx, sub)
-	result, err := sub.result()
-	return TxnResult{Succeeded: result.Existed, Revision: result.Revision}, err
-}
-
 // checkTxn validates a transaction, and converts it.
-func (s *Store) checkTxn(t Txn) (*transaction, error) {
+func (s *Store) checkTxn(t *Txn) (*transaction, error) {
 	if n := len(t.If) + len(t.Then) + len(t.Else); n > MaxTxnSteps {
 		return nil, fmt.Errorf("the transaction is %w: it has %d comparisons and operations, the maximum is %d", raft.ErrTooLarge, n, MaxTxnSteps)
 	}

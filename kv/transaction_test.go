@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -103,19 +104,19 @@ func TestTxn(t *testing.T) {
 	s, state, _ := newTxnStore(t)
 	ctx := inTime(t)
 	a, b := []byte("a"), []byte("b")
-	got, err := s.Txn(ctx, Txn{
+	got, err := s.Write(ctx, Write{Txn: &Txn{
 		If:   []Condition{{a, 0}, {b, 0}},
 		Then: []Op{{Key: b, Value: []byte("1")}, {Key: a, Value: []byte("1")}}, // not sorted
-	})
-	if want := (TxnResult{Succeeded: true, Revision: 3}); got != want || err != nil {
+	}})
+	if want := (Result{Succeeded: true, Revision: 3}); got != want || err != nil {
 		t.Errorf("transaction: %+v, %v; want %+v", got, err, want)
 	}
-	_, err = s.Txn(ctx, Txn{If: []Condition{{a, 3}, {b, 2}}, Then: []Op{{Key: a, Delete: true}}})
+	_, err = s.Write(ctx, Write{Txn: &Txn{If: []Condition{{a, 3}, {b, 2}}, Then: []Op{{Key: a, Delete: true}}}})
 	if e, ok := errors.AsType[*ConflictError](err); !ok || string(e.Key) != "b" || e.Expected != 2 || e.Actual != 3 {
 		t.Errorf("failed comparison: %v; want that key b is at revision 3, not 2", err)
 	}
-	got, err = s.Txn(ctx, Txn{If: []Condition{{b, 2}}, Else: []Op{{Key: a, Delete: true}}})
-	if want := (TxnResult{Revision: 5}); got != want || err != nil {
+	got, err = s.Write(ctx, Write{Txn: &Txn{If: []Condition{{b, 2}}, Else: []Op{{Key: a, Delete: true}}}})
+	if want := (Result{Revision: 5}); got != want || err != nil {
 		t.Errorf("with an alternative: %+v, %v; want %+v", got, err, want)
 	}
 	wantAbsent(t, state, "a")
@@ -142,7 +143,7 @@ func TestInvalidTxnIsRejected(t *testing.T) {
 		"too many bytes":          {Txn{Then: many[:600], Else: many[600:]}, nil},
 		"more than 4 MiB":         {Txn{Then: append([]Op{{Key: k, Value: make([]byte, MaxTxnBytes/2)}}, many[:600]...)}, raft.ErrTooLarge},
 	} {
-		_, err := s.Txn(inTime(t), test.txn)
+		_, err := s.Write(inTime(t), Write{Txn: &test.txn})
 		if test.want == nil && err != nil || test.want != nil && !errors.Is(err, test.want) {
 			t.Errorf("%s: error %v, want %v", name, err, test.want)
 		}
@@ -152,12 +153,32 @@ func TestInvalidTxnIsRejected(t *testing.T) {
 	}
 }
 
+func TestBatchWaitsOnlyOnceForStateVersion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		state := openMem(t)
+		n := &fakeNode{leader: 1, answers: []answer{leads(t, state)}}
+		n.readIndex = func(context.Context) (raft.Index, error) { return 0, nil }
+		writes := slices.Repeat([]Write{{Txn: &Txn{Then: []Op{{Key: []byte("k")}}}}}, 64)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*versionWait)
+		defer cancel()
+		s := NewStore(state, n, &fakeWire{}, StoreOptions{})
+		outcomes := s.WriteAll(ctx, append(writes, Write{Key: []byte("k")}))
+		for _, o := range outcomes[:len(writes)] {
+			wantError(t, o.Err, ErrUnknownCommand)
+		}
+		if err := errors.Join(outcomes[len(writes)].Err, ctx.Err()); err != nil {
+			t.Errorf("the put behind the transactions: %v", err)
+		}
+	})
+}
+
 // A cluster at state version 1 may have members that would stop at a transaction.
 func TestTxnNeedsStateVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		state := openMem(t)
 		n := &fakeNode{leader: 1, answers: []answer{leads(t, state)}, readIndex: func(context.Context) (raft.Index, error) { return 0, nil }}
-		_, err := NewStore(state, n, &fakeWire{}, StoreOptions{}).Txn(inTime(t), Txn{Then: []Op{{Key: []byte("k")}}})
+		s := NewStore(state, n, &fakeWire{}, StoreOptions{})
+		_, err := s.Write(inTime(t), Write{Txn: &Txn{Then: []Op{{Key: []byte("k")}}}})
 		wantError(t, err, ErrUnknownCommand)
 		if n.proposals > 0 {
 			t.Error("the transaction was proposed")
@@ -170,9 +191,9 @@ func TestTxnWithoutRoomOnlyDeletes(t *testing.T) {
 	s, _, n := newTxnStore(t)
 	n.room = raft.ErrNoRoom
 	k := []byte("k")
-	_, err := s.Txn(inTime(t), Txn{If: []Condition{{k, 0}}, Then: []Op{{Key: k, Delete: true}}})
+	_, err := s.Write(inTime(t), Write{Txn: &Txn{If: []Condition{{k, 0}}, Then: []Op{{Key: k, Delete: true}}}})
 	wantError(t, err, nil)
-	_, err = s.Txn(inTime(t), Txn{If: []Condition{{k, 0}}, Else: []Op{{Key: k}}})
+	_, err = s.Write(inTime(t), Write{Txn: &Txn{If: []Condition{{k, 0}}, Else: []Op{{Key: k}}}})
 	wantError(t, err, raft.ErrNoRoom)
 }
 
@@ -180,12 +201,12 @@ func TestTxnIsForwarded(t *testing.T) {
 	leader, state, _ := newTxnStore(t)
 	s := NewStore(openMem(t), &fakeNode{leader: 2}, &fakeWire{answers: []wireAnswer{executes(leader)}}, StoreOptions{})
 	for revision := uint64(3); revision <= 4; revision++ {
-		got, err := s.Txn(inTime(t), Txn{Then: []Op{{Key: []byte("k"), Value: []byte("v")}}})
-		if want := (TxnResult{Succeeded: true, Revision: revision}); got != want || err != nil {
+		got, err := s.Write(inTime(t), Write{Txn: &Txn{Then: []Op{{Key: []byte("k"), Value: []byte("v")}}}})
+		if want := (Result{Succeeded: true, Revision: revision}); got != want || err != nil {
 			t.Errorf("%+v, %v; want %+v", got, err, want)
 		}
 	}
-	_, err := s.Txn(inTime(t), Txn{If: []Condition{{[]byte("k"), 4}, {[]byte("k"), 3}}})
+	_, err := s.Write(inTime(t), Write{Txn: &Txn{If: []Condition{{[]byte("k"), 4}, {[]byte("k"), 3}}}})
 	if e, ok := errors.AsType[*ConflictError](err); !ok || e.Expected != 3 || e.Actual != 4 {
 		t.Errorf("error %v, want that the key is at revision 4, not 3", err)
 	}
@@ -193,7 +214,7 @@ func TestTxnIsForwarded(t *testing.T) {
 
 	// An invalid reply must not be mistaken for the failure of another comparison.
 	s = NewStore(openMem(t), &fakeNode{leader: 2}, &fakeWire{answers: []wireAnswer{replies(outcome{code: outcomeConflict, failed: 7})}}, StoreOptions{})
-	_, err = s.Txn(inTime(t), Txn{If: []Condition{{[]byte("k"), 4}}})
+	_, err = s.Write(inTime(t), Write{Txn: &Txn{If: []Condition{{[]byte("k"), 4}}}})
 	wantError(t, err, node.ErrOutcomeUnknown)
 }
 

@@ -164,6 +164,6 @@ func TestOldStateIsNotMistakenForOldProgram(t *testing.T) {
 			return 2, nil
 		},
 	}
-	_, err := s.Txn(inTime(t), Txn{Then: []Op{{Key: []byte("a")}}})
+	_, err := s.Write(inTime(t), Write{Txn: &Txn{Then: []Op{{Key: []byte("a")}}}})
 	wantError(t, err, nil)
 }

@@ -8,11 +8,14 @@ import (
 	"balsa/raft"
 )
 
-// Write sets or deletes one key.
+// Write sets or deletes one key, or is a transaction.
 type Write struct {
 	// Request identifies the write in its session. The zero value means that it belongs to no session.
 	Request RequestID
-	Key     []byte
+	// Txn, if not nil, is carried out instead of what the following fields describe.
+	Txn *Txn
+
+	Key []byte
 	// Delete removes the key. Otherwise, the write sets it to Value.
 	Delete bool
 	Value  []byte
@@ -39,6 +42,8 @@ type Result struct {
 	Revision uint64
 	// Existed reports whether a deletion found the key. A missing key is not an error.
 	Existed bool
+	// Succeeded reports whether all comparisons of a transaction held, so that Then was carried out, and not Else.
+	Succeeded bool
 }
 
 // Write carries out a write, and returns when the leader has applied it.
@@ -59,6 +64,10 @@ func (s *Store) Write(ctx context.Context, w Write) (Result, error) {
 
 // commandFor validates a write, and converts it.
 func (s *Store) commandFor(w Write) (command, error) {
+	if w.Txn != nil {
+		checked, err := s.checkTxn(w.Txn)
+		return command{kind: commandTransaction, request: w.Request, transaction: checked}, err
+	}
 	c := command{
 		kind:     w.kind(),
 		key:      w.Key,

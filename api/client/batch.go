@@ -15,9 +15,17 @@ import (
 	"balsa/api/wire"
 )
 
-// maxBatched is the length of the longest key and value that are sent in a batch. Other
-// operations would wait too long for longer ones.
-const maxBatched = 64 << 10
+// Limits for an operation in a batch. Others would wait too long for a larger one.
+const (
+	// maxBatched is the length of its key and value, or of its transaction.
+	maxBatched = 64 << 10
+	// maxBatchedSteps is the number of comparisons and writes in its transaction.
+	maxBatchedSteps = 32
+)
+
+func (r request) fitsBatch() bool {
+	return (r.key != nil || 0 < r.steps && r.steps <= maxBatchedSteps) && len(r.key)+len(r.body) <= maxBatched
+}
 
 // queue collects the operations for a node while a request with others is in flight. An
 // operation that is alone is sent at once.
@@ -74,6 +82,8 @@ type operationResult struct {
 // batch is a request with several operations.
 type batch struct {
 	operations []*operation
+	// count is what they count toward [wire.MaxBatchOperations].
+	count int
 	// request is that of the whole batch.
 	request request
 	ctx     context.Context
@@ -87,7 +97,7 @@ type batch struct {
 // it sends them in one request.
 func (c *Client) attemptTogether(ctx context.Context, at int, r request) (*answer, *Error) {
 	n := c.nodes[at]
-	if r.key == nil || len(r.key)+len(r.body) > maxBatched || c.withoutBatches || n.withoutBatches.Load() {
+	if !r.fitsBatch() || c.withoutBatches || n.withoutBatches.Load() {
 		return c.attempt(ctx, at, r, n.newConnection(r.lane))
 	}
 	q := &n.reads
@@ -287,16 +297,17 @@ func (q *queue) newBatch(n *node) *batch {
 	b.request.alwaysSucceeds = true // each operation has its own status
 	b.conn = n.newConnection(urgentLane)
 	body := []byte(`{"operations":[`)
-	for i, o := range q.waiting[:min(len(q.waiting), wire.MaxBatchOperations)] {
-		before := len(body)
+	for i, o := range q.waiting {
+		before, count := len(body), b.count+max(1, o.request.steps)
 		if i > 0 {
 			body = append(body, ',')
 		}
 		body = o.request.appendOperation(body)
-		if len(body)+len("]}") > wire.MaxBatchBytes {
+		if len(body)+len("]}") > wire.MaxBatchBytes || count > wire.MaxBatchOperations {
 			body = body[:before]
 			break
 		}
+		b.count = count
 		o.sentIn, b.operations = b, append(b.operations, o)
 		o.queueCredit = q.served.credit(o.began)
 		b.request.followed = max(b.request.followed, o.request.followed)
@@ -316,7 +327,7 @@ func (c *Client) sendWaiting(at int, q *queue) {
 		alone.result <- operationResult{alone: true, next: true}
 	case b != nil:
 		c.spawn(func() {
-			ended := c.begin(at, q, len(b.operations), len(b.request.body))
+			ended := c.begin(at, q, b.count, len(b.request.body))
 			ended(c.sendBatch(at, q, b))
 		})
 	}
@@ -380,8 +391,9 @@ func decodeResults(answer *answer, operations []*operation) ([]wire.BatchResult,
 		return nil, answer.malformed(errors.New("it has another number of results"))
 	}
 	for i, result := range response.Results {
-		hasValue := operations[i].request.writes || result.Value != nil || result.ValueBase64 != nil
-		if result.Problem == nil && (result.Revision == 0 || !hasValue) {
+		r := &operations[i].request
+		hasValue := r.writes || result.Value != nil || result.ValueBase64 != nil
+		if result.Problem == nil && (result.Revision == 0 || !hasValue || r.steps > 0 && result.Succeeded == nil) {
 			return nil, answer.malformed(errors.New("a result is incomplete"))
 		}
 	}
@@ -421,8 +433,12 @@ var batchOps = map[string]string{http.MethodGet: wire.OpGet, http.MethodPut: wir
 
 // appendOperation appends the request as a [wire.BatchOperation].
 func (r request) appendOperation(b []byte) []byte {
-	b = append(append(append(b, `{"op":"`...), batchOps[r.method]...), `",`...)
-	b = wire.AppendBytes(b, "key", r.key)
+	if r.steps > 0 {
+		b = append(append(b, `{"op":"txn","txn":`...), r.body...)
+	} else {
+		b = append(append(append(b, `{"op":"`...), batchOps[r.method]...), `",`...)
+		b = wire.AppendBytes(b, "key", r.key)
+	}
 	if r.method == http.MethodPut {
 		b = wire.AppendBytes(append(b, ','), "value", r.body)
 	}

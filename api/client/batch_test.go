@@ -27,7 +27,7 @@ type batchNode struct {
 	*httptest.Server
 	client           *Client
 	entered, release chan struct{}
-	requests         sync.Map // path without the key: *atomic.Int64
+	requests         sync.Map // path, with and without its last part: *atomic.Int64
 	noBackend        atomic.Bool
 }
 
@@ -39,8 +39,10 @@ func startBatchNode(t *testing.T, store *apitest.Store, handleBatch func(w http.
 	handler := api.New(api.Config{Store: apitest.Always(store), Cluster: &apitest.Cluster{}, NodeID: 1})
 	n.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		path := r.URL.Path[:strings.LastIndexByte(r.URL.Path, '/')]
-		count, _ := n.requests.LoadOrStore(path, new(atomic.Int64))
-		count.(*atomic.Int64).Add(1)
+		for _, counted := range []string{path, r.URL.Path} {
+			count, _ := n.requests.LoadOrStore(counted, new(atomic.Int64))
+			count.(*atomic.Int64).Add(1)
+		}
 		switch {
 		case n.noBackend.Load():
 			http.NotFound(w, r)

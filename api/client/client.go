@@ -90,7 +90,7 @@
 // # Batches
 //
 // Most of the cost of a small operation is that of its HTTP request. While a request with
-// reads or writes is in flight, the client collects those that other goroutines begin, and
+// reads, writes or small transactions is in flight, the client collects those that other goroutines begin, and
 // sends them together as the next one. So use one client for the whole program. An operation
 // does not wait if there are no others, and each still has its own timeout, retries and error. On a slow
 // network, the next request begins early, so that operations do not wait for a whole round trip.

@@ -32,8 +32,9 @@ type request struct {
 	writes      bool
 	// idempotent is set for a write whose copies have no further effect, so it needs no session.
 	idempotent bool
-	// key is set if the request can be an operation of a batch: see batch.go.
-	key []byte
+	// key is set if the request can be an operation of a batch: see batch.go. A transaction sets steps instead.
+	key   []byte
+	steps int
 	// expected, if not nil, is the revision that the key must have. 0 means that it must
 	// not exist.
 	expected *uint64
@@ -180,6 +181,7 @@ func (c *Client) send(ctx context.Context, r request) (*answer, error) {
 			}
 		}
 		if err.Problem != nil && err.Problem.Type == wire.Busy {
+			r.steps = 0 // a transaction may be that of a lock, and can use the node's reserve only if it is alone
 			c.pause(ctx, busyPause, r.deadline)
 		} else if err.retryable && attempt%len(c.nodes) == 0 {
 			c.pause(ctx, pause, r.deadline)

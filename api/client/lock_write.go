@@ -5,15 +5,13 @@ import (
 	"errors"
 	"net/http"
 	"time"
-
-	"balsa/api/wire"
 )
 
 // A session renews all its keys, even a lock that its program has given up or never heard of. So the
 // writes of a lock cannot simply end with their caller's context. They continue for a moment, and are
 // repeated in the background if that is not enough.
 
-// lockWrite is a transaction that takes, awaits or releases a lock.
+// lockWrite is a transaction that takes, awaits or releases a lock. It joins no batch, where it would have no reserve.
 type lockWrite struct {
 	owner   *Session
 	request request
@@ -32,9 +30,9 @@ func (s *Session) newLockWrite(txn Txn) *lockWrite {
 func (w *lockWrite) send(ctx context.Context, d deadline) (TxnResult, error) {
 	w.request.deadline = d
 	answer, used, err := w.sendInSession(ctx)
-	var result wire.TxnResult
+	var result TxnResult
 	if err == nil {
-		result, err = decodeJSON(answer, func(result wire.TxnResult) bool { return result.Revision != 0 })
+		result, err = answer.txnResult()
 	}
 	w.unanswered = nil
 	switch {
@@ -46,7 +44,7 @@ func (w *lockWrite) send(ctx context.Context, d deadline) (TxnResult, error) {
 	default:
 		w.owner.client.sessions.put(used)
 	}
-	return TxnResult{Succeeded: result.Succeeded, Revision: result.Revision}, err
+	return result, err
 }
 
 // sendInSession is like [Client.sendInSession], but prefers the session that owns the lock: to open and

@@ -62,7 +62,19 @@ func (c *Client) Txn(ctx context.Context, txn Txn) (TxnResult, error) {
 // that it is valid; otherwise, the error is ErrRejected.
 func (c *Client) SendTxn(ctx context.Context, txn wire.Txn) (TxnResult, error) {
 	r := request{method: http.MethodPost, path: "/api/txn", writes: true, forLeader: true}.withTxn(txn)
-	result, err := requestJSON(ctx, c, r, func(result wire.TxnResult) bool { return result.Revision != 0 })
+	r.steps = txn.Steps()
+	answer, err := c.do(ctx, r)
+	if err != nil {
+		return TxnResult{}, err
+	}
+	return answer.txnResult()
+}
+
+func (a *answer) txnResult() (TxnResult, error) {
+	if a.result != nil {
+		return TxnResult{Succeeded: *a.result.Succeeded, Revision: a.result.Revision}, nil
+	}
+	result, err := decodeJSON(a, func(result wire.TxnResult) bool { return result.Revision != 0 })
 	return TxnResult{Succeeded: result.Succeeded, Revision: result.Revision}, err
 }
 
@@ -112,6 +124,9 @@ func (txn Txn) wire() wire.Txn {
 	return request
 }
 
+// longestText is the longest value that a transaction sends as text. Base64 is faster than JSON's escapes.
+const longestText = 64 << 10
+
 func operations(ops []Op) []wire.TxnOperation {
 	all := make([]wire.TxnOperation, len(ops))
 	for i, op := range ops {
@@ -123,7 +138,13 @@ func operations(ops []Op) []wire.TxnOperation {
 		if value == nil {
 			value = []byte{} // an empty value, not a missing one
 		}
-		all[i] = wire.TxnOperation{Op: wire.OpPut, KeyValue: wire.NewKeyValue(op.Key, value), Session: op.Session}
+		all[i] = wire.TxnOperation{Op: wire.OpPut, Session: op.Session}
+		if len(value) <= longestText {
+			all[i].KeyValue = wire.NewKeyValue(op.Key, value)
+		} else {
+			all[i].KeyValue = wire.NewKeyValue(op.Key, nil)
+			all[i].ValueBase64 = value
+		}
 	}
 	return all
 }

@@ -45,9 +45,9 @@ func TestLargestTxnFitsWhateverItsValuesContain(t *testing.T) {
 	store.RaiseVersion(t)
 	c := newClient(t, startNode(t, store, &apitest.Cluster{}).URL)
 	for _, character := range []string{"<", "\x00"} {
-		value := bytes.Repeat([]byte(character), 1<<20-100)
+		value := bytes.Repeat([]byte(character), 64<<10-100) // longer ones are always Base64
 		txn := client.Txn{If: []client.Condition{{Key: []byte("missing")}}}
-		for i := range 4 {
+		for i := range 64 {
 			txn.Then = append(txn.Then, client.PutOp(fmt.Append(nil, i), value))
 		}
 		txn.Then = append(txn.Then, client.PutOp([]byte("empty"), nil), client.DeleteOp([]byte("missing")))

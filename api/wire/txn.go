@@ -11,6 +11,9 @@ type Txn struct {
 	Else []TxnOperation `json:"else,omitempty" doc:"The writes otherwise. Each key may occur once. If there are none, the request fails with precondition-failed."`
 }
 
+// Steps returns the number of comparisons and writes.
+func (t Txn) Steps() int { return len(t.If) + len(t.Then) + len(t.Else) }
+
 // Condition is a comparison of a [Txn].
 type Condition struct {
 	Key       string  `json:"key,omitempty" doc:"The key." example:"hello"`

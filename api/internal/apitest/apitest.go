@@ -230,14 +230,6 @@ func (s *Store) Write(ctx context.Context, w kv.Write) (kv.Result, error) {
 	return s.store.Write(ctx, w)
 }
 
-// Txn implements api.Store.
-func (s *Store) Txn(ctx context.Context, t kv.Txn) (kv.TxnResult, error) {
-	if err := s.begin(ctx); err != nil {
-		return kv.TxnResult{}, err
-	}
-	return s.store.Txn(ctx, t)
-}
-
 // OpenSession implements api.Store.
 func (s *Store) OpenSession(ctx context.Context) (uint64, error) {
 	if err := s.begin(ctx); err != nil {

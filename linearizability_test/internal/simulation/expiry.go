@@ -77,7 +77,7 @@ func (k *expiringKey) overwrite() bool {
 		if k.rng.IntN(2) == 0 {
 			return p.store.WriteAll(ctx, []kv.Write{{Key: k.key}})[0].Err
 		}
-		_, err := p.store.Txn(ctx, kv.Txn{Then: []kv.Op{{Key: k.key}}})
+		_, err := p.store.Write(ctx, kv.Write{Txn: &kv.Txn{Then: []kv.Op{{Key: k.key}}}})
 		return err
 	})
 	if !written || time.Now().After(k.until) {

@@ -58,8 +58,3 @@ func (s explainingStore) Write(ctx context.Context, w kv.Write) (kv.Result, erro
 	result, err := s.Store.Write(ctx, w)
 	return result, s.explainVersion(ctx, err)
 }
-
-func (s explainingStore) Txn(ctx context.Context, txn kv.Txn) (kv.TxnResult, error) {
-	result, err := s.Store.Txn(ctx, txn)
-	return result, s.explainVersion(ctx, err)
-}

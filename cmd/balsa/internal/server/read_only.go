@@ -87,7 +87,3 @@ func (s readOnlyStore) WriteAll(_ context.Context, writes []kv.Write) []kv.Write
 func (s readOnlyStore) Write(context.Context, kv.Write) (kv.Result, error) {
 	return kv.Result{}, s.rejection
 }
-
-func (s readOnlyStore) Txn(context.Context, kv.Txn) (kv.TxnResult, error) {
-	return kv.TxnResult{}, s.rejection
-}
