@@ -88,6 +88,14 @@ func (s *Store) syncIsDue() bool {
 	}
 	item, found, err := lookUp(ctx, r)`,
 	}},
+	{"HoldInVirtualTime/^writes_share_a_batch$", contradiction, mutants.Mutant{
+		Name: "transaction-in-batch-compares-nothing", File: "api/batch.go",
+		Old: `		if w.Txn, err = txnOf(operation.Txn); err != nil {`,
+		New: `		if operation.Txn.Else == nil {
+			operation.Txn.If = nil
+		}
+		if w.Txn, err = txnOf(operation.Txn); err != nil {`,
+	}},
 	{"HoldInVirtualTime/^slow_node$", contradiction, mutants.Mutant{
 		Name: "read-is-stale-by-default", File: "api/text.go",
 		Old: `	item, found, err := lookUp(ctx, r)`,

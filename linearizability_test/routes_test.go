@@ -79,9 +79,9 @@ func (r *routeClients) putWithoutSessions(s *testRun, rng *rand.Rand) {
 		defer c.Close()
 		for ; r.ctx.Err() == nil; load.Pause(r.ctx, r.pause) {
 			var puts sync.WaitGroup
-			for range 1 + rng.IntN(3) { // concurrent writes share a batch
+			for i := range 1 + rng.IntN(3) { // concurrent writes share a batch, and the second is a transaction
 				key, value := r.RandomKey(rng, 2), r.NewValue(rng)
-				puts.Go(func() { r.PutWith(r.ctx, c, key, value) })
+				puts.Go(func() { r.PutWith(r.ctx, c, key, value, i == 1) })
 			}
 			puts.Wait()
 		}

@@ -1,9 +1,13 @@
 package compat
 
 import (
+	"fmt"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
+	"balsa/api/client"
 	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
@@ -13,6 +17,45 @@ func TestClientWorksWithReleasedNodes(t *testing.T) {
 	level.Night(t)
 	t.Parallel()
 	useCommands(t, testcluster.Program(t), startCluster(t, lastRelease().program(t), 1)[0])
+}
+
+// The last release rejects a batch that contains a transaction, with the puts in it. The client then sends each alone.
+func TestReleasedNodeFailsNoWriteOfBatch(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	n := startCluster(t, lastRelease().program(t), 1)[0]
+	waitForTransactions(t, n)
+	for _, withoutSessions := range []bool{false, true} {
+		config := client.Config{Addresses: []string{n.API}, Timeout: time.Minute, WithoutSessions: withoutSessions}
+		c, err := client.New(config)
+		check(t, err)
+		defer c.Close()
+		var writers sync.WaitGroup
+		for i := range 64 {
+			writers.Go(func() {
+				// A write that is lost or repeated makes the next comparison fail.
+				key, revision := fmt.Append(nil, i, withoutSessions), uint64(0)
+				for range 5 {
+					txn := client.Txn{If: []client.Condition{{Key: key, Revision: revision}}}
+					txn.Then = []client.Op{client.PutOp(key, nil)}
+					result, err := c.Txn(t.Context(), txn)
+					if err == nil {
+						revision, err = c.CompareAndSet(t.Context(), key, result.Revision, nil)
+					}
+					if err != nil {
+						t.Error(err)
+						return
+					}
+				}
+			})
+		}
+		writers.Wait()
+	}
+	metrics, err := clientOf(t, n).Metrics(t.Context())
+	check(t, err)
+	if !strings.Contains(string(metrics), `{code="422",operation="batch"}`) {
+		t.Error("the node has rejected no batch")
+	}
 }
 
 func TestReleasedCommandsWorkWithNode(t *testing.T) {

@@ -96,7 +96,13 @@ func (op *Operation) Send(ctx context.Context, n Node) bool {
 }
 
 func (op *Operation) callAt(n Node) call {
-	return call{op.in, n, op.idempotencyKey, op.route.Expiry, &op.clients.known}
+	return call{
+		Input:          op.in,
+		node:           n,
+		idempotencyKey: op.idempotencyKey,
+		expiry:         op.route.Expiry,
+		known:          &op.clients.known,
+	}
 }
 
 func (op *Operation) received(c call, out history.Output, err error) (answered bool) {

@@ -12,13 +12,15 @@ type Route struct {
 	// Name begins with the method and the path. It omits the method if that depends on the kind.
 	Name  string
 	kinds []history.Kind
-	send  func(context.Context, call) (history.Output, error)
+	send  sender
 	// RefusesSessions reports that the route does not take an idempotency key.
 	RefusesSessions bool
 	// Expiry is sent with each write. It is set only in the results of [Route.Variants].
 	Expiry Expiry
 	takes  expiries
 }
+
+type sender func(context.Context, call) (history.Output, error)
 
 var (
 	reads             = []history.Kind{history.Get}
@@ -27,6 +29,7 @@ var (
 	sets              = []history.Kind{history.Put, history.CompareAndSet}
 	plainWrites       = []history.Kind{history.Put, history.Delete}
 	conditionalWrites = []history.Kind{history.CompareAndSet, history.CompareAndDelete}
+	txnWrites         = slices.Concat(puts, conditionalWrites) // a plain deletion needs both branches
 	writes            = slices.Concat(plainWrites, conditionalWrites)
 )
 
@@ -42,9 +45,11 @@ var All = []Route{
 		takes:           ownerOrTTL,
 		RefusesSessions: true,
 	},
-	{Name: "POST /api/txn", kinds: slices.Concat(puts, conditionalWrites), send: writeInTxn, takes: onlyOwner},
+	{Name: "POST /api/txn", kinds: txnWrites, send: writeInTxn, takes: onlyOwner},
 	{Name: "POST /api/txn with else", kinds: plainWrites, send: writeInElse, takes: onlyOwner},
 	{Name: batchRoute, kinds: slices.Concat(reads, writes), send: batchOfOne},
+	{Name: batchRoute + " with a transaction", kinds: txnWrites, send: inBatch(writeInTxn), takes: onlyOwner},
+	{Name: batchRoute + " with else", kinds: plainWrites, send: inBatch(writeInElse), takes: onlyOwner},
 
 	{Name: "GET /api/read/{key}", kinds: reads, send: readText},
 	{Name: "GET /api/consistent_read/{key}", kinds: reads, send: readConsistentText},
@@ -92,6 +97,8 @@ type call struct {
 	idempotencyKey string
 	expiry         Expiry
 	known          *versions
+	// inBatch makes a transaction an operation of a batch.
+	inBatch bool
 }
 
 func (c call) deletes() bool { return c.Kind == history.Delete || c.Kind == history.CompareAndDelete }

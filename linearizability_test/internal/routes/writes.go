@@ -72,12 +72,14 @@ func (c call) bytesRequest() Request {
 	return r
 }
 
-func writeInTxn(ctx context.Context, c call) (history.Output, error) {
+func writeInTxn(ctx context.Context, c call) (history.Output, error) { return c.txn(ctx, c.asTxn()) }
+
+func (c call) asTxn() wire.Txn {
 	txn := wire.Txn{Then: []wire.TxnOperation{c.operation()}}
 	if c.compares() {
 		txn.If = []wire.Condition{{Key: string(c.Key), Revision: &c.Expected}}
 	}
-	return c.txn(ctx, txn)
+	return txn
 }
 
 func writeInElse(ctx context.Context, c call) (history.Output, error) {
@@ -104,11 +106,19 @@ func deleteInBothBranches(ctx context.Context, c call) (history.Output, error) {
 }
 
 func (c call) sendTxn(ctx context.Context, txn wire.Txn) (wire.TxnResult, error) {
-	return Call[wire.TxnResult](ctx, c.node, Request{
+	if c.inBatch {
+		return c.node.TxnInBatch(ctx, txn, c.idempotencyKey)
+	}
+	return c.node.Txn(ctx, txn, c.idempotencyKey)
+}
+
+// Txn sends a transaction in a request of its own.
+func (n Node) Txn(ctx context.Context, txn wire.Txn, idempotencyKey string) (wire.TxnResult, error) {
+	return Call[wire.TxnResult](ctx, n, Request{
 		Method:         http.MethodPost,
 		Path:           "/api/txn",
 		Body:           txn,
-		IdempotencyKey: c.idempotencyKey,
+		IdempotencyKey: idempotencyKey,
 	})
 }
 
@@ -133,11 +143,19 @@ func (c call) operation() wire.TxnOperation {
 }
 
 // PutWith writes a value with the Go client, which decides by itself whether it may send the write again.
-func (cs *Clients) PutWith(ctx context.Context, c *client.Client, key, value history.Text) {
+func (cs *Clients) PutWith(ctx context.Context, c *client.Client, key, value history.Text, inTxn bool) {
 	put := cs.Begin(Route{}, history.Input{Kind: history.Put, Key: key, Value: value}, "")
 	defer put.End()
-	put.pending.AnsweredBy("the Go client (Put)")
-	switch revision, err := c.Put(ctx, []byte(key), []byte(expand(value))); {
+	write, method := c.Put, "Put"
+	if inTxn {
+		method = "Txn"
+		write = func(ctx context.Context, key, value []byte) (uint64, error) {
+			result, err := c.Txn(ctx, client.Txn{Then: []client.Op{client.PutOp(key, value)}})
+			return result.Revision, err
+		}
+	}
+	put.pending.AnsweredBy("the Go client (" + method + ")")
+	switch revision, err := write(ctx, []byte(key), []byte(expand(value))); {
 	case err == nil:
 		put.out = history.Output{Outcome: history.OK, Revision: revision}
 		cs.known.add(key, version{revision, true, value})

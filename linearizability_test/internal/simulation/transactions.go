@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strconv"
 
@@ -49,8 +48,12 @@ func (c *client) transact(ctx context.Context, p *process) {
 		t.Then = append(t.Then, wire.TxnOperation{Op: wire.OpPut, Key: listed[i].name, Value: &value})
 		steps, results = append(steps, []any{"write", listed[i].name, value}), append(results, nil)
 	}
+	send := p.endpoint().Txn
+	if c.rng.IntN(2) == 0 {
+		send = p.endpoint().TxnInBatch
+	}
 	c.record(p, steps, func() (history.Output, error) {
-		result, err := routes.Call[wire.TxnResult](ctx, p.endpoint(), routes.Request{Method: http.MethodPost, Path: "/api/txn", Body: t, IdempotencyKey: c.nextRequest()})
+		result, err := send(ctx, t, c.nextRequest())
 		if routes.IsProblem(err, wire.PreconditionFailed) {
 			c.w.seen.conflicts.Add(1)
 			c.checkConflict(p, t.If, err)
@@ -72,7 +75,7 @@ func (c *client) checkConflict(p *process, compared []wire.Condition, err error)
 	if !slices.ContainsFunc(compared, func(k wire.Condition) bool {
 		return k.Key == conflict.Key && conflict.Revision != nil && *conflict.Revision > *k.Revision
 	}) {
-		c.w.violation("n%d (POST /api/txn) names no compared key that has changed: %v", p.id, err)
+		c.w.violation("a transaction at n%d names no compared key that has changed: %v", p.id, err)
 	}
 }
 
