@@ -26,10 +26,6 @@ const maxBatchValues = 4 << 20
 // A batch must fit into one call of Store.WriteAll.
 const _ = uint(kv.MaxBatch - wire.MaxBatchOperations)
 
-// maxBatchObjects is the number of objects in a batch of transactions with one step each: the operation, the
-// transaction and the step.
-const maxBatchObjects = 3 * wire.MaxBatchOperations
-
 // batchOps are the operations of a batch. Each has the ID of the endpoint that executes it
 // alone, and needs the same right.
 var batchOps = []string{wire.OpGet, wire.OpPut, wire.OpDelete, wire.OpTxn}
@@ -78,7 +74,9 @@ func (h *handler) batch(ctx context.Context, w http.ResponseWriter, r *request) 
 	b := &batch{handler: h, store: r.store, client: w.(*recorder).client}
 	b.response = bodyInFlight{memory: &h.memory, w: w}
 	defer b.response.end()
-	if p := b.response.reserveOperations(r.body, maxBatchObjects); p != nil {
+	// Besides its steps, a transaction has two objects, and "txn" twice.
+	objects := wire.MaxBatchOperations + min(bytes.Count(r.body, []byte(`"txn"`)), 2*wire.MaxBatchOperations)
+	if p := b.response.reserveOperations(r.body, objects); p != nil {
 		return p
 	}
 	began, err := decodeInTurn(ctx, h.decoders, r.body, b.parse)
@@ -126,7 +124,7 @@ func decodeBatch(body []byte) ([]wire.BatchOperation, error) {
 	// To grow the slice would take a third of the time.
 	expected := min(bytes.Count(body, []byte(`"op"`)), wire.MaxBatchOperations)
 	request := wire.BatchRequest{Operations: make([]wire.BatchOperation, 0, expected)}
-	const want = `; want {"operations":[{"op":"put","key":"...","value":"..."}]}`
+	const want = `; want {"operations":[{"op":"put","key":"...","value":"..."},{"op":"txn","txn":{...}}]}`
 	err := decodeAtMost(wire.MaxBatchOperations, body, &request, want)
 	if errors.Is(err, errTooManyElements) || err == nil && len(request.Operations) == 0 {
 		err = newProblem(wire.InvalidRequest, fmt.Sprintf("the batch has too many operations or none: "+

@@ -98,7 +98,8 @@ func TestStepsCountTowardLimitOfBatch(t *testing.T) {
 			t.Errorf("%d steps: a batch beyond the limit has reached the store", steps)
 		}
 	}
-	wantTypes(t, sendBatch(t, url, txnOperation(comparisons(kv.MaxTxnSteps+1), ""), get), wire.TooLarge, wire.KeyNotFound)
+	tooLarge := txnOperation(comparisons(kv.MaxTxnSteps+1), "")
+	wantTypes(t, sendBatch(t, url, tooLarge, get), wire.TooLarge, wire.KeyNotFound)
 }
 
 func TestTransactionsOfBatchCountAgainstMemory(t *testing.T) {
@@ -107,4 +108,6 @@ func TestTransactionsOfBatchCountAgainstMemory(t *testing.T) {
 	full := slices.Repeat([]string{txnOperation(comparisons(1), "")}, wire.MaxBatchOperations)
 	wantProblem(t, send(t, "POST", url+"/api/batch", `{"operations":[`+strings.Join(full, ",")+`]}`), wire.Busy)
 	wantTypes(t, sendBatch(t, url, full[:400]...), make([]string, 400)...)
+	// Objects within a value are only text.
+	wantTypes(t, sendBatch(t, url, `{"op":"put","key":"k","value":"`+strings.Repeat(`{\"txn\":1}`, 3000)+`"}`), "")
 }

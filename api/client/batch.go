@@ -15,17 +15,12 @@ import (
 	"balsa/api/wire"
 )
 
-// Limits for an operation in a batch. Others would wait too long for a larger one.
-const (
-	// maxBatched is the length of its key and value, or of its transaction.
-	maxBatched = 64 << 10
-	// maxBatchedSteps is the number of comparisons and writes in its transaction.
-	maxBatchedSteps = 32
-)
+// maxBatched is the length of the longest key and value that are sent in a batch. Other
+// operations would wait too long for longer ones.
+const maxBatched = 64 << 10
 
-func (r request) fitsBatch() bool {
-	return (r.key != nil || 0 < r.steps && r.steps <= maxBatchedSteps) && len(r.key)+len(r.body) <= maxBatched
-}
+// minTxnsInBatch defines a small transaction: a batch has room for this many like it.
+const minTxnsInBatch = 64
 
 // queue collects the operations for a node while a request with others is in flight. An
 // operation that is alone is sent at once.
@@ -97,12 +92,12 @@ type batch struct {
 // it sends them in one request.
 func (c *Client) attemptTogether(ctx context.Context, at int, r request) (*answer, *Error) {
 	n := c.nodes[at]
-	if !r.fitsBatch() || c.withoutBatches || n.withoutBatches.Load() {
-		return c.attempt(ctx, at, r, n.newConnection(r.lane))
-	}
 	q := &n.reads
 	if r.writes {
 		q = &n.writes
+	}
+	if !q.accepts(r) || c.withoutBatches || n.withoutBatches.Load() {
+		return c.attempt(ctx, at, r, n.newConnection(r.lane))
 	}
 	o := operationPool.Get().(*operation)
 	began := time.Now()
@@ -137,6 +132,18 @@ func (c *Client) attemptTogether(ctx context.Context, at int, r request) (*answe
 		result.err.credit += credit
 	}
 	return result.answer, result.err
+}
+
+// accepts reports whether r may wait for a batch. A few transactions can fill one, and a queue sends only one full
+// batch per round trip. So a transaction goes alone if a batch has no room for as many like it as are waiting.
+func (q *queue) accepts(r request) bool {
+	if r.steps == 0 {
+		return r.key != nil && len(r.key)+len(r.body) <= maxBatched
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	n := max(len(q.waiting)+1, minTxnsInBatch)
+	return r.steps <= wire.MaxBatchOperations/n && len(r.body) <= wire.MaxBatchBytes/n
 }
 
 // deadlineOf returns the deadline of an operation, postponed by the queue's progress. The caller must

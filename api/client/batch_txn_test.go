@@ -87,23 +87,39 @@ func TestRepeatedBatchOfTransactionsTakesEffectOnce(t *testing.T) {
 	}
 }
 
+const maxBatchedSteps = wire.MaxBatchOperations / minTxnsInBatch
+
+func (n *batchNode) compare(t *testing.T, steps int) func() {
+	return n.txn(t, Txn{If: slices.Repeat([]Condition{{Key: []byte("none")}}, steps)}, nil)
+}
+
 // A node would reject a batch with too many steps, and the client would then send no more batches.
 func TestStepsFillBatch(t *testing.T) {
 	n := startTxnNode(t, nil)
-	compare := n.txn(t, Txn{If: slices.Repeat([]Condition{{Key: []byte("none")}}, maxBatchedSteps)}, nil)
-	n.together(t, true, slices.Repeat([]func(){compare}, wire.MaxBatchOperations/maxBatchedSteps+2)...)
+	full := slices.Repeat([]func(){n.compare(t, maxBatchedSteps)}, minTxnsInBatch)
+	n.together(t, true, append(full, n.compare(t, 1), n.compare(t, 1))...)
 	n.wantRequests(t, 2, 0)
 }
 
 func TestLargeTransactionsDoNotWaitForBatch(t *testing.T) {
 	n := startTxnNode(t, nil)
-	n.together(t, true, func() {
-		// The test's request is in flight.
-		n.txn(t, Txn{If: slices.Repeat([]Condition{{Key: []byte("none")}}, maxBatchedSteps+1)}, nil)()
-		n.txn(t, Txn{Then: []Op{PutOp([]byte("k"), make([]byte, maxBatched))}}, nil)()
+	n.together(t, true, func() { // while another request is in flight
+		n.compare(t, maxBatchedSteps+1)()
+		n.txn(t, Txn{Then: []Op{PutOp([]byte("k"), bytes.Repeat([]byte("v"), 16<<10))}}, nil)()
 		n.wantRequests(t, 0, 2)
-		n.txn(t, creation("a"), nil)()
+		n.compare(t, 1)()
 	})
+}
+
+// On a slow network, each full batch before it would cost a round trip.
+func TestTransactionDoesNotWaitBehindFullBatch(t *testing.T) {
+	n := startTxnNode(t, nil)
+	full := slices.Repeat([]func(){n.compare(t, maxBatchedSteps)}, minTxnsInBatch)
+	n.together(t, true, append(full, func() {
+		n.compare(t, maxBatchedSteps)()
+		n.wantRequests(t, 0, 1)
+		n.compare(t, 1)()
+	})...)
 }
 
 // A program may take its locks with Txn, and a node's reserve is only for single requests.

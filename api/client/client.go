@@ -90,10 +90,13 @@
 // # Batches
 //
 // Most of the cost of a small operation is that of its HTTP request. While a request with
-// reads, writes or small transactions is in flight, the client collects those that other goroutines begin, and
+// reads or writes is in flight, the client collects those that other goroutines begin, and
 // sends them together as the next one. So use one client for the whole program. An operation
 // does not wait if there are no others, and each still has its own timeout, retries and error. On a slow
 // network, the next request begins early, so that operations do not wait for a whole round trip.
+//
+// Transactions and fenced writes join the other writes if they have at most 16 comparisons and operations, and
+// 16 KiB. Larger ones go alone, and so do those that take or release a [Lock].
 //
 // The operations of a burst share connections and sessions. The client adds more, 64 at a time, as long
 // as operations wait for one. Watches and the renewals of a [Session] do not wait behind a burst.

@@ -48,22 +48,23 @@ var (
 	goSmallWrites = &load{name: smallWrites.name + batched, prepare: prepareWrites, clients: 64, size: 128, goClient: true, flags: steadyEtcd}
 	goLargeWrites = &load{name: largeWrites.name + batched, prepare: prepareWrites, clients: 64, size: 4 << 10, goClient: true, flags: steadyEtcd}
 	goReads       = &load{name: reads.name + batched, prepare: prepareReads, clients: 64, size: 128, goClient: true, brief: true}
-	transactions  = &load{
-		name:     "64 clients run transactions" + batched,
-		prepare:  prepareTransactions,
-		clients:  64,
-		size:     128,
-		goClient: true,
-		flags:    steadyEtcd,
-	}
-	oneWatcher   = &load{name: "a write reaches one watcher", prepare: prepareWatchers, clients: 1, size: 128, brief: true}
-	manyWatchers = &load{name: "a write reaches 1,000 watchers", prepare: prepareWatchers, clients: 1000, size: 128, brief: true}
-	list         = &load{name: "one client lists 100,000 keys", prepare: prepareList, size: 128, brief: true}
-	shortQueue   = &load{name: "2 clients pass a lock on", prepare: prepareLock, clients: 2, brief: true}
-	longQueue    = &load{name: "200 clients pass a lock on", prepare: prepareLock, clients: 200, brief: true}
-	newNode      = &load{name: "a new node gets a million keys", prepare: prepareCatchUp, size: 128}
-	fill         = &load{name: "4 clients add 2.5 million keys", prepare: prepareFill, size: 128, long: true, flags: map[system][]string{balsaStore: {"--memory", "128MiB"}}}
+	oneWatcher    = &load{name: "a write reaches one watcher", prepare: prepareWatchers, clients: 1, size: 128, brief: true}
+	manyWatchers  = &load{name: "a write reaches 1,000 watchers", prepare: prepareWatchers, clients: 1000, size: 128, brief: true}
+	list          = &load{name: "one client lists 100,000 keys", prepare: prepareList, size: 128, brief: true}
+	shortQueue    = &load{name: "2 clients pass a lock on", prepare: prepareLock, clients: 2, brief: true}
+	longQueue     = &load{name: "200 clients pass a lock on", prepare: prepareLock, clients: 200, brief: true}
+	newNode       = &load{name: "a new node gets a million keys", prepare: prepareCatchUp, size: 128}
+	fill          = &load{name: "4 clients add 2.5 million keys", prepare: prepareFill, size: 128, long: true, flags: map[system][]string{balsaStore: {"--memory", "128MiB"}}}
 )
+
+var transactions = &load{
+	name:     "64 clients run transactions" + batched,
+	prepare:  prepareTransactions,
+	clients:  64,
+	size:     128,
+	goClient: true,
+	flags:    steadyEtcd,
+}
 
 // The loads with a delay between the nodes.
 var (
