@@ -195,7 +195,7 @@ func TestAdviceFitsTheRoute(t *testing.T) {
 		{"POST", "/api/txn", `{"then":[{"op":"PUT","key":"k","value":"v"}]}`, nil, "must be put or delete"},
 		{"POST", "/api/txn", `{"else":[{"key":"k"}]}`, nil, "must be put or delete"},
 		{"POST", "/api/txn", `{"then":[{"op":"get","key":"k"}]}`, nil, "read the keys first"},
-		{"POST", "/api/batch", `{"operations":[{"op":"PUT","key":"k","value":"v"}]}`, nil, "must be get, put or delete"},
+		{"POST", "/api/batch", `{"operations":[{"op":"PUT","key":"k","value":"v"}]}`, nil, "must be get, put, delete or txn"},
 		{"DELETE", "/api/kv/k", "", []string{"If-Match", "*", "Idempotency-Key", "1-1"}, "If-None-Match: * on a PUT"},
 		{"PUT", "/api/kv/k?session=mine", "v", nil, "open one that has a ttl"},
 	} {
