@@ -1,13 +1,16 @@
 package compat
 
 import (
+	"encoding/json/v2"
 	"fmt"
+	"net/http"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"balsa/api/client"
+	"balsa/api/wire"
 	"balsa/linearizability_test/level"
 	"balsa/linearizability_test/testcluster"
 )
@@ -79,5 +82,34 @@ func useCommands(t *testing.T, program string, n *testcluster.Node) {
 	}
 	for _, line := range []string{"export", "del key", "status", "members", "bench --requests 200 --warmup 0s"} {
 		balsa(strings.Fields(line)...)
+	}
+}
+
+// The last release has only ever received transactions in a message of their own.
+func TestReleasedLeaderExecutesForwardedTransactions(t *testing.T) {
+	level.CI(t)
+	t.Parallel()
+	nodes := startCluster(t, lastRelease().program(t), 3)
+	waitForTransactions(t, nodes[0])
+	restartWith(nodes[0], "")
+	testcluster.AwaitReady(nodes...)
+	status, err := clientOf(t, nodes[0]).Status(t.Context())
+	check(t, err)
+	if status.LeaderID == status.NodeID {
+		_, err = clientOf(t, nodes...).TransferLeadership(t.Context(), 0)
+		check(t, err)
+	}
+	const create = `{"op":"txn","txn":{"if":[{"key":"a","revision":0}],"then":[{"op":"put","key":"a","value":""}]}}`
+	const otherwise = `{"op":"txn","txn":{"if":[{"key":"a","revision":0}],"else":[{"op":"delete","key":"b"}]}}`
+	body := strings.NewReader(`{"operations":[` + create + `,` + create + `,` + otherwise + `]}`)
+	response, err := http.Post("http://"+nodes[0].API+"/api/batch", "application/json", body)
+	check(t, err)
+	defer response.Body.Close()
+	var got wire.BatchResponse
+	check(t, json.UnmarshalRead(response.Body, &got))
+	r := got.Results
+	if len(r) != 3 || r[0].Succeeded == nil || !*r[0].Succeeded || r[1].Problem == nil || r[1].Problem.Key != "a" ||
+		r[2].Succeeded == nil || *r[2].Succeeded {
+		t.Errorf("%+v, want Then, a conflict on the key a, and Else", r)
 	}
 }
