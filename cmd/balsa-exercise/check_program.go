@@ -37,7 +37,9 @@ func (f folder) judgeProgram(p *program.Program, seeds judge.Seeds, passed func(
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the heap is small
 	printed := new(tail)
 	process, failed := p.Start(ctx, printed, false)
-	if failed != nil {
+	if failed == program.ErrSlowStart {
+		return report, failed
+	} else if failed != nil {
 		return report, startError{programFailure(failed, printed)}
 	}
 	client, inRun, reached := protocol.NewClient(process.Exchange), new(tail), 0
@@ -64,6 +66,8 @@ func (f folder) judgeProgram(p *program.Program, seeds judge.Seeds, passed func(
 	switch {
 	case client.Failed() != nil:
 		report = judge.Report{Passed: reached, Failure: programFailure(client.Failed(), printed)}
+	case failed == program.ErrSlowStart:
+		return report, failed
 	case failed != nil:
 		report = judge.Report{Passed: reached, Failure: programFailure(failed, inRun)}
 	case report.Failure != nil:
@@ -77,18 +81,20 @@ func (f folder) judgeProgram(p *program.Program, seeds judge.Seeds, passed func(
 
 // gradeProgram runs the fixed cases after the stages that have passed. Once the program has ended,
 // it fails the others.
-func (f folder) gradeProgram(p *program.Program, passed int) []judge.Case {
+func (f folder) gradeProgram(p *program.Program, passed int) ([]judge.Case, error) {
 	cases := judge.Cases(f.Rule, passed)
 	process, failed := p.Start(context.Background(), io.Discard, false)
-	if failed != nil {
-		return cases
+	if failed == program.ErrSlowStart {
+		return nil, failed
+	} else if failed != nil {
+		return cases, nil
 	}
 	defer process.Close()
 	sim.CourseServer = protocol.NewClient(process.Exchange).New
 	for i := range cases {
 		cases[i].Grade()
 	}
-	return cases
+	return cases, nil
 }
 
 // tryFourInProgram returns the advice of [judge.TryFour].

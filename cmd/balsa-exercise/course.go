@@ -166,7 +166,7 @@ func (f folder) judge(seeds judge.Seeds, r *result) (report judge.Report, err er
 		report, err = f.judgeProgramQuickly(p, r)
 	default:
 		if report, err = f.judgeProgram(p, seeds, r.addPassedStages); err == nil && f.options.json {
-			r.Cases = f.gradeProgram(p, report.Passed)
+			r.Cases, err = f.gradeProgram(p, report.Passed)
 		}
 	}
 	if err == nil && report.Failure == nil {

@@ -176,8 +176,9 @@ func TestRunsShowWhatIsWrong(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if last := run.Steps[len(run.Steps)-1]; len(last.Violations)+len(last.Risks) == 0 && e.Outcome == "" {
-			t.Errorf("%s: the lab shows no violated guarantee, and the exercise has no outcome", e.Rule)
+		wrong := func(s lab.Step) bool { return len(s.Violations) > 0 || s.Mistake != "" }
+		if !slices.ContainsFunc(run.Steps, wrong) && e.Outcome == "" {
+			t.Errorf("%s: the lab shows nothing wrong, and the exercise has no outcome", e.Rule)
 		}
 	}
 }
@@ -219,13 +220,13 @@ func TestIncompleteSolutionIsExplained(t *testing.T) {
 	var out strings.Builder
 	r := f.newResult(&out, f.Source())
 	r.add("50 random runs", false)
-	r.Failure = f.explain(mutants.Check{Package: mutants.HuntPackage, Seeds: 50, Faults: "any"}, failed, nil)
+	r.Failure = f.explain(mutants.Check{Package: mutants.HuntPackage, Seeds: 50, Faults: "any"}, failed)
 	if err := r.finish(""); !errors.Is(err, errUnsolved) {
 		t.Errorf("got %v, want %v", err, errUnsolved)
 	}
 	for _, want := range []string{
 		"Your change repairs the run in run.txt, but it is not correct yet.",
-		"Your copy harms no data, but the cluster does not work normally.",
+		"Your copy breaks a rule.",
 		"Rule: Once the faults have ended, the cluster recovers",
 		"a membership change did not complete",
 		"balsa exercise hint elect.majority",

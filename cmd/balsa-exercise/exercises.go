@@ -7,7 +7,7 @@ type exercise struct {
 	// Mutant is the name of the bug.
 	Mutant string
 	// Read lists the sections of the book that explain the rule and the code around the bug.
-	// The tests in docs/internal check that they exist, and copy them to docs/reference/exercise-reading.md.
+	// The tests in docs/internal check that they exist.
 	Read []string
 	// Title and Report describe the symptom, not the cause. The report also contains the
 	// purpose of the rule.
@@ -152,7 +152,7 @@ var exercises = []exercise{
 		Rule: "term.persist", Mutant: "term-sent-before-durable",
 		Read: []string{
 			"docs/book/04-crashes.md#store-first-then-speak",
-			"docs/book/13-real-server.md#waiting-without-standing-still",
+			"docs/book/11-core.md#the-output",
 		},
 		Title: "After a power failure, a server is in an earlier term",
 		Report: "A server sent messages in term 2. Then the power failed, and now it believes that it is in term 1. " +
@@ -164,7 +164,7 @@ var exercises = []exercise{
 		Rule: "vote.persist", Mutant: "vote-sent-before-durable",
 		Read: []string{
 			"docs/book/04-crashes.md#store-first-then-speak",
-			"docs/book/13-real-server.md#waiting-without-standing-still",
+			"docs/book/11-core.md#the-output",
 		},
 		Title:   "After a power failure, a server votes again",
 		Report:  "A server gives its vote to a candidate. Then the power fails. After the restart, the server remembers the term but not the vote, and votes for another candidate.",
@@ -229,7 +229,7 @@ var exercises = []exercise{
 		Rule: "log.persist", Mutant: "entries-acknowledged-before-durable",
 		Read: []string{
 			"docs/book/04-crashes.md#store-first-then-speak",
-			"docs/book/13-real-server.md#waiting-without-standing-still",
+			"docs/book/11-core.md#the-output",
 			"docs/book/13-real-server.md#the-heartbeat-that-overtakes-a-write",
 		},
 		Title: "After a power failure, an acknowledged entry is gone",

@@ -125,6 +125,16 @@ func TestAccidentInPythonIsExplained(t *testing.T) {
 	}
 }
 
+func TestSlowStartGivesNoResult(t *testing.T) {
+	level.Night(t)
+	s := newPythonStudent(t)
+	s.editPython("\nclass ", "\nimport time; time.sleep(600)\nclass ")
+	out, err := s.run("check", "your-raft", "--json")
+	if err == nil || errors.Is(err, errUnsolved) || !strings.Contains(err.Error(), "no result") || out != "" {
+		t.Errorf("got %v and the output %q, want no result", err, out)
+	}
+}
+
 func TestOwnAttributesInPythonAreNoTypos(t *testing.T) {
 	level.CI(t)
 	s := newPythonStudent(t)

@@ -36,7 +36,7 @@ func TestOtherSolutionsGetTheRightVerdict(t *testing.T) {
 	for _, test := range []struct{ name, rule, old, new, want string }{
 		{"one election timeout", "elect.check-quorum", leads, fmt.Sprintf(stepDown, silent, "None"), "Solved!"},
 		{"nobody replies", "elect.check-quorum", leads, fmt.Sprintf(stepDown, "heard == 0 && len(c.peers) > 0", "None"),
-			"harms no data, but the cluster does not work normally. What happened: n1 still leads"},
+			"breaks a rule. What happened: n1 still leads"},
 		{"names itself", "elect.check-quorum", leads, fmt.Sprintf(stepDown, silent, "c.id"),
 			"only a leader names itself"},
 		{"counts old entries", "commit.ownterm", "n <= c.commitIndex", "n <= c.commitIndex || n > c.log.last",

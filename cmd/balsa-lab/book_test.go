@@ -242,6 +242,9 @@ func moveFigure8(t *testing.T, page *browser.Page) {
 	expect(true, "/site/#07-figure-8/40/figure-8")
 	page.Press(kb.ArrowLeft)
 	expect(false, "/site/#07-figure-8/36/figure-8")
+	browser.Evaluate[bool](page, figure8+`.querySelector('.forward')
+		.dispatchEvent(new MouseEvent('click', {detail: 2, bubbles: true}))`) // the second of two quick clicks
+	expect(true, "/site/#07-figure-8/40/figure-8")
 }
 
 // closedFolds counts the comments of folds that are plain text.

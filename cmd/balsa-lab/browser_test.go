@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -52,6 +53,9 @@ func testPage(t *testing.T, dir string) {
 	}
 	click(page, "#details") // a reload has hidden them
 	branchFromLesson(t, page)
+	undoWithBack(t, page)
+	chooseOneEvent(t, page)
+	playOnPhone(t, page)
 	doubleClick(t, page)
 	followOldLink(t, page)
 	markCutLogs(t, page)
@@ -124,7 +128,7 @@ func breakRule(t *testing.T, page *browser.Page, name string) {
 	text := "document.getElementById('text').textContent"
 	summary := browser.Evaluate[string](page, text)
 	browser.Evaluate[bool](page, "document.querySelector('#offers button').click(), true")
-	page.WaitFor("document.querySelector('#heading.bad')?.textContent")
+	page.WaitFor("document.querySelector('#heading.bad')?.textContent && document.querySelector('#source .hit')")
 	page.Press(kb.End)
 	if got := browser.Evaluate[string](page, text); got == summary {
 		t.Errorf("%s: without its rule, the lesson still ends with %q", name, got)
@@ -134,17 +138,20 @@ func breakRule(t *testing.T, page *browser.Page, name string) {
 // switchRuleOff presses s at the step where a leader must not commit. Then an entry is lost.
 func switchRuleOff(t *testing.T, page *browser.Page) {
 	t.Helper()
-	browser.Evaluate[bool](page, "location.hash = '07-figure-8/33', true")
-	page.WaitFor("document.getElementById('count').textContent === '33 of 40'")
-	page.Press("s") // another rule
-	page.WaitFor("document.querySelector('#source input')?.checked === false")
-	page.Press(kb.ArrowRight)
-	expectText(page, "#count", "35 of 40")
-	if got := browser.Evaluate[string](page, "document.getElementById('heading').textContent"); !strings.HasSuffix(got, "?") {
-		t.Errorf("after a rule is switched off, the question is replaced by %q", got)
+	for link, asks := range map[string]bool{
+		"07-figure-8/35/figure-8":                   true, // nothing has gone wrong yet
+		"07-figure-8/35/next-index-never-decreases": false,
+		"first-election/12/one-vote-too-few":        false,
+		"split-vote/12/votes-for-every-candidate":   false,
+	} {
+		step, _ := strconv.Atoi(strings.Split(link, "/")[1])
+		if follow(page, link, step); strings.HasSuffix(look(page).Heading, "?") != asks {
+			t.Errorf("%s has the heading %q, want a question: %t", link, look(page).Heading, asks)
+		}
 	}
-	page.Press("s")
-	page.WaitFor("location.hash === '#07-figure-8/35'")
+	follow(page, "03-forgotten-vote/8/vote-ignored-on-restart", 8)
+	expectText(page, "#source .hit.removed", "VotedFor")
+	follow(page, "07-figure-8/35", 35)
 	page.Press(kb.ArrowRight)
 	page.WaitFor("document.querySelector('#source .name code')?.textContent === 'commit.ownterm'")
 	page.Press("s")

@@ -162,6 +162,71 @@ func branchFromLesson(t *testing.T, page *browser.Page) {
 	page.WaitFor("location.hash.endsWith('/figure-8') && document.activeElement.matches('#source input')")
 }
 
+// undoWithBack presses each button that replaces a run. The browser's Back must return to that run.
+func undoWithBack(t *testing.T, page *browser.Page) {
+	t.Helper()
+	undo := func(replace func()) {
+		t.Helper()
+		before := look(page)
+		if replace(); look(page) == before {
+			t.Errorf("the button does nothing in %+v", before)
+		}
+		browser.Evaluate[bool](page, "history.back(), true")
+		page.WaitFor(fmt.Sprintf("document.getElementById('heading').textContent === %q", before.Heading))
+		if got := look(page); got != before {
+			t.Errorf("Back leads to %+v, want %+v", got, before)
+		}
+	}
+	lastOffer := func() { point(page, "#offers button:last-of-type", 1) }
+	follow(page, "2-stale-read/5", 5)
+	choose(page, "put n3 text=x=2")
+	undo(lastOffer) // Show the solution
+	for _, action := range []string{"deliver n3>n2 AppendEntries", "deliver n2>n3 AppendEntriesReply", "read n1"} {
+		choose(page, action)
+	}
+	undo(lastOffer) // Next challenge
+	page.Press(kb.ArrowLeft)
+	undo(func() { choose(page, "crash n2") })
+
+	follow(page, "log-repair/16", 16)
+	undo(lastOffer)                                   // Next lesson
+	undo(func() { point(page, "#offers button", 1) }) // See what breaks
+	choose(page, "crash n2")
+	undo(lastOffer) // Back to the lesson
+}
+
+// chooseOneEvent crashes n1 where the lesson does that and more in one go, and then lets its entry arrive.
+func chooseOneEvent(t *testing.T, page *browser.Page) {
+	t.Helper()
+	follow(page, "01-one-copy/2", 2)
+	choose(page, "crash n1")
+	if got := look(page); !strings.HasPrefix(got.Count, "3 of ") {
+		t.Fatalf("one choice leads from step 2 to %+v", got)
+	}
+	choose(page, "deliver n1>n2 AppendEntries")
+	expectText(page, "#servers", "n2 follows n1 in term 2; its log has the terms 1 2 2;")
+}
+
+// playOnPhone expects the title and the choices in view, and the values that solve a challenge.
+func playOnPhone(t *testing.T, page *browser.Page) {
+	t.Helper()
+	page.Do(chromedp.EmulateViewport(390, 664))
+	for _, name := range []string{"1-two-leaders", "3-lost-entry", "2-stale-read"} {
+		openRun(page, name)
+		page.WaitFor(`(scrollTo(0, 0), [...document.querySelectorAll('#title, #next button')].every(e => {
+			const {x, y, width, height} = e.getBoundingClientRect()
+			return e.contains(document.elementFromPoint(x + width / 2, y + height - 2))
+		}))`)
+	}
+	follow(page, "2-stale-read/9", 9)
+	expectText(page, "#text", "read with x=1. But before the read began, a client had seen x=2")
+	resize(page, 1280, false)
+	got := browser.Evaluate[string](page, "document.getElementById('diagram').textContent")
+	if strings.Count(got, "✓") != 2 {
+		t.Errorf("want a check mark only for the two writes: %s", got)
+	}
+}
+
 // doubleClick expects one step for each double click.
 func doubleClick(t *testing.T, page *browser.Page) {
 	t.Helper()

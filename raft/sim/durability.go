@@ -12,7 +12,8 @@ import (
 // now (thesis 3.8), and that the contents are true.
 func (o *oracle) checkSent(n *node, m raft.Message) {
 	last := n.durableState().log.Last()
-	check.Sent(o.harms(unstoredHarm(m, last), subject{server: n.id, term: m.Term}, 0), m, n.disk.hardState, last)
+	report := o.harms(durability, unstoredHarm(m, last), subject{server: n.id, term: m.Term}, 0)
+	check.Sent(report, m, n.disk.hardState, last)
 	switch body := m.Body.(type) {
 	case *raft.RequestVote:
 		if body.Transfer && !o.orders[order{n.id, m.Term - 1}] {

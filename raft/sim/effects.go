@@ -49,11 +49,11 @@ func (o *oracle) checkExactlyOnce(n *node, e raft.Entry) {
 		o.violated("Exactly Once", "%s executes request %d of client %d at %s, after a newer request of that client",
 			n.id, c.serial, c.client, e.ID())
 	case changed && !first:
-		report := o.harms("A request takes effect twice.", subject{}, l.committedAt(effect.entry))
+		report := o.harms(ExactlyOnce, "A request takes effect twice.", subject{}, l.committedAt(effect.entry))
 		report("Exactly Once", "%s executes request %d of client %d at %s, but it already took effect at entry %d",
 			n.id, c.serial, c.client, e.ID(), effect.entry)
 	case !changed && first && effect.reply.outcome == Done:
-		report := o.harms("A committed request has no effect.", subject{}, 0)
+		report := o.harms(ExactlyOnce, "A committed request has no effect.", subject{}, 0)
 		report("Exactly Once", "%s does not execute request %d of client %d at %s, and no earlier entry did",
 			n.id, c.serial, c.client, e.ID())
 	}

@@ -22,7 +22,7 @@ const liveness = "Liveness"
 // incident identifies a violation, so that it is reported once and not after every step.
 type incident struct {
 	rule string
-	// harm tells a broken guarantee from the risk that may precede it.
+	// harm tells a broken guarantee from a harmless violation of the same rule, which may precede it.
 	harm bool
 	subject
 }

@@ -44,7 +44,7 @@ func (o *oracle) checkSubmitted(n *node, w *raft.Write) {
 
 // checkMismatch reports an entry that two logs contain although they differ up to it. The
 // same is then true of the entries that follow it, and is not reported again. If the other
-// log has lost the entry since, the guarantee is only at risk.
+// log has lost the entry since, the guarantee still holds.
 func (o *oracle) checkMismatch(n *node, id raft.EntryID) {
 	log, what := &n.view.log, subject{term: id.Term, number: uint64(id.Index)}
 	if o.mismatched[log.ID(id.Index-1)] {
@@ -60,7 +60,7 @@ func (o *oracle) checkMismatch(n *node, id raft.EntryID) {
 		for theirs.Holds(first, log.At(first).Chain) {
 			first++
 		}
-		report := o.harms("Two logs share an entry's index and term, but differ up to it.", what, 0)
+		report := o.harms(logMatching, "Two logs share an entry's index and term, but differ up to it.", what, 0)
 		report("Log Matching", "the logs of %s and %s both contain %s, but differ at index %d",
 			n.id, other.id, id, first)
 		o.mismatched[id] = true
@@ -83,7 +83,7 @@ func (o *oracle) checkCommit(n *node, e raft.Event) {
 		if first <= min(i, l.history.Last()) && i <= v.log.Last() {
 			harm = fmt.Sprintf("Two different entries are committed at index %d.", first)
 		}
-		o.harms(harm, subject{}, l.committedAt(first))(rule, format, args...)
+		o.harms(stateMachineSafety, harm, subject{}, l.committedAt(first))(rule, format, args...)
 	}
 	if !l.history.Commit(report, n.id, o.roleOf(e, &v.log), &v.log, i) {
 		o.recordRepeated(l, n, e)
@@ -108,7 +108,8 @@ func (o *oracle) checkCompleteness(leader *node, term raft.Term) {
 		report := func(rule, format string, args ...any) {
 			missing := l.history.Common(log) + 1
 			what := subject{number: l.history.ChainAt(missing)}
-			o.harms("A leader lacks a committed entry.", what, l.committedAt(missing))(rule, format, args...)
+			const harm = "A leader lacks a committed entry."
+			o.harms(leaderCompleteness, harm, what, l.committedAt(missing))(rule, format, args...)
 		}
 		l.history.LeaderCompleteness(report, leader.id, log, term)
 	}

@@ -107,13 +107,17 @@ func (o *oracle) violated(rule, format string, args ...any) {
 
 // about returns a function that reports violations with a certain subject and cause: see
 // [world.report].
-func (o *oracle) about(what subject, cause int) check.Report { return o.harms("", what, cause) }
+func (o *oracle) about(what subject, cause int) check.Report { return o.harms(nil, "", what, cause) }
 
-// harms is like about, for violations that break their guarantee: see [Violation].Harm. Learners
-// read the sentence next to a picture of the run, so the caller must have checked what it claims.
-func (o *oracle) harms(harm string, what subject, cause int) check.Report {
+// harms is like about, for violations that break a guarantee, unless harm is empty. Learners read that
+// sentence next to a picture of the run, so the caller must have checked what it claims.
+func (o *oracle) harms(g *Guarantee, harm string, what subject, cause int) check.Report {
 	return func(rule, format string, args ...any) {
-		o.w.report(Violation{Rule: rule, Detail: fmt.Sprintf(format, args...), Harm: harm, CausedAt: cause}, what)
+		v := Violation{Rule: rule, Detail: fmt.Sprintf(format, args...), Harm: harm, CausedAt: cause}
+		if harm != "" {
+			v.Broken = g
+		}
+		o.w.report(v, what)
 	}
 }
 
@@ -212,12 +216,12 @@ func (o *oracle) checkRole(n *node, e raft.Event) {
 	}
 }
 
-// checkOnlyLeader checks Election Safety: at most one leader is elected in a term. Electing the
-// same server twice in a term is a risk: it may have forgotten the entries that it has sent.
+// checkOnlyLeader checks Election Safety: at most one leader is elected in a term. Nor may the
+// same server be elected twice in a term, because it may have forgotten the entries that it has sent.
 func (o *oracle) checkOnlyLeader(n *node, term raft.Term) {
 	leaders := o.leaders[term]
 	if i := slices.IndexFunc(leaders, func(c chosen) bool { return c.id != n.id }); i >= 0 {
-		report := o.harms("One term has two leaders.", subject{}, leaders[i].action)
+		report := o.harms(electionSafety, "One term has two leaders.", subject{}, leaders[i].action)
 		report("Election Safety", "%s is elected in term %d, in which %s was elected before", n.id, term, leaders[i].id)
 	} else if len(leaders) > 0 {
 		o.about(subject{}, leaders[0].action)("Election Safety", "%s is elected in term %d a second time", n.id, term)

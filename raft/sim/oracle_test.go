@@ -2,7 +2,6 @@ package sim
 
 import (
 	"errors"
-	"slices"
 	"strings"
 	"testing"
 
@@ -78,9 +77,6 @@ func TestActionInQuietTickIsNamed(t *testing.T) {
 	s.oracle.checkQuietTicks(s.leader, raft.Output{Send: []raft.Message{{}}})
 	if s.failure == nil || !strings.HasSuffix(s.failure.Detail, " must only wait in this tick (see Core.QuietTicks), but it is leader and requests Send") {
 		t.Fatalf("the report is %v", s.failure)
-	}
-	if !slices.Contains(availabilityRules, s.failure.Rule) {
-		t.Errorf("%s protects a guarantee, but a tick that comes late harms no data", s.failure.Rule)
 	}
 }
 

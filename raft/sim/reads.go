@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 
 	"balsa/raft"
@@ -109,18 +110,26 @@ func (o *oracle) checkReadValue(n *node, r *read, found item) {
 	history, key := o.w.history, keyName(r.request.key)
 	// If servers have committed different logs, a higher revision need not be a later one. So the
 	// times must show, too, which write came first.
-	var written Time
+	var old Operation
 	if 0 < found.value && found.value <= uint64(len(history)) {
-		written = history[found.value-1].Return
+		old = history[found.value-1]
 	}
 	for _, op := range history {
-		replaced := op.Key == key && op.Outcome == Done && op.Revision > found.written && op.Return >= written
+		replaced := op.Key == key && op.Outcome == Done && op.Revision > found.written && op.Return >= old.Return
 		if replaced && op.Return < history[r.request.place].Call {
 			what := subject{number: r.request.serial()}
-			report := o.harms("A read returns an old value.", what, o.committedAt(op.Revision))
-			report("Linearizable Reads", "%s answers a read without the write of entry %d, "+
-				"which a client had seen completed before the read began", n.id, op.Revision)
+			report := o.harms(linearizableReads, "A read returns an old value.", what, o.committedAt(op.Revision))
+			report("Linearizable Reads", "%s answers a read with %s. But before the read began, a client had seen "+
+				"%s written in entry %d", n.id, o.textOf(old, "an old value"), o.textOf(op, "a new one"), op.Revision)
 			return
 		}
 	}
+}
+
+// textOf returns the text of a write that was made by hand, or else a substitute.
+func (o *oracle) textOf(write Operation, substitute string) string {
+	if o.w.hand == nil {
+		return substitute
+	}
+	return cmp.Or(o.w.hand.record.texts[write.Value], substitute)
 }

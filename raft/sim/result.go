@@ -190,10 +190,11 @@ type Violation struct {
 	// Rule is the name of the violated rule.
 	Rule   string
 	Detail string
-	// Harm is a sentence that tells how the run breaks the rule's [Guarantee]. It is empty if the
-	// guarantee is only at risk.
-	Harm string
-	At   Time
+	// Broken is the guarantee that the run is seen to break, and Harm a sentence that tells how.
+	// Both are empty if the violation has done no such harm yet.
+	Broken *Guarantee
+	Harm   string
+	At     Time
 	// Action is the number of the action in which a violation was found in a world that is
 	// moved by hand, counted from 1. CausedAt is that of an earlier action without which it
 	// would not have happened, if known: for example, the one in which an entry was
@@ -214,7 +215,9 @@ func (v *Violation) repeats(want *Violation) bool {
 func (v *Violation) Error() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "sim: seed %d violates %s at tick %s: %s\n", v.seed, v.Rule, v.At, v.Detail)
-	fmt.Fprintf(&b, "This run %s.\n", Consequence(v.Rule, v.Harm != ""))
+	if v.Broken != nil {
+		fmt.Fprintln(&b, v.Broken.Verdict("This run"))
+	}
 	fmt.Fprintf(&b, "To see the whole run: %s\n", v.repeat)
 	b.WriteString(v.Trace)
 	return b.String()

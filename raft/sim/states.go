@@ -30,7 +30,8 @@ func (o *oracle) checkApplied(n *node, e raft.Entry) {
 		if e.Index > l.history.Last() {
 			o.violated("State Machine Safety", "%s has applied %s, but no leader has committed that entry", n.id, e.ID())
 		} else {
-			report := o.harms("A server applies the wrong entries.", subject{}, l.committedAt(e.Index))
+			const harm = "A server applies the wrong entries."
+			report := o.harms(stateMachineSafety, harm, subject{}, l.committedAt(e.Index))
 			report("State Machine Safety", "the entries that %s has applied, up to %s, are not the committed ones",
 				n.id, e.ID())
 		}
@@ -45,7 +46,8 @@ func (o *oracle) checkApplied(n *node, e raft.Entry) {
 }
 
 func (o *oracle) wrongState(n *node) check.Report {
-	return o.harms("A server's state is not the result of the committed entries.", subject{server: n.id}, 0)
+	const harm = "A server's state is not the result of the committed entries."
+	return o.harms(stateMachineSafety, harm, subject{server: n.id}, 0)
 }
 
 // checkWholeState recomputes the digest of a state, which execute and write update

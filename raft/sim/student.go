@@ -252,7 +252,8 @@ func (s *student) checkSaved(does string, i raft.Index, harm string) bool {
 	if len(s.n.w.violations) == 0 { // the judge explains only the first
 		s.misuse.UnsavedEntry = saved + 1
 	}
-	s.n.w.oracle.harms(harm, subject{}, 0)("Durability", "%s %s entry %d, but has not saved it", s.n.id, does, saved+1)
+	report := s.n.w.oracle.harms(durability, harm, subject{}, 0)
+	report("Durability", "%s %s entry %d, but has not saved it", s.n.id, does, saved+1)
 	return false
 }
 

@@ -120,7 +120,8 @@ export function requests(view, at) {
   return text(43, at.bottom + 20, 'clients', 'label') + view.requests.slice(-6).map(r => {
     const from = x(view, at, r.began), to = r.ended ? x(view, at, r.ended) : at.now
     const outcome = {done: ' ✓', failed: ': failed', waiting: ': waiting', unknown: ': no response'}[r.outcome]
-    const label = r.text + (r.result ? ' = ' + r.result : '') + outcome, width = labelWidth(label) + 10
+    // A read gets no check mark, because its result may be stale.
+    const label = r.text + (r.result ? ': ' + r.result : outcome), width = labelWidth(label) + 10
     const inside = to - from > width + 12, before = !inside && (from - width > Math.max(at.past, rows[0]) || to + width > at.log)
     const begin = inside || !before ? from : from - width, end = inside || before ? to : to + width
     const row = rows.findIndex(free => begin >= free)

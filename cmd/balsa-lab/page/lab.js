@@ -4,7 +4,7 @@
 import {describe, diagram} from './diagram.js'
 import {escape, termClass} from './svg.js'
 import {button, choices, event, outside} from './choices.js'
-import {atRisk, firstTrouble, guarantees} from './guarantees.js'
+import {guarantees, latestViolation} from './guarantees.js'
 import {legend, keys} from './legend.js'
 import {selectMessage, showMessages} from './message.js'
 import {ruleOf, source} from './source.js'
@@ -12,7 +12,7 @@ import {begin, progress, showsSolution} from './challenge.js'
 import {load, readLink, words, writeLink} from './link.js'
 import {simulate} from './engine.js'
 import {actions, play} from './run.js'
-import {setAddress} from './address.js'
+import {keepAddress, setAddress} from './address.js'
 import {keepFocus} from './focus.js'
 import './click.js'
 
@@ -100,13 +100,16 @@ function move(direction, remark) {
   return go(step, remark)
 }
 
-// perform takes a step. If the recorded run continues with the same one, nothing has to be
-// simulated. Otherwise a new branch begins here, and replaces what followed.
+// perform takes one step, even where the lesson takes several at once. If the run continues with the same
+// one, nothing has to be simulated. Otherwise a new branch begins here, and replaces what followed.
 async function perform(action) {
   if (!action) return
-  if (run.steps[at + 1]?.view.step.action === action) return move(1)
-  await change(run.origin, mutant, [...actions(run.steps.slice(0, at + 1)), action])
-  return move(1)
+  const following = run.steps[at + 1]
+  if (following?.view.step.action !== action) {
+    if (following && run.moves) keepAddress()
+    await change(run.origin, mutant, [...actions(run.steps.slice(0, at + 1)), action])
+  }
+  return go(at + 1)
 }
 
 // switchOff repeats the run without a rule, or with all rules if the name is empty.
@@ -134,9 +137,7 @@ const next = () => at + 1 < run.steps.length ? move(1) : perform(oldest())
 
 const oldest = () => run.name && !run.challenge ? '' : choices(run.steps[at].view)[0]?.action
 
-// asked returns the question about the next step, unless the author explains here what goes wrong
-// without the rule.
-const asked = () => mutant && run.steps[at].heading ? undefined : run.steps[at + 1]?.question
+const asked = () => run.steps[at + 1]?.question
 
 // A question hides its step's code until it is answered. If the reader goes back later, the code stays visible.
 const answered = new Set()
@@ -155,18 +156,26 @@ function ruleOff() {
   return rule && !asked() ? `This rule is switched off: “${rule.text}.”` : 'A rule is switched off.'
 }
 
+// replacing returns an offer that replaces the run. The browser's "Back" undoes it.
+const replacing = (text, replace) => [text, () => {
+  keepAddress()
+  return replace()
+}]
+
 // offers returns buttons below the sentence: the answers to a question, or what the reader can
 // do next.
 function offers(challenge) {
   const following = run.steps[at + 1], place = course.findIndex(r => r.name === run.origin.name)
   if (asked()) return following.answers.map(a => [a.text, () => answer(following, a)])
   if (challenge && following && showsSolution(run)) return [['Continue →', next]]
-  if (challenge && !challenge.solved) return [['Show the solution', () => open({origin: run.link, step: run.start + 1})]]
-  if (run.moves && !challenge) return [[`← Back to the ${lesson() ? 'lesson' : 'recorded run'}`, leaveBranch]]
+  const solve = () => open({origin: run.link, step: run.start + 1})
+  if (challenge && !challenge.solved) return [replacing('Show the solution', solve)]
+  if (run.moves && !challenge) return [replacing(`← Back to the ${lesson() ? 'lesson' : 'recorded run'}`, leaveBranch)]
   if (following) return calm() ? [['Continue →', next]] : []
   const list = [], after = place >= 0 && course[place + 1]
-  if (run.name && run.mutant && !mutant) list.push(['See what breaks without this lesson’s rule', breakRule])
-  if (after) list.push([`Next ${index.groups[0].runs.includes(after) ? 'lesson' : 'challenge'}: ${after.title} →`, () => open({origin: after.name})])
+  if (run.name && run.mutant && !mutant) list.push(replacing('See what breaks without this lesson’s rule', breakRule))
+  const kind = index.groups[0].runs.includes(after) ? 'lesson' : 'challenge'
+  if (after) list.push(replacing(`Next ${kind}: ${after.title} →`, () => open({origin: after.name})))
   return list
 }
 
@@ -189,12 +198,13 @@ function title() {
 
 function draw(remark) {
   const step = run.steps[at], {view} = step, following = run.steps[at + 1], question = asked()
-  const violation = step.violations?.find(v => v.found === at), risk = step.risks?.find(v => v.found === at)
+  const violation = step.violations?.find(v => v.found === at)
   const challenge = run.challenge && progress(run, at)
   const outcome = !following && run.outcome, wrong = violation || outcome || mutant && step.heading
   const heading = outcome || challenge?.heading || (step.heading ?? violation?.title ?? view.step?.heading ?? run.title)
-  const trouble = violation?.text ?? (risk && atRisk(index.guarantees, risk))
-  const text = challenge ? [trouble, challenge.explanation].filter(Boolean).join(' ') :
+  const trouble = violation?.text ?? (outcome ? undefined : step.mistake) // an outcome already describes the mistake
+  const unsolved = trouble && !challenge?.solved && 'That does not solve the challenge yet.'
+  const text = challenge ? [trouble, unsolved, challenge.explanation].filter(Boolean).join(' ') :
     trouble ?? step.text ?? (!view.step || !following && (run.hidden || run.name && !mutant) ? run.intro : '')
   $('title').textContent = document.title = title()
   $('above').textContent = [remark.message ?? remark, calm() && mutant && ruleOff(), challenge?.text, question && `${heading} ${text}`].filter(Boolean).join(' ')
@@ -208,9 +218,10 @@ function draw(remark) {
   $('details').textContent = details ? 'Hide details' : 'Show code, legend and controls'
   showOffers(challenge)
   $('source').innerHTML = run.hidden ? '<h2>The source is hidden, because you are looking for a bug in it.</h2>' :
-    source(step, index.rules, mutant || run.name && !following && run.mutant, mutant, question && !answered.has(question))
+    source(aboutRuleOff(step, violation), index.rules, mutant || run.name && !following && run.mutant, mutant, question && !answered.has(question))
   $('source').querySelector('input')?.toggleAttribute('disabled', Boolean(run.challenge)) // its rules are a part of it
-  $('guarantees').innerHTML = (calm() ? firstTrouble : guarantees)(index.guarantees, step)
+  // The course checks more than the simulator, so the end of a failed run must not claim that everything holds.
+  $('guarantees').innerHTML = (calm() || outcome ? latestViolation : guarantees)(index.guarantees, step)
   showNext(view)
   $('share').textContent = 'Copy link'
   for (const id of ['runs', 'more']) $(id).togglePopover(false)
@@ -219,6 +230,12 @@ function draw(remark) {
   $('step').ariaDisabled = !following && !oldest()
   $('why').ariaDisabled = !view.step?.cause
   timeline()
+}
+
+// aboutRuleOff gives a step the mutant's code, if its words are about the rule that is off.
+function aboutRuleOff(step, violation) {
+  if (!mutant || !step.heading && !violation && (step.decision || !step.mistake)) return step
+  return {...step, decision: step.changed, cause: run.off}
 }
 
 function showOffers(challenge) {
@@ -326,6 +343,8 @@ $('share').onclick = async () => {
   $('share').textContent = 'Copied'
 }
 $('source').onchange = () => act(toggleRule)
+const footer = document.querySelector('footer') // on a small screen, the choices stick to its top
+new ResizeObserver(() => $('next').style.setProperty('--footer', footer.offsetHeight + 'px')).observe(footer)
 addEventListener('resize', () => run && drawDiagram())
 addEventListener('popstate', follow)
 follow()

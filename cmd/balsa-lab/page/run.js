@@ -16,15 +16,19 @@ export async function play(origin, mutant, moves) {
   if (!mutant && !moves) return {...origin, origin}
   const own = moves && {name: '', outcome: '', scenario: origin.scenario.replace(`# ${origin.outcome}\n`, '# \n')}
   const run = {...origin, ...own, origin, moves}, recorded = actions(origin.steps)
-  const {steps} = await simulate(run.scenario, moves ?? recorded, mutant)
+  const {steps, off} = await simulate(run.scenario, moves ?? recorded, mutant)
   const branch = [...actions(steps), null].findIndex((action, i) => action !== recorded[i])
-  const tell = (step, told) => mutant ? retell(step, told, mutant === origin.mutant) : told
-  return {...run, branch, steps: steps.map((step, i) => i > branch ? step : tell(step, origin.steps[i]))}
+  const same = (step, i) => JSON.stringify(step.view) === JSON.stringify(origin.steps[i]?.view)
+  const unchanged = [...steps.map(same), false].indexOf(false)
+  const tell = (step, i) => mutant ? retell(step, origin.steps[i], mutant === origin.mutant, i <= unchanged) :
+    origin.steps[i]
+  return {...run, branch, off, steps: steps.map((step, i) => i > branch ? step : tell(step, i))}
 }
 
-// retell adds the author's words to a step without a rule. Most of them describe the result with
-// the rule, but the questions remain, and a lesson has headings for a run without its own rule.
-function retell(step, {question, answers, brief, broken}, ownRule) {
+// retell adds the author's words to a step without a rule. Most of them describe the result with the rule, but a
+// lesson has headings for a run without its own rule. A question holds only if all steps before it are unchanged.
+function retell(step, {question, answers, brief, broken}, ownRule, holds) {
   const violated = step.violations?.some(v => v.found === step.view.time)
-  return {...step, question, answers, brief: brief && !violated, heading: ownRule ? broken : undefined}
+  const asked = holds && {question, answers}
+  return {...step, ...asked, brief: brief && !violated, heading: ownRule ? broken : undefined}
 }

@@ -11,18 +11,20 @@ const beside = 16
 
 // source returns the panel. It describes the rule that the mutant switches off, or that of the
 // decision if there is no mutant. During a question, the code and the rule could give the answer away,
-// so the panel shows only the switch of a rule that is off.
-export function source({decision, changed, heading, server}, rules, mutant, off, question) {
-  if (off && heading) decision = changed // the heading is about the mutant
+// so the panel shows only the switch of a rule that is off. A cause is code that ran in an earlier step,
+// or on several servers.
+export function source({decision, cause, server}, rules, mutant, off, question) {
   const name = ruleOf(rules, mutant) ?? decision?.rule
   if (question) return '<h2>The code appears once you have answered.</h2>' + (off ? `<div class="rule"><div class="name">A rule is off.${control(name, off, off)}</div></div>` : '')
-  return (decision ? code(decision, server) : '<h2>No single line of code decided this step.</h2>') + (rules[name] ? describe(name, rules[name], mutant, off) : '')
+  const lines = decision ? code(decision, `Decided by ${server ? `<b>${escape(server)}</b>: ` : ''}`) :
+    cause ? code(cause, 'The cause: ') : '<h2>No single line of code decided this step.</h2>'
+  return lines + (rules[name] ? describe(name, rules[name], mutant, off) : '')
 }
 
 // ruleOf returns the name of the rule that a mutant switches off.
 export const ruleOf = (rules, mutant) => Object.keys(rules).find(name => rules[name].mutants.some(m => m.name === mutant))
 
-function code(decision, server) {
+function code(decision, title) {
   const {lines, highlighted} = decision
   const shown = lines.map((l, i) => lines.length <= whole || i === 0 || Math.abs(i - highlighted) <= 2 || l.ran && Math.abs(i - highlighted) <= around)
   let out = '', folded = 0
@@ -36,7 +38,7 @@ function code(decision, server) {
     out += line(l, i === highlighted)
   })
   fold()
-  return `<h2>Decided by ${server ? `<b>${escape(server)}</b>: ` : ''}<code>${escape(decision.function)}</code> in ${escape(decision.file)}</h2><div class="lines code">${out}</div>`
+  return `<h2>${title}<code>${escape(decision.function)}</code> in ${escape(decision.file)}</h2><div class="lines code">${out}</div>`
 }
 
 function line(l, hit) {

@@ -63,7 +63,9 @@ func main() {
 	if v, ok := errors.AsType[*sim.Violation](err); ok {
 		detail, _, _ := strings.Cut(v.Detail, "\n")
 		fmt.Printf("violates %s at tick %s: %s\n", v.Rule, v.At, detail)
-		fmt.Printf("This run %s.\n", sim.Consequence(v.Rule, v.Harm != ""))
+		if v.Broken != nil {
+			fmt.Println(v.Broken.Verdict("This run"))
+		}
 		os.Exit(1)
 	}
 	if err != nil {

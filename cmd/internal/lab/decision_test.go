@@ -112,9 +112,13 @@ func TestLessonsNeedTheirRules(t *testing.T) {
 				continue
 			}
 			explained = true
-			if b := broken.Steps[i]; reflect.DeepEqual(b.View, s.View) && len(b.Violations)+len(b.Risks) == 0 {
+			same := reflect.DeepEqual(broken.Steps[i].View, s.View)
+			if same && !slices.ContainsFunc(broken.Steps[:i+1], goesWrong) {
 				t.Errorf("%s: step %d is the same without the rule, but the text is %q", run.Name, i, s.Broken)
 			}
+		}
+		if broken.Off == nil {
+			t.Errorf("%s cannot show the code that its mutant changes", run.Name)
 		}
 		if run.Mutant == "" || !explained {
 			t.Errorf("%s does not explain what goes wrong without its rule: add a line that begins with !", run.Name)
@@ -160,10 +164,14 @@ func TestDecisionForBrokenRuleIsChangedLine(t *testing.T) {
 
 func TestDecisionsOfScripts(t *testing.T) {
 	instrumented(t)
+	serverName := regexp.MustCompile(`\bn\d`)
 	for _, run := range scriptRuns(t) {
 		for i, s := range run.Steps {
 			if s.deciding != "" && (s.Decision == nil) != (s.deciding == "none") {
 				t.Errorf("%s: step %d selects %q, but is decided by %+v", run.Name, i, s.deciding, s.Decision)
+			}
+			if s.Server != "" && serverName.MatchString(s.Heading) && !strings.Contains(s.Heading, s.Server) {
+				t.Errorf("%s: step %d shows a line of %s, which %q does not mention", run.Name, i, s.Server, s.Heading)
 			}
 			if d := s.Decision; d != nil && d.Function == "isSpared" && d.Lines[d.Highlighted].Result == "no" {
 				t.Errorf("%s: step %d is decided by the disk space of a follower that has enough", run.Name, i)

@@ -1,8 +1,6 @@
 package lab
 
 import (
-	"cmp"
-	"slices"
 	"strings"
 
 	"balsa/raft/sim"
@@ -25,10 +23,9 @@ func Guarantees() []Guarantee {
 	return all
 }
 
-// Violation is the violation of a guarantee, or a risk to it.
+// Violation is the violation of a guarantee.
 type Violation struct {
-	// Guarantee is the name of the guarantee. Title is a sentence about the violation; a risk has
-	// none. Text has the details.
+	// Guarantee is the name of the guarantee. Title is a sentence about the violation, and Text has the details.
 	Guarantee string `json:"guarantee"`
 	Title     string `json:"title"`
 	Text      string `json:"text"`
@@ -38,31 +35,21 @@ type Violation struct {
 	Caused int `json:"caused,omitempty"`
 }
 
-// violations returns the violations so far, oldest first. A risk is the violation of a rule
-// that has done no harm yet: the guarantee itself still holds.
-func (l *lab) violations() (violations, risks []Violation) {
-	// The page explains the first risk of a step. An invariant of the core tells a reader the least.
-	rank := map[string]int{"Core": 1}
-	all := l.hand.Violations()
-	slices.SortStableFunc(all, func(a, b sim.Violation) int {
-		return cmp.Or(a.Action-b.Action, rank[a.Rule]-rank[b.Rule])
-	})
-	for _, v := range all {
-		g := sim.GuaranteeOf(v.Rule)
-		if g == nil {
-			continue // a server has stopped, which the diagram shows
-		}
-		found := Violation{Guarantee: g.Name, Title: v.Harm, Text: asSentence(v.Detail), Found: v.Action}
-		if v.CausedAt < v.Action {
-			found.Caused = v.CausedAt
-		}
-		if v.Harm != "" {
-			violations = append(violations, found)
-		} else {
-			risks = append(risks, found)
+// judge adds the violations so far to the last step, oldest first, and the mistake that the step itself has made.
+func (l *lab) judge(s *Step) {
+	for _, v := range l.hand.Violations() {
+		switch {
+		case v.Broken != nil:
+			found := Violation{Guarantee: v.Broken.Name, Title: v.Harm, Text: asSentence(v.Detail), Found: v.Action}
+			if v.CausedAt < v.Action {
+				found.Caused = v.CausedAt
+			}
+			s.Violations = append(s.Violations, found)
+		case int64(v.Action) != s.View.Time, v.Rule == "Assertion": // the heading tells why a server has stopped
+		case s.Mistake == "" || strings.Contains(s.Mistake, "broken invariant"): // that tells a reader the least
+			s.Mistake = asSentence(v.Detail)
 		}
 	}
-	return violations, risks
 }
 
 // asSentence turns the details of a violation into a sentence. A name, such as n1 or commitIndex, keeps its case.

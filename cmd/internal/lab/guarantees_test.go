@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -38,9 +39,8 @@ func TestRunContinuesAfterViolation(t *testing.T) {
 	if n := len(run.Steps); n != 18 {
 		t.Fatalf("the run has %d steps, want 18", n)
 	}
-	if v := run.Steps[13].Risks; len(v) != 1 || v[0].Guarantee != "Election Safety" ||
-		v[0].Found != 13 || v[0].Caused != 5 {
-		t.Errorf("after the second vote: %+v", v)
+	if s := run.Steps[13]; len(s.Violations) > 0 || !strings.Contains(s.Mistake, "but has voted for n1") {
+		t.Errorf("the second vote has the violations %+v, and the mistake %q", s.Violations, s.Mistake)
 	}
 	if v := run.Steps[14].Violations; len(v) != 1 || v[0].Guarantee != "Election Safety" ||
 		v[0].Found != 14 || v[0].Caused != 6 {
@@ -53,44 +53,32 @@ func TestRunContinuesAfterViolation(t *testing.T) {
 
 func TestScriptsKeepGuarantees(t *testing.T) {
 	for _, run := range scriptRuns(t) {
-		if last := run.Steps[len(run.Steps)-1]; len(last.Violations)+len(last.Risks) > 0 {
-			t.Errorf("%s: %+v, %+v", run.Name, last.Violations, last.Risks)
+		if i := slices.IndexFunc(run.Steps, goesWrong); i >= 0 {
+			t.Errorf("%s: %+v, %s", run.Name, run.Steps[i].Violations, run.Steps[i].Mistake)
 		}
 	}
 }
 
-// The leader's disk contains the entry, and nothing is lost yet. The disks of the others lack it.
-func TestMutantThatCommitsEarlyIsOnlyRisk(t *testing.T) {
-	instrumented(t)
-	run := readRun(t, "lessons/01-one-copy")
-	if s := replay(t, run, run.Mutant).Steps[run.Start]; len(s.Violations) > 0 || len(s.Risks) == 0 {
-		t.Errorf("the violations are %+v, and the risks %+v", s.Violations, s.Risks)
-	}
-}
+// goesWrong reports whether a step breaks a rule or a guarantee.
+func goesWrong(s Step) bool { return s.Mistake != "" || s.violates() }
 
-// The second votes also violate an invariant of the core, which belongs to another guarantee.
-func TestMutantShowsMostTellingRiskFirst(t *testing.T) {
-	instrumented(t)
-	run := readRun(t, "lessons/split-vote")
-	if v := replay(t, run, run.Mutant).Steps[8].Risks; len(v) == 0 || v[0].Guarantee != "Election Safety" {
-		t.Errorf("the risks are %+v", v)
-	}
-}
-
-func TestMutantsRiskIsASentence(t *testing.T) {
+// None of these steps has done any harm yet.
+func TestMutantsMistakeNamesNoGuarantee(t *testing.T) {
 	instrumented(t)
 	for _, test := range []struct {
 		lesson string
 		step   int
 		want   string
 	}{
+		{"01-one-copy", 1, "n1 commits"},
+		{"split-vote", 8, "vote of n2"}, // the second votes also violate an invariant of the core
 		{"05-late-message", 7, "A leader has committed"},
 		{"snapshot", 17, "n3 wants to install"},
 	} {
 		run := readRun(t, "lessons/"+test.lesson)
-		v := replay(t, run, run.Mutant).Steps[test.step].Risks
-		if len(v) == 0 || !strings.HasPrefix(v[0].Text, test.want) {
-			t.Errorf("%s: the risks are %+v, want %q", test.lesson, v, test.want)
+		s := replay(t, run, run.Mutant).Steps[test.step]
+		if len(s.Violations) > 0 || !strings.Contains(s.Mistake, test.want) {
+			t.Errorf("%s: got %+v and the mistake %q, want only %q", test.lesson, s.Violations, s.Mistake, test.want)
 		}
 	}
 }

@@ -34,9 +34,9 @@ func linkedRun(t *testing.T, run string) (scenario, actions string) {
 	return strings.Join(lines[:3], ""), lines[3]
 }
 
-// found returns how many violations and risks the lab reports up to the end of a run, and
-// how many of them at a certain step. It also checks that the pictures show the violations.
-func found(t *testing.T, scenario, actions, mutant string, step int) (all, atStep int) {
+// found returns in how many steps the lab reports a violation or a mistake, and whether
+// it does so at a certain step. It also checks that the pictures show the violations.
+func found(t *testing.T, scenario, actions, mutant string, step int) (all int, atStep bool) {
 	t.Helper()
 	run, err := Replay(scenario, actions, mutant)
 	if err != nil {
@@ -45,10 +45,10 @@ func found(t *testing.T, scenario, actions, mutant string, step int) (all, atSte
 	if mutant != "" && mutant != "entry-skipped" { // the pictures do not show a gap in the applied entries
 		checkClaims(t, mutant, run.Steps, 1, plainToSee...)
 	}
-	last := run.Steps[len(run.Steps)-1]
-	for _, v := range append(last.Violations, last.Risks...) {
-		if all++; v.Found == step {
-			atStep++
+	for i, s := range run.Steps {
+		if goesWrong(s) {
+			all++
+			atStep = atStep || i == step
 		}
 	}
 	return all, atStep
@@ -67,7 +67,7 @@ func TestLinksInDocumentationShowMutants(t *testing.T) {
 	for _, l := range links {
 		scenario, actions := linkedRun(t, l[1])
 		step, _ := strconv.Atoi(l[2])
-		if _, shown := found(t, scenario, actions, l[3], step); shown == 0 {
+		if _, shown := found(t, scenario, actions, l[3], step); !shown {
 			t.Errorf("%s: the lab shows no violation at step %d of %s", l[3], step, l[1])
 		}
 		if n, _ := found(t, scenario, actions, "", step); n > 0 {
@@ -96,7 +96,7 @@ func TestLinkShowsViolationOfRandomRun(t *testing.T) {
 			t.Fatal(err)
 		}
 		scenario, actions := linkedRun(t, run.ForLink())
-		if _, shown := found(t, scenario, actions, "", len(run.Actions)); shown == 0 {
+		if _, shown := found(t, scenario, actions, "", len(run.Actions)); !shown {
 			t.Errorf("seed %d violates %s, but the lab does not show it after\n%s", seed, violation.Rule, actions)
 		}
 		return

@@ -31,7 +31,9 @@ type Run struct {
 	// Challenge is set if the reader should reach a goal. The steps after Start are the
 	// shortest known solution.
 	Challenge *Challenge `json:"challenge,omitempty"`
-	Steps     []Step     `json:"steps"`
+	// Off is the code that the mutant of a [Replay] changes. A bug often does its harm some steps after that has run.
+	Off   *probe.Decision `json:"off,omitempty"`
+	Steps []Step          `json:"steps"`
 
 	// lesson is false for a script, which opens at step 0, with its title and Intro.
 	lesson bool
@@ -65,10 +67,10 @@ type Step struct {
 	// Changed replaces Decision if the heading is Broken, which is about the rule that is off. It is the line of
 	// the mutant, if that ran on Server.
 	Changed *probe.Decision `json:"changed,omitempty"`
-	// Violations are the violations of guarantees so far, and Risks the risks: see
-	// [lab.violations].
+	// Violations are the violations of guarantees so far.
 	Violations []Violation `json:"violations,omitempty"`
-	Risks      []Violation `json:"risks,omitempty"`
+	// Mistake describes how this step breaks a rule, if that has not violated a guarantee yet.
+	Mistake string `json:"mistake,omitempty"`
 
 	// deciding names a rule or a function if the script selects the line of Decision.
 	deciding string
@@ -204,8 +206,8 @@ func (r *Run) perform(l *lab, p paragraph) error {
 			return err
 		}
 		if v.Time > before {
-			violations, risks := l.violations()
-			s := Step{View: v, Brief: p.together, Violations: violations, Risks: risks}
+			s := Step{View: v, Brief: p.together}
+			l.judge(&s)
 			l.decide(&s)
 			r.Steps = append(r.Steps, s)
 		}
@@ -278,6 +280,6 @@ func Replay(scenario, actions, mutant string) (Run, error) {
 	if err != nil {
 		return Run{}, err
 	}
-	run := Run{Scenario: scenario, Steps: []Step{{View: views[0]}}}
+	run := Run{Scenario: scenario, Off: probe.Change(), Steps: []Step{{View: views[0]}}}
 	return run, run.perform(l, paragraph{command: actions})
 }

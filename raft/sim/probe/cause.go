@@ -118,6 +118,22 @@ func Changed(rules ...string) Cause {
 	}
 }
 
+// Change returns the lines that the enabled mutant changes, without values, or nil.
+func Change() *Decision {
+	for _, f := range source().Functions {
+		changed := slices.IndexFunc(f.Lines, func(l Line) bool { return l.Change != "" })
+		if f.Mutant != mutant || changed < 0 {
+			continue
+		}
+		d := &Decision{Rule: f.ruleOf(changed), Mutant: mutant, File: f.File, Function: f.Name, Highlighted: changed}
+		for _, l := range f.Lines {
+			d.Lines = append(d.Lines, RanLine{Line: l, Ran: true})
+		}
+		return d
+	}
+	return nil
+}
+
 // InCopy is the last condition in a reader's copy of a file.
 func InCopy(s Span) *Decision {
 	return lastLine(func(e event, f Function, _ int) bool { return f.Copy && e.value != nil })(s)

@@ -1,7 +1,5 @@
 // Lets the reader go through a figure step by step. A figure opens complete, as the text describes it.
 
-import '../click.js'
-
 const controls = `
   <div class="controls">
     <span class="sr" aria-live="polite"></span>

@@ -53,7 +53,7 @@ Kinds of faults for --faults. A list of names enables exactly these. Names with 
 ` + faultHelp() + `
 Exit codes:
   0  no violation
-  1  a guarantee was violated
+  1  a rule was violated
   2  invalid usage`,
 		Example: `  balsa sim --seed 17 --nodes 5 --trace
   balsa sim --faults crash,partition --nodes 3

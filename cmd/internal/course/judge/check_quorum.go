@@ -8,8 +8,7 @@ import (
 )
 
 // A leader may step down if it has not heard from a majority for an election timeout (CheckQuorum, thesis 6.2).
-// Some cases keep a majority from it for that long, and must go on without it. An earlier step-down is safe,
-// so it fails a run only if the run needs that leader.
+// Some cases keep a majority from it for that long, and must go on without it.
 
 // heartbeatsPerTimeout is the number of heartbeats that take at least an election timeout.
 const heartbeatsPerTimeout = (electionTicks + heartbeatTicks - 1) / heartbeatTicks
@@ -19,12 +18,12 @@ const heartbeatsPerTimeout = (electionTicks + heartbeatTicks - 1) / heartbeatTic
 const longTime = 105
 
 var (
-	keepsLeading = &rule{2, "", "A leader steps down only for a newer term, or if no majority has replied for an " +
+	keepsLeading = &rule{2, "A leader steps down only for a newer term, or if no majority has replied for an " +
 		"election timeout (CheckQuorum, chapter 8). In this check, that is at least 4 calls of HeartbeatTimeout. " +
 		"A rejection is a reply, too, and each new leader counts from 0."}
-	leadsOnce = &rule{2, "Election Safety", "A leader that steps down becomes a follower. It can lead again only " +
+	leadsOnce = &rule{2, "A leader that steps down becomes a follower. It can lead again only " +
 		"in a new term, because the votes of the old one have been used."}
-	heedsCandidates = &rule{2, "", "A server adopts the newer term of a RequestVote, even if it leads or has just " +
+	heedsCandidates = &rule{2, "A server adopts the newer term of a RequestVote, even if it leads or has just " +
 		"heard from a leader. Chapter 8 shows that it is safe to ignore such a request, but the course leaves that " +
 		"rule out, as it does PreVote."}
 )
@@ -89,13 +88,17 @@ func (c *cluster) hasLostMajority(id raft.NodeID) bool {
 	return silence >= heartbeatsPerTimeout
 }
 
-// failEarlyStepDown ends the run if a leader has stepped down sooner than CheckQuorum allows.
-func (c *cluster) failEarlyStepDown(id raft.NodeID) {
-	if step, silence := c.stepDownOf(id); step > 0 && silence < heartbeatsPerTimeout {
-		f := keepsLeading.broken("%s steps down, although it has seen no newer term, and it last heard from a "+
-			"majority only %d heartbeat(s) ago", id, silence)
-		c.failAfter(step, f.at(step, changes(role)))
+// checkStepDown finds a leader that steps down sooner than CheckQuorum allows.
+func (s step) checkStepDown() *failure {
+	if s.now == nil {
+		return nil
 	}
+	step, silence := s.c.stepDownOf(s.now.ID)
+	if step != len(s.c.moves) || silence >= heartbeatsPerTimeout {
+		return nil
+	}
+	return s.here(keepsLeading.broken("%s steps down, although it has seen no newer term, and it last heard from a "+
+		"majority only %d heartbeat(s) ago", s.now.ID, silence), changes(role))
 }
 
 // reelect lets a leader that has lost its majority win a new term, with the votes of some servers.
@@ -103,7 +106,6 @@ func (c *cluster) reelect(id raft.NodeID, group ...raft.NodeID) {
 	if c.hasLostMajority(id) {
 		c.act(sim.Timeout, id)
 		c.settle(group...)
-		c.failEarlyStepDown(id)
 		c.expect(c.leads(id), wins, "%s has stepped down, and does not win the next election", id)
 	}
 }
@@ -124,7 +126,6 @@ func leadsForLong(c *cluster) {
 		c.heartbeat(n1)
 		c.settle(n1, n2)
 	}
-	c.failEarlyStepDown(n1)
 }
 
 // sticksToLeader reports whether a server has ignored a RequestVote, perhaps because it knows a leader.

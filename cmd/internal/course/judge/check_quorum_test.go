@@ -53,31 +53,35 @@ func checkStoreWith(design checkquorum.Design, seeds uint64) Report {
 	return Check(StoreExercise, Seeds{1, seeds}, func(int) {}, func(run func()) { run() })
 }
 
-// touchy is a leader that takes a rejection for the end of its term.
+// touchy is a leader that takes some messages of its own term for the end of that term.
 type touchy struct {
 	course.Server
-	state *course.State
+	state  *course.State
+	yields func(raft.Message) bool
 }
 
 func (l touchy) Receive(m raft.Message) {
-	l.Server.Receive(m)
-	if reply, ok := m.Body.(*raft.AppendEntriesReply); ok && !reply.Success && l.state.Role == raft.Leader {
+	leads := l.state.Role == raft.Leader && m.Term == l.state.CurrentTerm
+	if l.Server.Receive(m); leads && l.yields(m) {
 		l.state.Role = raft.Follower
 	}
 }
 
 func TestEarlyStepDownIsNamed(t *testing.T) {
-	for want, create := range map[string]constructor{
-		"only 3 heartbeat(s) ago": checkquorum.Design{Heartbeats: heartbeatsPerTimeout - 1}.Add(onefile.New),
-		"only 0 heartbeat(s) ago": func(s *course.State, h course.Host) course.Server {
-			return touchy{onefile.New(s, h), s}
-		},
-	} {
-		r := check(create, 0)
-		f := r.Failure
-		if f == nil || f.Rule != keepsLeading.text || !strings.Contains(f.Detail, want) || f.Cause != 0 {
-			t.Errorf("want %q in the last step: %s", want, show(r))
+	expect := func(create constructor, heartbeats int, event string) {
+		r := check(create, 5)
+		f, want := r.Failure, fmt.Sprint("only ", heartbeats, " heartbeat(s) ago")
+		if f == nil || f.Rule != keepsLeading.text || !strings.Contains(f.Detail, want) || f.Cause != 0 ||
+			!strings.Contains(f.Steps[len(f.Steps)-1].Event, event) {
+			t.Errorf("want %q after %q: %s", want, event, show(r))
 		}
+	}
+	expect(checkquorum.Design{Heartbeats: heartbeatsPerTimeout - 1}.Add(onefile.New), 3, "HeartbeatTimeout")
+	for _, event := range []string{"Success=false", "RequestVote Term", "RequestVoteReply"} {
+		yields := func(m raft.Message) bool { return strings.Contains(describeMessage(m), event) }
+		expect(func(s *course.State, h course.Host) course.Server {
+			return touchy{onefile.New(s, h), s, yields}
+		}, 0, event)
 	}
 	if want := fmt.Sprint(heartbeatsPerTimeout, " calls"); !strings.Contains(keepsLeading.text, want) {
 		t.Errorf("the rule does not mention %s", want)

@@ -26,7 +26,6 @@ func (s step) checkEntries(m raft.Message, request *raft.AppendEntries) *failure
 			return f
 		}
 		f := sendsOwnLog.broken("%s sends Prev=%s to %s, but %s", now.ID, request.Prev, m.To, s.ownEntry(request.Prev.Index))
-		f.onlyStalls = request.Prev.Term == now.CurrentTerm // only this leader could have created such an entry
 		return s.here(f, changes(hasSent(m)))
 	}
 	for _, e := range request.Entries {
@@ -88,7 +87,7 @@ func (s step) checkReply() *failure {
 	}
 	switch reply := s.sent[i].Body.(*raft.AppendEntriesReply); {
 	case reply.Success && reply.MatchIndex < lastInMessage(request):
-		f := reportsMatch.stalls("%s reports MatchIndex=%d for a message that ends with entry %d",
+		f := reportsMatch.broken("%s reports MatchIndex=%d for a message that ends with entry %d",
 			id, reply.MatchIndex, lastInMessage(request))
 		return s.here(f, blame{values: []value{sends}, field: "MatchIndex"})
 	case reply.Success:

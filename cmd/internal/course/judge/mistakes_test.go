@@ -6,7 +6,6 @@ import (
 	"maps"
 	"os"
 	"os/exec"
-	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -160,11 +159,6 @@ var moreMistakes = map[string]edit{
 	"reads-alone": {replace("replies < s.majority()", "replies < s.majority()-1"), verdict{5, freshReads, near + "replies < s.majority()-1", ""}},
 }
 
-// stallingMistakes break a rule that protects a guarantee, but their runs only show that the cluster is stuck.
-var stallingMistakes = []string{
-	"heartbeat-with-wrong-prev", "needs-both", "reports-prev-as-match", "sends-last-committed", "sends-no-last-log",
-}
-
 // writeServers writes one package with figure2 and with a file for each edit, so that one build is
 // enough. Its variable Mistake selects the server.
 func writeServers(t *testing.T, edits map[string]edit) (dir string) {
@@ -253,9 +247,8 @@ func (want verdict) check(t *testing.T, r Report, dir string) {
 	if f == nil || r.Passed+1 != want.stage || f.Rule != want.rule.text || len(f.Steps) > steps || f.Link == "" {
 		t.Fatalf("want stage %d and the rule %q within %d steps: %s", want.stage, want.rule.text, steps, show(r))
 	}
-	name := strings.TrimSuffix(path.Base(t.Name()), "+CheckQuorum")
-	if unsafe := want.rule.protects != "" && !slices.Contains(stallingMistakes, name); unsafe != (f.Guarantee != "") {
-		t.Errorf("the mistake is unsafe: %t, but the summary is: %s", unsafe, f.Summary)
+	if (f.Guarantee != "") != strings.Contains(f.Summary, "guarantee") {
+		t.Errorf("the guarantee is %q, but the summary is: %s", f.Guarantee, f.Summary)
 	}
 	if strings.Contains(f.Summary, "breaks") && want.stage == readStage && !slices.ContainsFunc(f.Steps, isProposal) {
 		t.Errorf("a read is said to be stale, but nothing was written: %s", show(r))

@@ -55,7 +55,8 @@ var moreNeighbours = map[string]edit{
 	"anyone-counts-votes": mistakeOf(1, candidateCounts, near+"s.Role = raft.Leader",
 		"s.Role != raft.Candidate || !reply.Granted", "s.Role == raft.Leader || !reply.Granted",
 		onHeartbeat, "HeartbeatTimeout() {\ns.broadcast()\n"+
-			"if s.last().Index == 2 && s.CommitIndex == 0 {\ns.Role = raft.Follower\n}"),
+			"if s.beats++; s.beats >= 4 && s.last().Index == 2 && s.CommitIndex == 0 {\ns.Role = raft.Follower\n}",
+		"type server struct {", "type server struct {\nbeats int"),
 	"stamps-own-term": mistakeOf(2, appendsUnchanged, near+"raft.NewEntry(raft.EntryID{Index: entry.Index",
 		appendsEntry, "s.Log = append(s.Log, raft.NewEntry(raft.EntryID{Index: entry.Index, Term: s.CurrentTerm}, "+
 			"entry.Kind, entry.Data))"),

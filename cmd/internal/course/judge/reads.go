@@ -12,15 +12,26 @@ import (
 // failure, because a server may confirm its reads in another way, for example through its log.
 
 var (
-	answersReads   = &rule{6, "", "A leader answers every read once more than half of all servers have confirmed it, itself included, even if no client writes. For that, a new leader appends a no-op and forgets the reads of its earlier terms, and followers copy Round into each of their replies."}
-	winsOnce       = &rule{6, "", "Only a candidate counts votes. If a late vote makes a leader begin its term again, it forgets its open reads."}
-	remembersReads = &rule{6, "", "Several reads can be open at once, and each needs an answer. Keep them all in a list, each with its round. A reply counts for the reads of its Round and of all earlier rounds."}
-	repeatsRound   = &rule{6, "", "The messages of a round, or their replies, can be lost. So every AppendEntries, even a heartbeat, carries the leader's latest Round."}
+	answersReads = &rule{6, "A leader answers every read once more than half of all servers have confirmed it, " +
+		"itself included, even if no client writes. For that, a new leader appends a no-op and forgets the reads of " +
+		"its earlier terms, and followers copy Round into each of their replies."}
+	winsOnce = &rule{6, "Only a candidate counts votes. If a late vote makes a leader begin its term again, it " +
+		"forgets its open reads."}
+	remembersReads = &rule{6, "Several reads can be open at once, and each needs an answer. Keep them all in a list, " +
+		"each with its round. A reply counts for the reads of its Round and of all earlier rounds."}
+	repeatsRound = &rule{6, "The messages of a round, or their replies, can be lost. So every AppendEntries, even " +
+		"a heartbeat, carries the leader's latest Round."}
 
-	freshReads    = &rule{6, "Linearizable Reads", "A leader answers a read only when it has committed an entry of its own term, and a majority has replied in this term to messages that it sent after Read was called. So a new leader forgets the replies of its earlier terms, and followers copy Round only from messages of their current term."}
-	countsServers = &rule{6, "Linearizable Reads", "More than half of all servers must confirm a read, the leader included. Count servers, not replies, because a reply can be repeated or late: keep each follower's highest Round, and count the followers that have reached the read's round."}
-	needsNewRound = &rule{6, "Linearizable Reads", "A read cannot join a round that is in progress, because a follower may have replied before the read arrived. Each read waits for a round that begins after its own call of Read."}
-	readsAtCommit = &rule{6, "Linearizable Reads", "The index of a read is the leader's CommitIndex, taken after this call of Read, and after an entry of the leader's own term is committed."}
+	freshReads = &rule{6, "A leader answers a read only when it has committed an entry of its own term, and a " +
+		"majority has replied in this term to messages that it sent after Read was called. So a new leader forgets " +
+		"the replies of its earlier terms, and followers copy Round only from messages of their current term."}
+	countsServers = &rule{6, "More than half of all servers must confirm a read, the leader included. Count servers, " +
+		"not replies, because a reply can be repeated or late: keep each follower's highest Round, and count the " +
+		"followers that have reached the read's round."}
+	needsNewRound = &rule{6, "A read cannot join a round that is in progress, because a follower may have replied " +
+		"before the read arrived. Each read waits for a round that begins after its own call of Read."}
+	readsAtCommit = &rule{6, "The index of a read is the leader's CommitIndex, taken after this call of Read, and " +
+		"after an entry of the leader's own term is committed."}
 )
 
 // clientRead is a call of Read.

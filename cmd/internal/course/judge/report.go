@@ -27,7 +27,8 @@ type Report struct {
 
 // Failure explains why a check has failed. docs/reference/formats.md describes its JSON form.
 type Failure struct {
-	// Summary is a sentence about the consequence, and Detail one about what has happened.
+	// Summary is the verdict, and Detail a sentence about what has happened. Guarantee is set only if the run
+	// shows its harm.
 	Summary   string `json:"summary"`
 	Guarantee string `json:"guarantee,omitempty"`
 	Detail    string `json:"detail,omitempty"`
@@ -61,19 +62,15 @@ type Step struct {
 func explain(c *cluster, stage int, source string, replay func(func())) *Failure {
 	r := c.failure.rule
 	f := &Failure{
-		Summary: "In this run, your server harms no data, but the cluster does not work as it should.",
+		Summary: "Your server makes a mistake in this run.",
 		Detail:  c.withNulls(c.forStudent(c.failure.detail) + "."), Rule: r.text, Chapter: cmp.Or(r.chapter, stageOf(stage).Chapter), Run: source,
 	}
 	if stage != c.stage {
 		f.Run += fmt.Sprint(", from stage ", c.stage)
 	}
-	if g := sim.GuaranteeOf(r.protects); g != nil && !c.failure.onlyStalls {
-		f.Summary, f.Guarantee = fmt.Sprintf("Your server puts the guarantee %q at risk.", g.Title), g.Name
-	}
-	if v := c.failure.violation; v != nil {
-		if g := sim.GuaranteeOf(v.Rule); g != nil {
-			f.Summary, f.Guarantee = "Your server "+sim.Consequence(v.Rule, c.failure.showsHarm())+".", g.Name
-		}
+	if g := c.failure.guarantee(); g != nil {
+		f.Summary = g.Verdict("Your server")
+		f.Guarantee = g.Name
 	}
 	switch {
 	case c.store != nil && c.explainStore(f):
@@ -139,7 +136,7 @@ func (f *Failure) addRun(c *cluster, stage int, m mistake) {
 		return // it is too long for the lab
 	}
 	outcome := f.Detail
-	if last := run.Steps[len(run.Steps)-1]; len(last.Violations)+len(last.Risks) > 0 && c.failure.violation != nil {
+	if c.failure.violation != nil && f.Guarantee != "" {
 		outcome = f.Summary // the simulator has found it, so the lab adds the detail
 	}
 	var more []string

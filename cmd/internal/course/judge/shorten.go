@@ -37,7 +37,7 @@ func shorten(c *cluster) *cluster {
 		if f := other.failure; f == nil || f.rule != c.failure.rule || f.expected != recovers {
 			return nil
 		}
-		if c.failure.showsHarm() && !other.failure.showsHarm() {
+		if g := c.failure.guarantee(); g != nil && g != other.failure.guarantee() {
 			return nil // for example, a stale read needs the write that it misses
 		}
 		return other

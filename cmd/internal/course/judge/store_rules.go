@@ -11,36 +11,57 @@ import (
 )
 
 var (
-	proposes       = &rule{7, "", "Request puts its command into the log, unchanged: it calls Propose with the encoded command."}
-	applies        = &rule{7, "", "Apply goes through the entries after LastApplied, up to CommitIndex, and moves LastApplied along. Entries without a command count, too."}
-	appliesInOrder = &rule{7, "State Machine Safety", "Every server applies the committed entries, and no others, " +
+	proposes = &rule{7, "Request puts its command into the log, unchanged: it calls Propose with the encoded " +
+		"command."}
+	applies = &rule{7, "Apply goes through the entries after LastApplied, up to CommitIndex, and moves " +
+		"LastApplied along. Entries without a command count, too."}
+	appliesInOrder = &rule{7, "Every server applies the committed entries, and no others, " +
 		"each once and in order."}
-	executesOnce   = &rule{7, "State Machine Safety", "When it applies a command, every server compares its Serial with the highest one that it has executed for the session. Only a command with a higher Serial is executed."}
-	matchesEntry   = &rule{7, "", "Reply only when the command is committed and applied. Remember the index and the term of its entry: another leader may put another entry at that index."}
-	returnsResult  = &rule{7, "", "The result of a command is the value that its key had before the command."}
-	repeatsResult  = &rule{7, "", "Every server records the result of the last command of each session. A retry is not executed, but gets a Reply with that result."}
-	failsSurely    = &rule{7, "", "Fail a request only when a committed entry rules out its own. Another server may have the entry and commit it, even if you have stepped down or your copy was overwritten."}
-	answersClients = &rule{7, "", "A leader replies to a request when it applies the request's entry. That includes a retry, which gets the recorded result under its own id. Several requests can be open at once, so remember each until its entry is applied."}
-	linearizable   = &rule{7, "", "Each write and each read must appear to take effect at one moment between its first request and its answer."}
+	executesOnce = &rule{7, "When it applies a command, every server compares its Serial with the highest one that " +
+		"it has executed for the session. Only a command with a higher Serial is executed."}
+	matchesEntry = &rule{7, "Reply only when the command is committed and applied. Remember the index and the term " +
+		"of its entry: another leader may put another entry at that index."}
+	returnsResult = &rule{7, "The result of a command is the value that its key had before the command."}
+	repeatsResult = &rule{7, "Every server records the result of the last command of each session. A retry is not " +
+		"executed, but gets a Reply with that result."}
+	failsSurely = &rule{7, "Fail a request only when a committed entry rules out its own. Another server may have " +
+		"the entry and commit it, even if you have stepped down or your copy was overwritten."}
+	answersClients = &rule{7, "A leader replies to a request when it applies the request's entry. That includes a " +
+		"retry, which gets the recorded result under its own id. Several requests can be open at once, so remember " +
+		"each until its entry is applied."}
+	linearizable = &rule{7, "Each write and each read must appear to take effect at one moment between its first " +
+		"request and its answer."}
 
-	executes = &rule{7, "State Machine Safety", "Values has the effects of the commands up to LastApplied, " +
+	executes = &rule{7, "Values has the effects of the commands up to LastApplied, " +
 		"each once and in order. A command takes effect if its Serial is higher than all earlier ones of its own " +
 		"session. It then deletes its Key, or appends its Suffix to the value."}
-	keepsValues = &rule{9, "State Machine Safety", "Compact puts all of Values into Snapshot.Data, and Apply " +
+	keepsValues = &rule{9, "Compact puts all of Values into Snapshot.Data, and Apply " +
 		"replaces Values by them, so that no old key remains. The check cannot read Data, so the mistake may be in " +
 		"either method."}
 
-	compacts       = &rule{9, "State Machine Safety", "Compact saves a Snapshot of the state machine as it is. Its Last is the entry at LastApplied, which can be behind CommitIndex."}
-	savesSnapshot  = &rule{9, "Durability", "If a method changes Snapshot, call Save after the change. Only Save compacts the log."}
-	snapshotGrows  = &rule{9, "State Machine Safety", "Never replace Snapshot by an older one: the entries in between are compacted. A message can be late, and Compact can come before Apply has restored a newer snapshot."}
-	restores       = &rule{9, "State Machine Safety", "If Snapshot.Last.Index is beyond LastApplied, and only then, Apply replaces the whole state machine by Snapshot.Data, and sets LastApplied to that index. No old key remains."}
-	keepsSessions  = &rule{9, "State Machine Safety", "A snapshot contains the sessions, each with its Serial and its result, and Apply restores them. (With JSON, Go omits fields whose names begin in lower case, and Python turns the int keys of a dict into strings.)"}
-	coveredUnknown = &rule{9, "", "A snapshot does not tell which entries it covers. Forget the requests that wait for these indexes, without an answer: a retry gets the result from its session."}
-	keepsSuffix    = &rule{9, "Leader Completeness", "If the log has the snapshot's last entry, with the same index and term, the entries after it stay. The leader may have counted them."}
-	discardsLog    = &rule{9, "State Machine Safety", "If the log has another term at the snapshot's last index, a follower that installs the snapshot discards its whole log."}
-	installs       = &rule{9, "Leader Completeness", "A follower replies to InstallSnapshot with Success and the snapshot's Last.Index as MatchIndex, once it has saved the snapshot or has the entries. The rest of its log may be wrong."}
-	sendsSnapshot  = &rule{9, "", "If NextIndex is Snapshot.Last.Index or less, a leader sends InstallSnapshot, again and again until it gets a reply. The follower installs it if it needs to, and in any case replies with Success, and with Last.Index as MatchIndex. The leader then raises NextIndex."}
-	hearsSnapshot  = &rule{9, "", "An InstallSnapshot of the current term comes from the leader. As for an AppendEntries, become a follower, and call ResetElectionTimer."}
+	compacts = &rule{9, "Compact saves a Snapshot of the state machine as it is. Its Last is the entry at " +
+		"LastApplied, which can be behind CommitIndex."}
+	savesSnapshot = &rule{9, "If a method changes Snapshot, call Save after the change. Only Save compacts the log."}
+	snapshotGrows = &rule{9, "Never replace Snapshot by an older one: the entries in between are compacted. A " +
+		"message can be late, and Compact can come before Apply has restored a newer snapshot."}
+	restores = &rule{9, "If Snapshot.Last.Index is beyond LastApplied, and only then, Apply replaces the whole " +
+		"state machine by Snapshot.Data, and sets LastApplied to that index. No old key remains."}
+	keepsSessions = &rule{9, "A snapshot contains the sessions, each with its Serial and its result, and Apply " +
+		"restores them. (With JSON, Go omits fields whose names begin in lower case, and Python turns the int keys " +
+		"of a dict into strings.)"}
+	coveredUnknown = &rule{9, "A snapshot does not tell which entries it covers. Forget the requests that wait for " +
+		"these indexes, without an answer: a retry gets the result from its session."}
+	keepsSuffix = &rule{9, "If the log has the snapshot's last entry, with the same index and term, the entries " +
+		"after it stay. The leader may have counted them."}
+	discardsLog = &rule{9, "If the log has another term at the snapshot's last index, a follower that installs " +
+		"the snapshot discards its whole log."}
+	installs = &rule{9, "A follower replies to InstallSnapshot with Success and the snapshot's Last.Index as " +
+		"MatchIndex, once it has saved the snapshot or has the entries. The rest of its log may be wrong."}
+	sendsSnapshot = &rule{9, "If NextIndex is Snapshot.Last.Index or less, a leader sends InstallSnapshot, again " +
+		"and again until it gets a reply. The follower installs it if it needs to, and in any case replies with " +
+		"Success, and with Last.Index as MatchIndex. The leader then raises NextIndex."}
+	hearsSnapshot = &rule{9, "An InstallSnapshot of the current term comes from the leader. As for an " +
+		"AppendEntries, become a follower, and call ResetElectionTimer."}
 )
 
 // checkStore follows a step of a store, and checks it.
@@ -131,7 +152,8 @@ func (s step) checkSnapshot() *failure {
 	case s.move.verb != sim.Compact || now == max(before, applied):
 		return nil
 	case now == before:
-		return s.here(compacts.stalls("%s has applied entry %d, but saves no snapshot", id, applied), changes(snapshotLast))
+		f := compacts.broken("%s has applied entry %d, but saves no snapshot", id, applied)
+		return s.here(f, changes(snapshotLast))
 	}
 	return s.here(compacts.broken("%s saves a snapshot up to entry %d, but its LastApplied is %d", id, now, applied), miswrites(snapshotLast))
 }
@@ -153,7 +175,10 @@ func (s step) checkMachine() *failure {
 	case int(to) >= len(r.committed):
 		return s.here(appliesInOrder.broken("%s has LastApplied=%d, but only the entries up to %d are known to be committed", id, to, len(r.committed)-1), changes(lastApplied))
 	case s.move.verb == apply && to == from && from < s.before.CommitIndex:
-		return map[bool]*rule{true: restores, false: applies}[restoring].stalls("%s has CommitIndex=%d, but leaves LastApplied at %d", id, s.now.CommitIndex, to)
+		if !restoring {
+			broken = applies
+		}
+		return broken.broken("%s has CommitIndex=%d, but leaves LastApplied at %d", id, s.now.CommitIndex, to)
 	case restoring && to > from:
 		from, r.restored[id] = min(snapshot, to), snapshot
 	}
@@ -165,7 +190,9 @@ func (s step) checkMachine() *failure {
 		detail := fmt.Sprintf("%s has %.40q for the key %.40q after entry %d, but the log gives %q", id, m.Values[key], key, to, want[key])
 		for _, e := range r.committed[from+1 : to+1] {
 			if w := e.skipped; w != nil && w.Key == key {
-				return s.skippedCopy(e, detail)
+				f := s.skippedCopy(e, detail)
+				f.twice = w.executed.Index > 0 && m.Values[key] == r.withoutSessions(key, from, to)
+				return f
 			}
 		}
 		switch {
@@ -197,6 +224,17 @@ func (s step) skippedCopy(e applied, detail string) *failure {
 		return s.here(f, misjudges("Serial"))
 	}
 	return f
+}
+
+// withoutSessions returns the value of a key if all commands in the entries after from, up to to, are executed.
+func (r *storeRun) withoutSessions(key string, from, to raft.Index) string {
+	value := r.committed[from].values[key]
+	for _, e := range r.committed[from+1 : to+1] {
+		if c := r.commands[e.id]; c.Key == key {
+			value = execute(c, value)
+		}
+	}
+	return value
 }
 
 // serialAt returns the highest Serial of a session that the entries up to an index have executed.

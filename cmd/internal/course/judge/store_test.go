@@ -181,6 +181,20 @@ var storeCaseMistakes = map[string]storeVerdict{
 	"snapshot-matches-whole-log": {7, tracksMatch},
 }
 
+func TestVerdictNamesOnlyGuaranteeThatRunBreaks(t *testing.T) {
+	for name, want := range map[string]string{
+		"no-sessions":         sim.ExactlyOnce.Name, // all servers agree, on the wrong value
+		"labeled-with-commit": "",
+	} {
+		create := storeSolution(snapshotStage)
+		figure2.Mistake = name
+		r := checkStore(create, 0)
+		if f := r.Failure; f == nil || f.Guarantee != want || strings.Contains(f.Summary, "guarantee") != (want != "") {
+			t.Errorf("%s: want the guarantee %q: %s", name, want, show(r))
+		}
+	}
+}
+
 func TestCasesFindMistakesOfStores(t *testing.T) {
 	level.CI(t)
 	for name, want := range storeCaseMistakes {

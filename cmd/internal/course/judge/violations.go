@@ -18,8 +18,8 @@ import (
 // These stand for a rule that the judge does not know. They have no text, so the student is told only
 // what has happened.
 var (
-	unknownInReplication = &rule{3, "State Machine Safety", ""}
-	unknownInSafety      = &rule{5, "Leader Completeness", ""}
+	unknownInReplication = &rule{3, ""}
+	unknownInSafety      = &rule{5, ""}
 )
 
 // simulatorRules are the rules behind the violations that the simulator finds, as far as the violation alone tells.

@@ -26,6 +26,14 @@ const tick = 100 * time.Millisecond
 // maxLine limits an answer.
 const maxLine = 32 << 20
 
+// ErrSlowStart is no verdict, because a correct program can be slow to start.
+var ErrSlowStart = &protocol.Error{
+	Summary: "Your program has not started in time, so there is no result.",
+	Detail:  fmt.Sprintf("After %s, it has not printed its first line.", greetingTicks*tick),
+	Remedy: "If the machine is busy, try again. Otherwise, check that the line ends with a line break, " +
+		"and that the program flushes its standard output.",
+}
+
 // Process is a running program.
 type Process struct {
 	command *exec.Cmd
@@ -149,7 +157,9 @@ func (p *Process) exchange(request []byte, ticks int32) ([]byte, *protocol.Error
 			Remedy: "Look for an endless loop, and end each answer with a line break.",
 		}
 	}
-	if <-p.ended; p.late.Load() {
+	if <-p.ended; p.late.Load() && request == nil {
+		return nil, ErrSlowStart
+	} else if p.late.Load() {
 		return nil, &protocol.Error{
 			Summary: "Your program does not answer.", Detail: fmt.Sprintf("After %s, it has not printed %s.", time.Duration(ticks)*tick, awaited),
 			Remedy: "Look for an endless loop, or a call that waits. End each line with a line break, and flush the standard output after it.",

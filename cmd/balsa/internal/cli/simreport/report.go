@@ -38,15 +38,14 @@ type simReport struct {
 	Recorded   string `json:"recorded,omitempty"`
 	Actions    int    `json:"actions,omitempty"`
 	ShrunkFrom int    `json:"shrunk_from,omitempty"`
-	// Lab is a link to a short run in the lab that violates the same guarantee.
+	// Lab is a link to a short run in the lab that violates the same rule.
 	Lab        string         `json:"lab,omitempty"`
 	Hunt       *huntReport    `json:"hunt,omitempty"`
 	Statistics map[string]any `json:"statistics,omitempty"`
 
 	statistics sim.Statistics
 	traceEnd   string
-	// harm is set if the run breaks a guarantee, and does not only put it at risk.
-	harm bool
+	broken     *sim.Guarantee
 }
 
 // outcome is the result of a run.
@@ -70,7 +69,8 @@ func (r *simReport) fill(result sim.Result, violation *sim.Violation) {
 	if violation != nil {
 		err = violation
 		r.Outcome, r.Rule, r.Detail, r.At = outcomeViolation, violation.Rule, violation.Detail, violation.At.String()
-		r.traceEnd, r.harm = violation.Trace, violation.Harm != ""
+		r.traceEnd = violation.Trace
+		r.broken = violation.Broken
 	}
 	r.Ending = sim.EndingOf(result, err).String()
 }
@@ -107,7 +107,9 @@ func (s *Simulation) text(r simReport) string {
 		if !s.Trace {
 			b.WriteString(r.traceEnd)
 		}
-		fmt.Fprintf(&b, "This run %s.\n", sim.Consequence(r.Rule, r.harm))
+		if r.broken != nil {
+			fmt.Fprintln(&b, r.broken.Verdict("This run"))
+		}
 		fmt.Fprintf(&b, "The check %q fails at tick %s: %s\n", r.Rule, r.At, r.Detail)
 	}
 	what := "the scenario " + r.Scenario

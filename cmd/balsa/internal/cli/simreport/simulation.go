@@ -100,7 +100,7 @@ func (s *Simulation) finish(ctx context.Context, report simReport, result sim.Re
 	return s.print(report)
 }
 
-// labLink returns a link to a short run in the lab that violates the same guarantee, or "" if
+// labLink returns a link to a short run in the lab that violates the same rule, or "" if
 // it finds none in time.
 func (s *Simulation) labLink(ctx context.Context, scenario sim.Scenario) (string, error) {
 	progress := io.Discard

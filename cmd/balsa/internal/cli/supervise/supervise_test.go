@@ -265,7 +265,6 @@ func TestProcessesThatAJobLeavesBehind(t *testing.T) {
 	r.want(0, "finished\n")
 }
 
-// Pitfall 141.
 func TestSignalBeforeStartPreventsProgram(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
@@ -280,7 +279,6 @@ func TestSignalBeforeStartPreventsProgram(t *testing.T) {
 	}
 }
 
-// Pitfall 141.
 func TestProgramsEndWithBalsa(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
