@@ -261,6 +261,9 @@ func TestTokenInBrowser(t *testing.T) {
 		page.WaitFor("document.documentElement.scrollWidth <= innerWidth")
 		page.Screenshot(fmt.Sprintf("token-%d", width))
 	}
+	page.Press(kb.Escape) // pauses the page
+	page.Do(chromedp.Click(chromedp.CSS("#change-token")))
+	page.WaitFor(asks)
 	page.Press(" " + k.write + " \r")
 	page.WaitFor(isLive)
 	page.Do(chromedp.Click(chromedp.CSS("#change-token")))

@@ -30,7 +30,7 @@ const uiPolicy = "default-src 'none'; script-src 'self' 'unsafe-inline'; style-s
 const beforeRequest = `request => {
 	const url = new URL(request.url);
 	if (request.method === "PUT" && url.pathname.startsWith("/api/kv/") && !request.body)
-		throw new Error("choose a file as the value, or select ` + textType + ` and enter a text");
+		throw new Error("the value is empty: enter a text or choose a file. To store an empty value, use curl");
 	if (url.pathname === "/api/watch" && !url.searchParams.has("wait"))
 		throw new Error("this page cannot show a stream: set wait to a time such as 5s, or run the curl command above");
 	return request

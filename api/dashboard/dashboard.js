@@ -136,7 +136,7 @@ $('login').onsubmit = async submit => {
   $('login').close()
   forgetData()
   await load()
-  show()
+  pause(false) // closing the dialog may have paused the page
 }
 $('advice').onclick = click => {
   if (!click.target.closest('button')) return

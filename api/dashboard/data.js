@@ -17,6 +17,8 @@ let follower
 let view = '', paused = false, running = new AbortController()
 /** @type {Bytes[]} the prefixes of a limited client, once a node has named them */
 let ownPrefixes = []
+/** @type {Row | undefined} the row whose value was opened last */
+let opened
 
 /**
  * pauseData stops or continues the requests.
@@ -83,6 +85,7 @@ function show() {
   showLink($('first'), follower.after && address(view, prefix))
   showLink($('next'), page?.next && address(view, prefix, page.next))
   if (view === 'keys') showChanges(follower)
+  showValueAge()
 }
 
 /** @param {Follower} follower */
@@ -139,8 +142,18 @@ function showChanges({changes, dropped, live, since}) {
   fill($('changes-extent'), [!live ? 'Changes are not being followed.' : dropped ? 'Earlier ones are not shown.' : changes.length > 0 ? '' : `None since ${since.toLocaleTimeString('en-GB')}.`])
 }
 
+// showValueAge tells if the open value is out of date. It does not replace the value, which the reader may be copying.
+function showValueAge() {
+  const now = follower?.page?.rows.find(row => row.key === opened?.key)
+  const age = !now ? 'This key is no longer in the table.' :
+    now.item?.revision !== opened?.item?.revision && 'This key has changed since. Open it again to see how.'
+  fill($('value-age'), age ? [element('mark', '', age)] : [])
+}
+
 /** @param {Row} row */
-async function showValue({key, item}) {
+async function showValue(row) {
+  const {key, item} = opened = row
+  showValueAge()
   const expiry = element('span', '')
   $('value-key').replaceChildren(stored(key))
   $('value-facts').replaceChildren(!item ? 'This key did not exist when the table was read.'
