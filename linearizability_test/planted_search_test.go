@@ -136,7 +136,7 @@ var plantedForSearch = []plantedBug{
 // join marks`,
 	}},
 	{threeFounders, "not linearizable", mutants.Mutant{
-		Name: "reads-own-state-after-restart", File: "cmd/balsa/internal/server/damaged_read.go",
+		Name: "reads-own-state-after-restart", File: "cmd/balsa/internal/server/explaining_store.go",
 		Old: `	item, found, err := s.Store.LinearizableGet(ctx, key)`,
 		New: `	if item, found, err := s.Store.Get(key); found && !s.server.heardLeader.Load() {
 		return item, found, err

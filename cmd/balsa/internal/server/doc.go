@@ -52,7 +52,7 @@
 //	room.go        the quota, and freeing space while the node has no room
 //	ttl_limit.go   warnings about the limit on keys with a ttl
 //	state_version.go raising the state version, and keeping old programs from joining
-//	held_back.go   naming the members that keep it from rising, in the error of a write
+//	explaining_store.go advice in the errors of the store; damaged_read.go has that for damage
 //	security.go    certificates and tokens; reload.go reads them again
 //	recover.go     balsa recover; restore.go is balsa restore, and revisions.go checks the clock for both
 //	advice.go      the flags and commands for the errors of the libraries

@@ -17,8 +17,6 @@ import (
 )
 
 // The service user must be able to open the files that a command has written as root.
-//
-// Pitfall 112.
 func TestOfflineCommandsKeepOwner(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("this needs root, to change the owner of files")

@@ -12,6 +12,40 @@ import (
 	"balsa/kv"
 )
 
+// explainingStore adds advice to two errors of the store, which knows too little about the cluster to give it.
+type explainingStore struct {
+	*kv.Store
+	server *server
+}
+
+// explain adds a remedy to the error of a read that has found damage.
+func (s explainingStore) explain(err error) error {
+	if !errors.Is(err, kv.ErrCorrupt) {
+		return err
+	}
+	return s.server.foundDamage(err, s.server.logStore)
+}
+
+func (s explainingStore) Get(key []byte) (kv.Item, bool, error) {
+	item, found, err := s.Store.Get(key)
+	return item, found, s.explain(err)
+}
+
+func (s explainingStore) GetMinRevision(ctx context.Context, key []byte, revision uint64) (kv.Item, bool, error) {
+	item, found, err := s.Store.GetMinRevision(ctx, key, revision)
+	return item, found, s.explain(err)
+}
+
+func (s explainingStore) LinearizableGet(ctx context.Context, key []byte) (kv.Item, bool, error) {
+	item, found, err := s.Store.LinearizableGet(ctx, key)
+	return item, found, s.explain(err)
+}
+
+func (s explainingStore) List(ctx context.Context, q kv.Query) (*kv.Page, error) {
+	page, err := s.Store.List(ctx, q)
+	return page, s.explain(err)
+}
+
 // explainVersion adds to [kv.ErrUnknownCommand] which members keep the state version from rising. The leader sends
 // only a code for this error, so the node that the client has reached asks the members itself.
 func (s explainingStore) explainVersion(ctx context.Context, err error) error {
