@@ -12,8 +12,8 @@
 // server; packages sim and modelcheck are hosts for testing. Package mutants checks the
 // tests: it plants one bug per rule, and a test must fail.
 //
-// README.md lists the files in reading order, and docs/book/11-core.md follows an
-// election, a write and a read through them.
+// README.md lists the files in reading order, and docs/book/11-core.md explains
+// how a core and its host work together.
 //
 // # Raft in one page
 //

@@ -4,7 +4,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -47,15 +46,13 @@ func releasedCopy(t *testing.T, commit string) string {
 // solve applies some of the chapter's diffs to a copy.
 func solve(t *testing.T, dir string, solutions ...int) {
 	need(t, "patch")
-	diffs := regexp.MustCompile("(?ms)^```diff\n(.*?)^```").FindAllStringSubmatch(readText(t, root+"/docs/book/13-real-server.md"), -1)
-	if len(diffs) != len(repairs) {
-		t.Fatalf("the chapter has %d diffs", len(diffs))
-	}
+	diffs := []string{"group-commit", "overload", "retries"}
 	for _, i := range solutions {
+		file := "solutions/" + diffs[i] + ".diff"
 		patch := exec.Command("patch", "-F0", "-d", dir)
-		patch.Stdin = strings.NewReader(diffs[i][1])
+		patch.Stdin = strings.NewReader(readText(t, file))
 		if out, err := patch.CombinedOutput(); err != nil {
-			t.Fatalf("update the diff for %s in chapter 13: %v\n%s", repairs[i], err, out)
+			t.Fatalf("update %s: %v\n%s", file, err, out)
 		}
 	}
 }

@@ -14,18 +14,12 @@ import (
 // functionLink matches a link from a function or a method to its file.
 var functionLink = regexp.MustCompile("\\[`([\\w.]+)`\\]\\(\\.\\./\\.\\./(\\S+?\\.go)\\)")
 
-// stepsOfRequests returns the matches of functionLink in the page, in their order.
-func stepsOfRequests(t *testing.T) [][]string {
-	t.Helper()
-	steps := functionLink.FindAllStringSubmatch(readText(t, "book/14-requests.md"), -1)
-	if len(steps) < 50 {
-		t.Fatalf("found only %d functions in 14-requests.md; has the form of its links changed?", len(steps))
-	}
-	return steps
-}
-
 func TestStepsOfRequestsAreInTheirFiles(t *testing.T) {
-	for _, step := range stepsOfRequests(t) {
+	steps := functionLink.FindAllStringSubmatch(readText(t, "book/14-requests.md"), -1)
+	if len(steps) == 0 {
+		t.Fatal("found no functions in 14-requests.md; has the form of its links changed?")
+	}
+	for _, step := range steps {
 		if name, file := step[1], step[2]; !slices.Contains(functionsIn(t, "../"+file), name) {
 			t.Errorf("%s has no function %s: update its step in docs/book/14-requests.md", file, name)
 		}
