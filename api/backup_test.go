@@ -92,7 +92,6 @@ func TestFastBackupMayPause(t *testing.T) {
 	})
 }
 
-// Pitfall 96.
 func TestSlowBackupIsCutOff(t *testing.T) {
 	for _, perSecond := range []int{0, 50_000} {
 		var mu sync.Mutex

@@ -103,8 +103,6 @@ func TestAllKeysAreListedByFollowingNext(t *testing.T) {
 
 // The next page may come from a node that is behind the first one. It waits for the revision
 // of the first page, or fails.
-//
-// Pitfall 124.
 func TestNextPageOfStaleListIsNotOlder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ahead, behind := startVirtual(t, api.Config{}, api.Limits{}), startVirtual(t, api.Config{}, api.Limits{})

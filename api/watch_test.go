@@ -157,8 +157,6 @@ func mark(revision int) string {
 }
 
 // A client can continue after the first mark, even if nothing has changed yet.
-//
-// Pitfall 87.
 func TestWatchStreamsEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startWatched(t, api.Config{})
@@ -185,8 +183,6 @@ func TestWatchStreamsEvents(t *testing.T) {
 }
 
 // Marks follow the events up to their revision.
-//
-// Pitfall 88.
 func TestWatchSendsMarks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startWatched(t, api.Config{})
@@ -335,8 +331,6 @@ func TestWatchStaysInItsCluster(t *testing.T) {
 }
 
 // The server closes other connections after 30 seconds.
-//
-// Pitfall 89.
 func TestWatchOutlivesRequestTimeouts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startWatched(t, api.Config{})
@@ -356,7 +350,6 @@ func TestWatchOutlivesRequestTimeouts(t *testing.T) {
 	})
 }
 
-// Pitfall 89.
 func TestWatchDoesNotDelayShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startWatched(t, api.Config{})

@@ -205,8 +205,6 @@ func (n clockNode) ProposeAll(_ context.Context, commands [][]byte) []node.Outco
 func (n clockNode) ReadIndex(context.Context) (raft.Index, error) { return 0, nil }
 
 // A client that renews its session in time must not lose it, whatever happens to the leaders.
-//
-// Pitfall 133.
 // Rules: expiry.clock, expiry.margin, expiry.term.
 func TestReplicatedTimeNeverRunsFast(t *testing.T) {
 	level.CI(t)

@@ -37,7 +37,6 @@ func expiringAfter(lifetime milliseconds, c command) command {
 
 var ended = outcome{code: outcomeSessionEnded}
 
-// Pitfall 130.
 // Rules: expiry.committed.
 func TestKeysAreDeletedWithTheirSession(t *testing.T) {
 	eachWay(t, []command{
@@ -61,8 +60,6 @@ func TestKeysAreDeletedWithTheirSession(t *testing.T) {
 }
 
 // The keys are written in the same batch of entries in which their session ends.
-//
-// Pitfall 131.
 func TestEndOfSessionFindsNewestKeys(t *testing.T) {
 	eachWay(t, []command{opensFor(2000), ownedBy(1, put("a", "1")), closing(1), opensFor(2000), ownedBy(4, put("b", "1")), advancingClock(2000), advancingClock(2000)},
 		[]outcome{applied(1), applied(2), deleted(3), applied(4), applied(5), applied(6), applied(7)},
@@ -76,8 +73,6 @@ func TestEndOfSessionFindsNewestKeys(t *testing.T) {
 }
 
 // The leader asks every second whether there are sessions, and metrics ask for their number.
-//
-// Pitfall 136.
 func TestSessionsAreCountedWithoutWalk(t *testing.T) {
 	s := openMem(t)
 	mustApply(t, s, logOf(opensFor(2000), opening))
@@ -91,7 +86,6 @@ func TestSessionsAreCountedWithoutWalk(t *testing.T) {
 	}
 }
 
-// Pitfall 137.
 // Rules: expiry.owner.
 func TestSessionDeletesOnlyItsOwnKeys(t *testing.T) {
 	eachWay(t, []command{
@@ -180,8 +174,6 @@ func TestDeletedKeysLeaveTheirSession(t *testing.T) {
 }
 
 // Retries need sessions without a lifetime, which can be pushed out, and locks need the others.
-//
-// Pitfall 135.
 func TestOnlySessionsWithLifetimeOwnKeys(t *testing.T) {
 	commands := []command{opensFor(9000), ownedBy(1, put("lock", "1")), opening, ownedBy(3, put("a", "1"))}
 	for range maxOldSessions {
@@ -195,8 +187,6 @@ func TestOnlySessionsWithLifetimeOwnKeys(t *testing.T) {
 }
 
 // Replicas read their copies of the sessions at different times.
-//
-// Pitfall 132.
 // Rules: expiry.order.
 func TestSessionsEndInSameOrderOnAllReplicas(t *testing.T) {
 	const sessions = maxEnded/2 + 100

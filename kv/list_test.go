@@ -37,8 +37,6 @@ func mustList(t *testing.T, s *State, q Query) *Page {
 }
 
 // The keys include the types of other records, and bytes after which no greater byte exists.
-//
-// Pitfall 121.
 func TestListSelectsKeys(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	text := func() string {
@@ -100,8 +98,6 @@ func TestListContainsRevisionsAndValues(t *testing.T) {
 
 // A page with large values ends early, but contains at least one key. That is also true if the
 // values are omitted, because they must be read.
-//
-// Pitfall 122.
 func TestPageSizeIsLimited(t *testing.T) {
 	s := openMem(t)
 	var commands []command
@@ -124,8 +120,6 @@ func TestPageSizeIsLimited(t *testing.T) {
 }
 
 // Each entry writes both keys in turn, so the page must end with the entry that it names.
-//
-// Pitfall 120.
 func TestPageIsExactAtItsRevision(t *testing.T) {
 	s := openMem(t)
 	mustApply(t, s, logOf(put("a", ""), put("b", "")))
@@ -154,8 +148,6 @@ func TestPageIsExactAtItsRevision(t *testing.T) {
 
 // A new node has no state until it has received a snapshot or the log. It must not claim that
 // there are no keys.
-//
-// Pitfall 123.
 func TestListFailsWithoutState(t *testing.T) {
 	s := storeWith(t, &fakeNode{}, nil)
 	_, err := s.List(inTime(t), Query{Limit: 10})
@@ -168,8 +160,6 @@ func TestListFailsWithoutState(t *testing.T) {
 }
 
 // Pebble removes deleted keys from its files when it compacts them, which it must do soon.
-//
-// Pitfall 125.
 func TestListDoesNotReadDeletedKeys(t *testing.T) {
 	const keys = 20_000
 	s := openMem(t)

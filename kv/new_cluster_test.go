@@ -81,7 +81,6 @@ func wantNewCluster(t *testing.T, s *State, old raft.EntryID, keys map[string]st
 	}
 }
 
-// Pitfall 97.
 func TestNewClusterKeepsKeysOnly(t *testing.T) {
 	disk, _ := halfReceived(t)
 	disk = disk.CrashClone(vfs.CrashCloneCfg{})

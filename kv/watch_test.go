@@ -81,7 +81,6 @@ func TestHistoryIsChargedForEntriesOrValues(t *testing.T) {
 	}
 }
 
-// Pitfall 81.
 func TestOnlyEffectiveWritesAreChanges(t *testing.T) {
 	s := openMem(t)
 	once := in(1, 1, put("b", "once"))
@@ -97,8 +96,6 @@ func TestOnlyEffectiveWritesAreChanges(t *testing.T) {
 // The disk hangs and then fails in the middle of a commit. After a restart, the entry is
 // not applied, although the log has it. A client that had been told of its change would
 // then read an older value.
-//
-// Pitfall 80.
 // Rules: watch.order.
 func TestChangesArePublishedAfterCommit(t *testing.T) {
 	stalled, release, once := make(chan struct{}), make(chan struct{}), sync.Once{}
@@ -140,8 +137,6 @@ func TestChangesArePublishedAfterCommit(t *testing.T) {
 
 // A client reads a key, and watches from the applied index of that read. If the applied
 // index advanced before the history, it would miss a change.
-//
-// Pitfall 80.
 // Rules: watch.order.
 func TestHistoryIsNeverBehindAppliedIndex(t *testing.T) {
 	s := openMem(t)
@@ -169,8 +164,6 @@ func TestHistoryIsNeverBehindAppliedIndex(t *testing.T) {
 
 // After a crash, the history begins at the state on disk, and the entries that are
 // applied again are changes again.
-//
-// Pitfall 82.
 func TestHistoryAfterCrashBeginsAtFlushedEntry(t *testing.T) {
 	disk := vfs.NewCrashableMem()
 	s := mustOpen(t, testOptions(t, disk))
@@ -194,8 +187,6 @@ func TestHistoryAfterCrashBeginsAtFlushedEntry(t *testing.T) {
 
 // A watcher must not continue over an installed snapshot, which hides the changes that it
 // contains.
-//
-// Pitfall 84.
 func TestInstalledSnapshotEndsWatches(t *testing.T) {
 	entries := logOf(put("a", "1"), put("a", "2"), put("a", "3"), put("a", "4"))
 	s := openMem(t)

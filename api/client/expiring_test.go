@@ -87,7 +87,6 @@ func TestSessionEndsWithoutRenewal(t *testing.T) {
 	})
 }
 
-// Pitfall 134.
 func TestSessionSurvivesFailedRenewals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := apitest.NewStore(t)

@@ -128,7 +128,6 @@ func TestLockIsPassedOnWhenReleased(t *testing.T) {
 	}
 }
 
-// Pitfall 140.
 func TestWaiterWithoutSessionDoesNotGetLock(t *testing.T) {
 	level.Alone(t)
 	store, c, watched := startForLocks(t)

@@ -68,8 +68,6 @@ func TestWatchContinuesOnAnotherNode(t *testing.T) {
 }
 
 // A node that sends nothing after the first mark is suspended, or has disappeared.
-//
-// Pitfall 90.
 func TestWatchLeavesSilentNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := apitest.NewStore(t)
@@ -159,8 +157,6 @@ func TestWatchReportsTheStatusThatEndedIt(t *testing.T) {
 }
 
 // The client reads a key that has not changed for long, and follows it from there.
-//
-// Pitfall 91.
 func TestFollowStartsAgainIfItIsTooLate(t *testing.T) {
 	store := apitest.NewStore(t)
 	put(t, store, "app/quiet", "1")

@@ -1,7 +1,6 @@
 package docs_test
 
 import (
-	"fmt"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -64,43 +63,16 @@ func TestCitationsNameThePaper(t *testing.T) {
 	}
 }
 
-const readingHeader = "| Exercise | Read first |\n|---|---|\n"
+var bookSection = regexp.MustCompile(`"docs/(book/[^#"]+)#([^"]*)"`)
 
-var (
-	readingTable    = regexp.MustCompile(regexp.QuoteMeta(readingHeader) + `(?:\|.*\n)*`)
-	exerciseReading = regexp.MustCompile(`(?s)Rule: +"([^"]+)".*?Read: +\[\]string\{(.*?)\}`)
-	bookSection     = regexp.MustCompile(`"docs/(book/[^#"]+)#?([^"]*)"`)
-)
-
-func TestReadingsOfExercisesAreThoseOfTheSource(t *testing.T) {
-	const file = "reference/exercise-reading.md"
-	page := readText(t, file)
-	exercises := exerciseReading.FindAllStringSubmatch(readText(t, "../cmd/balsa-exercise/exercises.go"), -1)
-	if len(exercises) < 25 || !readingTable.MatchString(page) {
-		t.Fatalf("found %d exercises; has exercises.go or the table in %s changed its form?", len(exercises), file)
+func TestReadingsOfExercisesExist(t *testing.T) {
+	sections := bookSection.FindAllStringSubmatch(readText(t, "../cmd/balsa-exercise/exercises.go"), -1)
+	if len(sections) < 25 {
+		t.Fatalf("found %d sections; has exercises.go changed its form?", len(sections))
 	}
-	var rows strings.Builder
-	for _, e := range exercises {
-		var links []string
-		for _, section := range bookSection.FindAllStringSubmatch(e[2], -1) {
-			links = append(links, sectionLink(t, section[1], section[2]))
+	for _, s := range sections {
+		if !slices.Contains(anchors(prose(t, s[1])), s[2]) {
+			t.Errorf("exercises.go: %s has no heading #%s", s[1], s[2])
 		}
-		fmt.Fprintf(&rows, "| `%s` | %s |\n", e[1], strings.Join(links, ", "))
 	}
-	checkPage(t, file, readingTable.ReplaceAllLiteralString(page, readingHeader+rows.String()))
-}
-
-// sectionLink returns a link from a reference page to a section of the book, followed by its chapter or appendix.
-func sectionLink(t *testing.T, file, anchor string) string {
-	text := prose(t, file)
-	i := slices.Index(anchors(text), anchor)
-	headings := heading.FindAllStringSubmatch(text, -1)
-	if i < 0 || i >= len(headings) {
-		t.Fatalf("exercises.go: %s has no heading #%s", file, anchor)
-	}
-	part, _, _ := strings.Cut(strings.Replace(headings[0][1], "Appendix", "appendix", 1), ":")
-	if number, _, ok := strings.Cut(part, ". "); ok {
-		part = "chapter " + number
-	}
-	return fmt.Sprintf("[%s](../%s#%s) (%s)", headings[i][1], file, anchor, part)
 }

@@ -67,7 +67,6 @@ func TestOtherErrorsOfPortsAreReported(t *testing.T) {
 	}
 }
 
-// Pitfall 114.
 func TestNodeWaitsForAddressOfItsMachine(t *testing.T) {
 	for appears, want := range map[time.Duration]error{0: nil, 20 * time.Second: nil, time.Hour: syscall.EADDRNOTAVAIL} {
 		synctest.Test(t, func(t *testing.T) {

@@ -69,7 +69,6 @@ func TestReaderReturnsWhatWasWritten(t *testing.T) {
 	}
 }
 
-// Pitfall 95.
 func TestReaderRejectsEveryTruncation(t *testing.T) {
 	file := fileOf(t, "first chunk", "second chunk")
 	for n := range file {

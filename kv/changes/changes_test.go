@@ -115,7 +115,6 @@ func TestOnlyWatchersOfChangedKeysWakeUp(t *testing.T) {
 	})
 }
 
-// Pitfall 82.
 // Rules: watch.complete.
 func TestHistoryBoundary(t *testing.T) {
 	h := open(t, 10, 4*(batchOverhead+changeOverhead+2))
@@ -142,7 +141,6 @@ func TestHistoryBoundary(t *testing.T) {
 	wantCompacted(t, err, 16)
 }
 
-// Pitfall 82.
 func TestNewHistoryBeginsAtAppliedEntry(t *testing.T) {
 	h := open(t, 10, 1<<20)
 	_, err := h.Watch(9, Selection{Prefixes: []string{""}})
@@ -156,8 +154,6 @@ func TestNewHistoryBeginsAtAppliedEntry(t *testing.T) {
 
 // A snapshot replaces the state, and its changes are unknown. A watcher that continued
 // would miss them.
-//
-// Pitfall 84.
 func TestWatcherEndsWhenSnapshotSkipsChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := open(t, 0, 1<<20)
@@ -177,8 +173,6 @@ func TestWatcherEndsWhenSnapshotSkipsChanges(t *testing.T) {
 }
 
 // A watcher can come from a node that was ahead of this one.
-//
-// Pitfall 83.
 func TestWatchFromFutureRevisionSkipsEarlierChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := open(t, 0, 1<<20)
@@ -218,8 +212,6 @@ func TestChangesOfOneRevisionStayTogether(t *testing.T) {
 
 // An idle watcher needs no attention, however much other clients write. One that does not
 // read falls behind.
-//
-// Pitfall 85.
 func TestIdleWatcherDoesNotFallBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := open(t, 0, 1000)
@@ -242,8 +234,6 @@ func TestIdleWatcherDoesNotFallBehind(t *testing.T) {
 
 // A watcher that does not read must not prevent the history from removing changes. The
 // limit also counts entries without changes, because they can share memory with others.
-//
-// Pitfall 86.
 func TestHistoryIsBounded(t *testing.T) {
 	h := open(t, 0, 1<<20)
 	watch(t, h, 0, "")

@@ -1,6 +1,6 @@
 // Package mutants contains mutation tests for balsa: deliberate bugs, each of which breaks one rule of Raft
 // with a change of a few lines, and the checks that must detect them. Where two checks back each other up,
-// a mutant removes both: see [equivalent]. A passing test suite proves little unless it fails when a rule
+// a mutant removes both. A passing test suite proves little unless it fails when a rule
 // is broken. It is public because cmd imports it.
 //
 // Students can read the list to learn what goes wrong without each rule. Many of these
@@ -16,7 +16,6 @@
 //	members.go           snapshots, membership changes, leadership transfers
 //	sessions.go          retried requests
 //	hosts.go             bugs outside package raft: in the node, the log store, the store
-//	missing.go           known mistakes without a mutant, and changes that are not bugs
 //	runner.go            builds a program with a mutant and runs its checks
 //	simulator_checks.go  checks of the simulator and the model checker beyond Figure 3
 //	table.go             generates docs/design/mutants.md
@@ -54,4 +53,16 @@
 //     one that leads to the violation.
 //   - A test sets up the situation in which the bug shows.
 //   - The trace of a script differs from the recorded one.
+//
+// # Changes that are not bugs
+//
+// These changes may alter a trace, but they violate no property, so they have no mutant:
+//
+//   - All servers switch to a configuration when they apply it, as in etcd, and not when they append it.
+//   - A repeated vote is granted without a look at the log. After voting, a server accepts entries in that term
+//     only from its candidate, so the result is the same.
+//   - startElection does not reset the timer, which the PreVote has just reset.
+//   - A new leader begins no round. It still sends its no-op at once.
+//   - Only one of the rules snap.stale and snap.suffix is removed. Another check backs up each of them.
+//   - The consistency check fails for entries before the start of the log. That costs only a round trip.
 package mutants

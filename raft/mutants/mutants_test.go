@@ -143,7 +143,7 @@ func TestRealCodePassesChecks(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, c := range list {
-			t.Run(c.description(), func(t *testing.T) {
+			t.Run(strings.Join(c.arguments(), " "), func(t *testing.T) {
 				t.Parallel()
 				o, err := p.Run(c)
 				if err != nil {

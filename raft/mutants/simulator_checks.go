@@ -1,9 +1,7 @@
 package mutants
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 )
 
 // simulatorCheck is a property that the simulator or the model checker checks in addition
@@ -59,55 +57,4 @@ var simulatorChecks = []simulatorCheck{
 	{"Core Liveness", "The core keeps the invariants that it needs for progress, and does nothing in a tick in which " +
 		"it must only wait."},
 	{"Assertion", "The core does not panic."},
-}
-
-// needsCheck reports whether the simulator or the model checker detects the mutant, but
-// not by a property of Figure 3.
-func (m Mutant) needsCheck() bool {
-	named := ""
-	for _, c := range m.KilledBy {
-		named += c.properties
-	}
-	return named != "" && !slices.ContainsFunc(strings.Split(safety, "|"), func(property string) bool { return strings.Contains(named, property) })
-}
-
-// simulatorChecksPage returns the section of docs/design/mutants.md about mutants that the
-// properties of Figure 3 do not detect.
-func simulatorChecksPage() string {
-	var (
-		rows   strings.Builder
-		needed = 0
-		by     = map[string][]string{}
-	)
-	for _, m := range All() {
-		if !m.needsCheck() {
-			continue
-		}
-		needed++
-		for _, c := range m.KilledBy {
-			for name := range strings.SplitSeq(c.properties, "|") {
-				if link := "`" + m.Name + "`"; name != "" && !slices.Contains(by[name], link) {
-					by[name] = append(by[name], link)
-				}
-			}
-		}
-	}
-	for _, j := range simulatorChecks {
-		if len(by[j.name]) > 0 {
-			fmt.Fprintf(&rows, "| %s | %s | %s |\n", j.name, j.requires, strings.Join(by[j.name], ", "))
-		}
-	}
-	return fmt.Sprintf(`
-## Mutants that Figure 3 does not detect
-
-Figure 3 of the paper lists five safety properties. %d mutants violate none of them, or
-only in rare cases: a cluster that makes no progress violates no safety property, and a
-forgotten vote does harm only if another candidate asks for it. The simulator and the
-model checker therefore check the following properties, too. A mutant that is listed
-several times violates any of these properties, whichever shows first, or has one check
-for each.
-
-| Property | Requirement | Mutants |
-|---|---|---|
-%s`, needed, rows.String())
 }

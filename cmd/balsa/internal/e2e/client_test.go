@@ -240,8 +240,6 @@ func TestBenchFailsIfNoRequestSucceeds(t *testing.T) {
 }
 
 // Many machines have a proxy for the internet, which answers instead of a node.
-//
-// Pitfall 113.
 func TestClientCommandsNameTheProxy(t *testing.T) {
 	level.CI(t)
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

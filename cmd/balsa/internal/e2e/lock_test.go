@@ -77,8 +77,6 @@ func TestLockCommand(t *testing.T) {
 }
 
 // The next holder must not run before the command of the killed one has ended.
-//
-// Pitfall 141.
 func TestOverwrittenLockIsPassedOn(t *testing.T) {
 	level.CI(t)
 	t.Parallel()
@@ -114,7 +112,6 @@ func TestLockOfKilledHolderIsPassedOn(t *testing.T) {
 	}
 }
 
-// Pitfall 140.
 func TestLockCommandWaitsInNewSession(t *testing.T) {
 	level.CI(t)
 	t.Parallel()

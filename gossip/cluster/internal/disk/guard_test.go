@@ -51,7 +51,6 @@ func guardedStore(t *testing.T) (d *Disk, dir string, wal vfs.File) {
 	return d, dir, wal
 }
 
-// Pitfall 110.
 func TestNothingIsSyncedWhileFilesAreMissing(t *testing.T) {
 	for _, name := range []string{".", "log", "log.marker", "log/1.sst", "log/2.log"} {
 		for _, replaced := range []bool{false, true} {
