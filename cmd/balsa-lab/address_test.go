@@ -57,10 +57,12 @@ func testAddress(t *testing.T, dir string) {
 	hold(backAndForth, "location.hash = '01-one-copy/2'")
 	page.WaitFor("document.getElementById('count').textContent.startsWith('2 of ')")
 
-	// The reader's own moves change the address, too, but Back still leads to the link before.
+	// Only the first of the reader's own moves adds to the history, so Back leads to the lesson.
 	click(page, "#details")
 	hold(strings.Repeat("1 ", 12), "")
 	page.WaitFor("location.hash.startsWith('#01-one-copy.') && " + idle)
+	browser.Evaluate[bool](page, "history.back(), true")
+	page.WaitFor("location.hash.startsWith('#01-one-copy/') && " + idle)
 	browser.Evaluate[bool](page, "history.back(), true")
 	page.WaitFor("location.hash.startsWith('#log-repair/')")
 

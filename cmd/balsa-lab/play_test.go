@@ -193,6 +193,9 @@ func undoWithBack(t *testing.T, page *browser.Page) {
 	undo(func() { point(page, "#offers button", 1) }) // See what breaks
 	choose(page, "crash n2")
 	undo(lastOffer) // Back to the lesson
+	follow(page, "07-figure-8/36/figure-8", 36)
+	undo(func() { point(page, "#source input", 1) })
+	undo(func() { choose(page, "crash n2") })
 }
 
 // chooseOneEvent crashes n1 where the lesson does that and more in one go, and then lets its entry arrive.
@@ -207,16 +210,18 @@ func chooseOneEvent(t *testing.T, page *browser.Page) {
 	expectText(page, "#servers", "n2 follows n1 in term 2; its log has the terms 1 2 2;")
 }
 
-// playOnPhone expects the title and the choices in view, and the values that solve a challenge.
+// playOnPhone expects a lesson's title and a challenge's choices in view, and the values that solve a challenge.
 func playOnPhone(t *testing.T, page *browser.Page) {
 	t.Helper()
 	page.Do(chromedp.EmulateViewport(390, 664))
-	for _, name := range []string{"1-two-leaders", "3-lost-entry", "2-stale-read"} {
+	for name, parts := range map[string]string{
+		"07-figure-8": "#title", "2-stale-read": "#next button", "3-lost-entry": "#next button",
+	} {
 		openRun(page, name)
-		page.WaitFor(`(scrollTo(0, 0), [...document.querySelectorAll('#title, #next button')].every(e => {
+		page.WaitFor(fmt.Sprintf(`(scrollTo(0, 0), [...document.querySelectorAll(%q)].every(e => {
 			const {x, y, width, height} = e.getBoundingClientRect()
 			return e.contains(document.elementFromPoint(x + width / 2, y + height - 2))
-		}))`)
+		}))`, parts))
 	}
 	follow(page, "2-stale-read/9", 9)
 	expectText(page, "#text", "read with x=1. But before the read began, a client had seen x=2")

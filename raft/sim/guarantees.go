@@ -55,8 +55,7 @@ var (
 	durability = &Guarantee{
 		Name:  "Durability",
 		Title: "Servers store what they confirm",
-		Text: "A vote or an entry is on disk before a server confirms it, and an entry is on a majority of the " +
-			"disks before a leader commits it. So a crash cannot undo what a server has confirmed.",
+		Text:  "A vote or an entry is on disk before a server confirms it, so a crash cannot undo it.",
 	}
 )
 

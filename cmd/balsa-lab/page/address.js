@@ -15,7 +15,7 @@ export async function setAddress(link) {
   if (!pause) write()
 }
 
-/** keepAddress keeps the current run in the history, before another one replaces it. */
+/** keepAddress keeps a run in the history, before another replaces it. */
 export function keepAddress() {
   write()
   history.pushState(null, '', location.href)

@@ -24,5 +24,5 @@ export function progress(run, at) {
 function solved(run, at) {
   const {view, violations = []} = run.steps[at]
   if (run.challenge.goal === 'two leaders') return view.servers.filter(s => s.up && s.role === 'leader').length > 1
-  return violations.some(v => v.guarantee === run.challenge.goal && v.found <= at)
+  return violations.some(v => v.guarantee === run.challenge.goal)
 }

@@ -82,6 +82,11 @@ async function open(link, error) {
   return go(step, error)
 }
 
+function visit(origin, step) {
+  keepAddress()
+  return open({origin, step})
+}
+
 async function change(origin, off, moves) {
   run = await play(origin, off, moves)
   mutant = off
@@ -106,7 +111,7 @@ async function perform(action) {
   if (!action) return
   const following = run.steps[at + 1]
   if (following?.view.step.action !== action) {
-    if (following && run.moves) keepAddress()
+    if (following) keepAddress()
     await change(run.origin, mutant, [...actions(run.steps.slice(0, at + 1)), action])
   }
   return go(at + 1)
@@ -114,6 +119,7 @@ async function perform(action) {
 
 // switchOff repeats the run without a rule, or with all rules if the name is empty.
 async function switchOff(name) {
+  keepAddress()
   await change(run.origin, name, run.moves)
   return go(at)
 }
@@ -121,6 +127,7 @@ async function switchOff(name) {
 // leaveBranch returns to the step at which the reader has left the origin.
 async function leaveBranch() {
   const {origin, branch} = run
+  keepAddress()
   await change(origin, origin.hidden ? mutant : '') // an exercise's mutant is a part of it
   return go(branch)
 }
@@ -156,26 +163,19 @@ function ruleOff() {
   return rule && !asked() ? `This rule is switched off: “${rule.text}.”` : 'A rule is switched off.'
 }
 
-// replacing returns an offer that replaces the run. The browser's "Back" undoes it.
-const replacing = (text, replace) => [text, () => {
-  keepAddress()
-  return replace()
-}]
-
 // offers returns buttons below the sentence: the answers to a question, or what the reader can
 // do next.
 function offers(challenge) {
   const following = run.steps[at + 1], place = course.findIndex(r => r.name === run.origin.name)
   if (asked()) return following.answers.map(a => [a.text, () => answer(following, a)])
   if (challenge && following && showsSolution(run)) return [['Continue →', next]]
-  const solve = () => open({origin: run.link, step: run.start + 1})
-  if (challenge && !challenge.solved) return [replacing('Show the solution', solve)]
-  if (run.moves && !challenge) return [replacing(`← Back to the ${lesson() ? 'lesson' : 'recorded run'}`, leaveBranch)]
+  if (challenge && !challenge.solved) return [['Show the solution', () => visit(run.link, run.start + 1)]]
+  if (run.moves && !challenge) return [[`← Back to the ${lesson() ? 'lesson' : 'recorded run'}`, leaveBranch]]
   if (following) return calm() ? [['Continue →', next]] : []
   const list = [], after = place >= 0 && course[place + 1]
-  if (run.name && run.mutant && !mutant) list.push(replacing('See what breaks without this lesson’s rule', breakRule))
+  if (run.name && run.mutant && !mutant) list.push(['See what breaks without this lesson’s rule', breakRule])
   const kind = index.groups[0].runs.includes(after) ? 'lesson' : 'challenge'
-  if (after) list.push(replacing(`Next ${kind}: ${after.title} →`, () => open({origin: after.name})))
+  if (after) list.push([`Next ${kind}: ${after.title} →`, () => visit(after.name)])
   return list
 }
 
@@ -202,11 +202,12 @@ function draw(remark) {
   const challenge = run.challenge && progress(run, at)
   const outcome = !following && run.outcome, wrong = violation || outcome || mutant && step.heading
   const heading = outcome || challenge?.heading || (step.heading ?? violation?.title ?? view.step?.heading ?? run.title)
-  const trouble = violation?.text ?? (outcome ? undefined : step.mistake) // an outcome already describes the mistake
+  const trouble = violation?.text ?? (outcome ? undefined : step.mistake) // an outcome describes it
   const unsolved = trouble && !challenge?.solved && 'That does not solve the challenge yet.'
   const text = challenge ? [trouble, unsolved, challenge.explanation].filter(Boolean).join(' ') :
     trouble ?? step.text ?? (!view.step || !following && (run.hidden || run.name && !mutant) ? run.intro : '')
   $('title').textContent = document.title = title()
+  $('title').className = challenge ? 'repeated' : ''
   $('above').textContent = [remark.message ?? remark, calm() && mutant && ruleOff(), challenge?.text, question && `${heading} ${text}`].filter(Boolean).join(' ')
   $('above').className = remark.message ? 'bad' : ''
   $('heading').textContent = question ?? heading
@@ -217,10 +218,12 @@ function draw(remark) {
   $('details').hidden = !inLesson()
   $('details').textContent = details ? 'Hide details' : 'Show code, legend and controls'
   showOffers(challenge)
+  const shown = mutant && (step.heading || trouble) ? {...step, decision: step.changed, cause: run.off} : step
   $('source').innerHTML = run.hidden ? '<h2>The source is hidden, because you are looking for a bug in it.</h2>' :
-    source(aboutRuleOff(step, violation), index.rules, mutant || run.name && !following && run.mutant, mutant, question && !answered.has(question))
+    source(shown, index.rules, mutant || run.name && !following && run.mutant, mutant,
+      question && !answered.has(question))
   $('source').querySelector('input')?.toggleAttribute('disabled', Boolean(run.challenge)) // its rules are a part of it
-  // The course checks more than the simulator, so the end of a failed run must not claim that everything holds.
+  // The course checks more than the simulator, so a failed run gets no check marks.
   $('guarantees').innerHTML = (calm() || outcome ? latestViolation : guarantees)(index.guarantees, step)
   showNext(view)
   $('share').textContent = 'Copy link'
@@ -230,12 +233,6 @@ function draw(remark) {
   $('step').ariaDisabled = !following && !oldest()
   $('why').ariaDisabled = !view.step?.cause
   timeline()
-}
-
-// aboutRuleOff gives a step the mutant's code, if its words are about the rule that is off.
-function aboutRuleOff(step, violation) {
-  if (!mutant || !step.heading && !violation && (step.decision || !step.mistake)) return step
-  return {...step, decision: step.changed, cause: run.off}
 }
 
 function showOffers(challenge) {
@@ -314,7 +311,7 @@ addEventListener('keydown', press => {
   const does = pressed[key] ?? (/^[1-9]$/.test(key) && (() => choose(+key)))
   if (!does) return
   press.preventDefault()
-  if (!press.repeat || !waiting) act(does)
+  if (!press.repeat || !waiting && key !== 's') act(does) // a held s would flood the history
 })
 
 addEventListener('click', ({target}) => {

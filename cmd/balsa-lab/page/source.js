@@ -11,8 +11,7 @@ const beside = 16
 
 // source returns the panel. It describes the rule that the mutant switches off, or that of the
 // decision if there is no mutant. During a question, the code and the rule could give the answer away,
-// so the panel shows only the switch of a rule that is off. A cause is code that ran in an earlier step,
-// or on several servers.
+// so the panel shows only the switch of a rule that is off. A cause is the mutant's code, without values.
 export function source({decision, cause, server}, rules, mutant, off, question) {
   const name = ruleOf(rules, mutant) ?? decision?.rule
   if (question) return '<h2>The code appears once you have answered.</h2>' + (off ? `<div class="rule"><div class="name">A rule is off.${control(name, off, off)}</div></div>` : '')
@@ -38,7 +37,8 @@ function code(decision, title) {
     out += line(l, i === highlighted)
   })
   fold()
-  return `<h2>${title}<code>${escape(decision.function)}</code> in ${escape(decision.file)}</h2><div class="lines code">${out}</div>`
+  return `<h2>${title}<code>${escape(decision.function)}</code> in ${escape(decision.file)}</h2>` +
+    `<div class="lines code">${out}</div>`
 }
 
 function line(l, hit) {
