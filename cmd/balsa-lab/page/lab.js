@@ -105,7 +105,7 @@ function move(direction, remark) {
   return go(step, remark)
 }
 
-// perform takes one step, even where the lesson takes several at once. If the run continues with the same
+// perform takes one step, even if a lesson takes several at once. If the run continues with the same
 // one, nothing has to be simulated. Otherwise a new branch begins here, and replaces what followed.
 async function perform(action) {
   if (!action) return
@@ -340,7 +340,7 @@ $('share').onclick = async () => {
   $('share').textContent = 'Copied'
 }
 $('source').onchange = () => act(toggleRule)
-const footer = document.querySelector('footer') // on a small screen, the choices stick to its top
+const footer = document.querySelector('footer') // on a phone, the choices stick to its top
 new ResizeObserver(() => $('next').style.setProperty('--footer', footer.offsetHeight + 'px')).observe(footer)
 addEventListener('resize', () => run && drawDiagram())
 addEventListener('popstate', follow)
