@@ -78,7 +78,7 @@ balsa/raft.TestPreVoteChangesNothing(0x35619a9f0488)
 	f := openInTempDir(t, "prevote.term")
 	var out strings.Builder
 	r := f.newResult(&out, f.Source())
-	r.Failure = f.explain(mutants.Check{Package: "raft"}, mutants.Outcome{Output: trace}, nil)
+	r.Failure = f.explain(mutants.Check{Package: "raft"}, mutants.Outcome{Output: trace})
 	err, got := r.finish(""), words([]byte(out.String()))
 	const want = "index out of range [9] with length 2 (pre_vote.go:53)."
 	if !errors.Is(err, errUnsolved) || !strings.Contains(got, want) || strings.Contains(got, "goroutine") {
